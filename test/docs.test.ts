@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { sourceFiles } from './tools/sources.ts'
-import { attacksPage, rowsOf, shownBy } from './tools/scenarios.ts'
+import { attacksPage, rowsOf, filesByScenario } from './tools/scenarios.ts'
 
 /** Expected number of rows in the attack table. */
 const scenarios = 115
@@ -10,7 +10,7 @@ const scenarios = 115
 // To regenerate the table: node dist/test/tools/attacks.js
 test('the attack table lists exactly the test files that cover each scenario', (t) => {
   const page = rowsOf(readFileSync(attacksPage, 'utf8'))
-  const tests = shownBy()
+  const tests = filesByScenario()
   t.is(page.size, scenarios, 'every scenario has a row')
   for (const [number, files] of page) {
     t.alike(files.toSorted(), tests.get(number) ?? [], `S${number}`)

@@ -8,7 +8,7 @@ import test from 'brittle'
 /** The maximum number of modules a command may load, and folders it must not load from. */
 interface LoadBudget {
   readonly call: string
-  readonly most: number
+  readonly max: number
   readonly without?: readonly string[]
 }
 
@@ -20,20 +20,20 @@ const someNetwork = 'y'.repeat(51) + 'o'
 
 // Each command loads its code, then exits for lack of a daemon, network or file.
 const budgets: readonly LoadBudget[] = [
-  { call: 'ota-node --version', most: 60 },
-  { call: 'ota-node help', most: 60 },
-  { call: 'ota-node frobnicate', most: 60 },
-  { call: 'ota-node status', most: 100, without: network },
-  { call: 'ota-node hold', most: 100, without: network },
-  { call: 'ota-node why', most: 100, without: online },
+  { call: 'ota-node --version', max: 60 },
+  { call: 'ota-node help', max: 60 },
+  { call: 'ota-node frobnicate', max: 60 },
+  { call: 'ota-node status', max: 100, without: network },
+  { call: 'ota-node hold', max: 100, without: network },
+  { call: 'ota-node why', max: 100, without: online },
   // The launcher is long-lived; here it exits because its daemon finds no invite.
-  { call: `ota-node run --network ${someNetwork} --invite none`, most: 120, without: daemon },
-  { call: 'ota-publish --version', most: 60 },
-  { call: 'ota-publish help', most: 60 },
-  { call: 'ota-publish frobnicate', most: 60 },
-  { call: 'ota-publish keys list', most: 130, without: network },
-  { call: 'ota-publish propose app.pack', most: 200, without: network },
-  { call: 'ota-publish sign r1.req', most: 220, without: network }
+  { call: `ota-node run --network ${someNetwork} --invite none`, max: 120, without: daemon },
+  { call: 'ota-publish --version', max: 60 },
+  { call: 'ota-publish help', max: 60 },
+  { call: 'ota-publish frobnicate', max: 60 },
+  { call: 'ota-publish keys list', max: 130, without: network },
+  { call: 'ota-publish propose app.pack', max: 200, without: network },
+  { call: 'ota-publish sign r1.req', max: 220, without: network }
 ]
 
 /** The library modules a command loads, according to V8 coverage. */
@@ -56,7 +56,7 @@ function loadedBy(call: string, folder: string): readonly string[] {
 test('a command loads only what it needs', { timeout: 150_000 }, (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'upswell-loading-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
-  for (const { call, most: max, without = [] } of budgets) {
+  for (const { call, max, without = [] } of budgets) {
     const files = loadedBy(call, folder)
     t.comment(`${call}: ${files.length} modules`)
     t.ok(files.length > 10 && files.length <= max, `${call}: at most ${max} (npm run build)`)

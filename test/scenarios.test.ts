@@ -1,10 +1,10 @@
 /** Tests scenario coverage and its summary line. */
 import test from 'brittle'
-import { namedTests, ofTrust, ranges, scenarioLine } from './tools/scenarios.ts'
+import { namedTests, trustScenarios, ranges, scenarioLine } from './tools/scenarios.ts'
 
 test('every trust scenario has a test with its number in the title', (t) => {
   const covered = new Set(namedTests().flatMap(({ scenarios }) => scenarios))
-  t.is(ranges(ofTrust.filter((number) => !covered.has(number))), '')
+  t.is(ranges(trustScenarios.filter((number) => !covered.has(number))), '')
 })
 
 test('a scenario is verified only if one of its tests passed and none failed', (t) => {

@@ -2,7 +2,7 @@
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node:http'
 import { Server, type Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
-import { currentLife } from './life.ts'
+import { currentIncarnation } from './life.ts'
 
 export interface DrainOptions {
   /** How long an idle keep-alive connection stays open. Should cover the clients' think time. */
@@ -149,13 +149,13 @@ function endIdle(tracker: ConnectionTracker, lingerMs: number): void {
 async function respondUpgraded(responses: ReadonlySet<ServerResponse>): Promise<void> {
   const unanswered = [...responses].filter(({ headersSent }) => !headersSent)
   if (unanswered.length === 0) return
-  const body = JSON.stringify({ code: 'UPGRADED', incarnation: currentLife() })
+  const body = JSON.stringify({ code: 'UPGRADED', incarnation: currentIncarnation() })
   const headers = {
     connection: 'close',
     'content-type': 'application/json',
     'content-length': body.length,
     'retry-after': '0',
-    'ota-upgraded': currentLife()
+    'ota-upgraded': currentIncarnation()
   }
   for (const response of unanswered) response.writeHead(503, headers).end(body)
   await sleep(flushMs)

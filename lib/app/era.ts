@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 
 /** An era's status, as given in the node's era list and on the control stream. */
-export type EraWord = 'announced' | 'dated' | 'active' | 'off'
+export type EraStatus = 'announced' | 'dated' | 'active' | 'off'
 
 /** Lets an app switch behaviour when a network-wide era begins. */
 export interface Era {
@@ -26,7 +26,7 @@ export interface Era {
 }
 
 /** Tracks eras from the node's messages. */
-export class EraBook implements Era {
+export class EraTracker implements Era {
   readonly #reportCounter: (counter: string, value: number) => void
   readonly #active: string[] = []
   readonly #dates = new Map<string, string | null>()
@@ -37,7 +37,7 @@ export class EraBook implements Era {
     this.#reportCounter = reportCounter
     for (const line of list.split('\n')) {
       const [status = '', name = '', date = ''] = line.split(' ')
-      if (name !== '' && isListedStatus(status)) this.take(status, name, date)
+      if (name !== '' && isListedStatus(status)) this.update(status, name, date)
     }
   }
 
@@ -66,13 +66,13 @@ export class EraBook implements Era {
     for (const [name, date] of this.#dates) {
       const [source, threshold] = date?.split(':') ?? []
       const usesCounter = source === counter && counter !== 'time'
-      if (usesCounter && value >= Number(threshold)) this.take('active', name, '')
+      if (usesCounter && value >= Number(threshold)) this.update('active', name, '')
     }
     this.#reportCounter(counter, value)
   }
 
   /** Applies a status message. Idempotent; an active era never ends. */
-  take(status: EraWord, name: string, date: string): void {
+  update(status: EraStatus, name: string, date: string): void {
     if (this.has(name)) return
     if (status === 'active') {
       this.#dates.delete(name)
@@ -89,7 +89,7 @@ export class EraBook implements Era {
 
 type Listener = (name: string) => void
 
-function isListedStatus(text: string): text is EraWord {
+function isListedStatus(text: string): text is EraStatus {
   return text === 'announced' || text === 'dated' || text === 'active'
 }
 

@@ -2,12 +2,12 @@
 let current = 0
 
 /** Records the argument of `takeover` or `resume`. The number never decreases. */
-export function hearLife(argument: string): void {
+export function recordIncarnation(argument: string): void {
   const incarnation = Number(argument)
   if (Number.isSafeInteger(incarnation) && incarnation > current) current = incarnation
 }
 
 /** This process's incarnation number. Every later version has a higher one. */
-export function currentLife(): number {
+export function currentIncarnation(): number {
   return current
 }

@@ -1,7 +1,7 @@
 /** The app's end of the control stream to its node. */
 import { Socket } from 'node:net'
-import { EraBook, readEras, type Era, type EraWord } from './era.ts'
-import { hearLife } from './life.ts'
+import { EraTracker, readEras, type Era, type EraStatus } from './era.ts'
+import { recordIncarnation } from './life.ts'
 import { Parameters, type Params, type ParamsListener, type RestartListener } from './params.ts'
 
 /** Sends one line to the node: `send('OTA_STATE', 'primary')`. Line breaks become spaces. */
@@ -24,7 +24,7 @@ const verbs = [
 ] as const
 
 /** The era status that each era command sets. */
-const eraStatuses: ReadonlyMap<string, EraWord> = new Map<string, EraWord>([
+const eraStatuses: ReadonlyMap<string, EraStatus> = new Map<string, EraStatus>([
   ['era', 'announced'],
   ['era-date', 'dated'],
   ['era-active', 'active'],
@@ -65,13 +65,13 @@ export function ota(on: Handlers, env: NodeJS.ProcessEnv = process.env): Ota {
   const parameters = new Parameters(env['OTA_PARAMS_FILE'] ?? null)
   const list = readEras(env)
   if (!Number.isInteger(fd) || fd < 3) {
-    return createHandle(parameters, new EraBook(list, noop), { send: noop, supervised: false })
+    return createHandle(parameters, new EraTracker(list, noop), { send: noop, supervised: false })
   }
   const stream = new Socket({ fd })
   const send: Send = (key, value) => {
     if (stream.writable) stream.write(`${key}=${String(value).replaceAll(/[\r\n]/g, ' ')}\n`)
   }
-  const era = new EraBook(list, (counter, value) => send('OTA_COUNTER', `${counter}:${value}`))
+  const era = new EraTracker(list, (counter, value) => send('OTA_COUNTER', `${counter}:${value}`))
   let partialLine = ''
   // An error means that the node is gone: keep serving.
   stream.setEncoding('utf8').on('error', () => undefined)
@@ -82,14 +82,14 @@ export function ota(on: Handlers, env: NodeJS.ProcessEnv = process.env): Ota {
       const [, command, argument = ''] = /^OTA=([a-z-]+)(?::(.*))?$/s.exec(line) ?? []
       const verb = verbs.find((candidate) => candidate === command)
       if (verb === undefined) continue
-      if (verb === 'takeover' || verb === 'resume') hearLife(argument)
+      if (verb === 'takeover' || verb === 'resume') recordIncarnation(argument)
       const eraStatus = eraStatuses.get(verb)
       const [name = '', date = ''] = argument.split(' ')
-      if (eraStatus !== undefined) era.take(eraStatus, name, date)
+      if (eraStatus !== undefined) era.update(eraStatus, name, date)
       const handler = on[verb]
       if (handler !== undefined) handler(argument, send)
       else if (verb === 'params') {
-        void parameters.take(argument).then((answer) => send('OTA_PARAMS', answer))
+        void parameters.update(argument).then((answer) => send('OTA_PARAMS', answer))
       } else if (verb === 'restart') {
         const restarted = parameters.restart(argument.split(','))
         void restarted.then((answer) => send('OTA_RESTARTED', answer))
@@ -114,7 +114,7 @@ function createHandle(
     supervised,
     era,
     get params() {
-      return parameters.now
+      return parameters.current
     },
     on(event: 'params' | 'restart', listener: ParamsListener & RestartListener) {
       if (event === 'params') parameters.onChange(listener)

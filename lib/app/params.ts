@@ -26,7 +26,7 @@ export class Parameters {
     this.#current = file === null ? {} : read(file)
   }
 
-  get now(): Params {
+  get current(): Params {
     return this.#current
   }
 
@@ -39,7 +39,7 @@ export class Parameters {
   }
 
   /** Applies the parameters in `file`. Returns the reply: `ok` or `bad:REASON`. */
-  async take(file: string): Promise<string> {
+  async update(file: string): Promise<string> {
     return await this.#enqueue(async () => {
       const [before, next] = [this.#current, read(file)]
       const notified: ParamsListener[] = []

@@ -37,7 +37,7 @@ export function gearTable(): Uint32Array {
  * Returns the size of the chunk that starts at `from`. `bytes` must extend at least `chunkBytesMax`
  * further, or to the end of the content.
  */
-export function cut(bytes: Bytes, from: number): number {
+export function nextChunkSize(bytes: Bytes, from: number): number {
   const end = Math.min(bytes.byteLength, from + chunkBytesMax)
   const normal = Math.min(end, from + chunkBytesNormal)
   const first = from + chunkBytesMin

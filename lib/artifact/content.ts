@@ -3,15 +3,15 @@ import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { chunkBytesMax } from '../base/limits.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { unpackBytes } from './encoder.ts'
-import type { Head } from './head.ts'
-import type { LocalTrees } from './local.ts'
-import type { Content } from './sequence.ts'
+import { decompress } from './encoder.ts'
+import type { TreeHead } from './head.ts'
+import type { LocalTreeIndex } from './local.ts'
+import type { FileContent } from './sequence.ts'
 
 export interface BlockSource {
   readonly artifact: Artifact
-  readonly head: Head
-  readonly local: LocalTrees
+  readonly head: TreeHead
+  readonly local: LocalTreeIndex
   readonly readBlock: (index: number) => Promise<Bytes>
 }
 
@@ -41,7 +41,7 @@ export class ContentReader {
   }
 
   /** Lists the core blocks needed for these contents, excluding chunks available locally. */
-  blocksFor(contents: readonly Content[]): number[] {
+  blocksFor(contents: readonly FileContent[]): number[] {
     const { head, local } = this.#source
     const blocks = new Set<number>()
     for (const content of contents) {
@@ -55,7 +55,7 @@ export class ContentReader {
   }
 
   /** Yields the content one chunk at a time. `coreOnly` ignores local chunks. */
-  async *read(content: Content, coreOnly: boolean): AsyncGenerator<Bytes> {
+  async *read(content: FileContent, coreOnly: boolean): AsyncGenerator<Bytes> {
     const end = content.start + content.size
     for (const span of this.#spansFor(content)) {
       const raw = await this.#readChunk(span.index, coreOnly)
@@ -64,7 +64,7 @@ export class ContentReader {
     }
   }
 
-  *#spansFor(content: Content): Generator<ChunkSpan> {
+  *#spansFor(content: FileContent): Generator<ChunkSpan> {
     const end = content.start + content.size
     for (let i = this.#spanIndexAt(content.start); i < this.#spans.length; i += 1) {
       const span = this.#spans[i]
@@ -110,11 +110,11 @@ export class ContentReader {
       const message = `the tree core exceeds its signed size of ${artifact.tree.bytes} bytes`
       throw new OtaError('LENGTH_EXCEEDED', message, { facts })
     }
-    return await unpackBytes(block, chunk.codec, chunk.rawSize, `block ${blockIndex}`)
+    return await decompress(block, chunk.codec, chunk.rawSize, `block ${blockIndex}`)
   }
 }
 
-function computeSpans(head: Head): ChunkSpan[] {
+function computeSpans(head: TreeHead): ChunkSpan[] {
   let start = 0
   return head.order.map((index) => {
     const size = head.chunks[index]?.rawSize ?? 0
@@ -125,7 +125,7 @@ function computeSpans(head: Head): ChunkSpan[] {
 }
 
 /** Throws `HASH_MISMATCH` unless `actual` is the hash in the signed manifest (S31, S43). */
-export function checkHash(content: Content, actual: Bytes): void {
+export function checkContentHash(content: FileContent, actual: Bytes): void {
   if (equal(content.hash, actual)) return
   const facts = { path: content.path, have: toHex(actual), need: toHex(content.hash) }
   const message = `the blocks of ${JSON.stringify(content.path)} do not match the manifest`

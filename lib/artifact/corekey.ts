@@ -7,7 +7,7 @@ import { hash } from '../trust/hash.ts'
 const manifestTag = fromHex('e64b7108eacce47cfc61ac850568f55f8b15b82ec5ed78c4ec597b036e2a1498')
 
 /** A node of hypercore's flat tree. Leaf i has index 2i; parents have the odd indices. */
-export interface TreeNode {
+export interface MerkleNode {
   readonly index: number
   readonly size: number
   readonly hash: Bytes
@@ -18,7 +18,7 @@ export interface TreeNode {
  * hypercore's Merkle tree and manifest hash. `test/contract` compares the result with hypercore's.
  */
 export class CoreHasher {
-  readonly #roots: TreeNode[] = []
+  readonly #roots: MerkleNode[] = []
   #blocks = 0
   #bytes = 0
 
@@ -28,13 +28,13 @@ export class CoreHasher {
 
   /** Adds a block by its leaf hash and size. */
   pushLeaf(leaf: Bytes, size: number): this {
-    let node: TreeNode = { index: 2 * this.#blocks, size, hash: leaf }
+    let node: MerkleNode = { index: 2 * this.#blocks, size, hash: leaf }
     this.#blocks += 1
     this.#bytes += size
     for (let k = this.#blocks; k % 2 === 0; k /= 2) {
       const left = this.#roots.pop()
       assert(left !== undefined, 'an even count has a left neighbour')
-      node = parentOf(left, node)
+      node = merkleParent(left, node)
     }
     this.#roots.push(node)
     return this
@@ -54,7 +54,7 @@ export class CoreHasher {
 }
 
 /** Computes the parent of two sibling nodes. */
-export function parentOf(left: TreeNode, right: TreeNode): TreeNode {
+export function merkleParent(left: MerkleNode, right: MerkleNode): MerkleNode {
   const size = left.size + right.size
   const index = (left.index + right.index) / 2
   return { index, size, hash: hash([Uint8Array.of(1), u64(size), left.hash, right.hash]) }

@@ -18,7 +18,7 @@ export const encoderId = 1
 /** 0 raw, 1 brotli. */
 export type Codec = 0 | 1
 
-export interface Packed {
+export interface Compressed {
   readonly codec: Codec
   readonly bytes: Bytes
 }
@@ -35,10 +35,10 @@ async function runZlib(coder: ZlibFunction, bytes: Bytes, options: BrotliOptions
 }
 
 /** Compresses with brotli if that saves at least 3%; otherwise returns the input. */
-export type Encode = (raw: Bytes) => Promise<Packed>
+export type Compressor = (raw: Bytes) => Promise<Compressed>
 
 /** Compresses on the thread pool, without blocking the event loop. */
-export async function packBytes(raw: Bytes): Promise<Packed> {
+export async function compress(raw: Bytes): Promise<Compressed> {
   return chooseCodec(raw, await runZlib(brotliCompress, raw, optionsFor(raw)))
 }
 
@@ -46,7 +46,7 @@ export async function packBytes(raw: Bytes): Promise<Packed> {
  * Same output as `compress`, computed on the calling thread. Meant for workers: it uses about 20%
  * less CPU, because brotli's tables stay in cache, and it inherits the thread's priority.
  */
-export async function packBytesHere(raw: Bytes): Promise<Packed> {
+export async function compressOnThisThread(raw: Bytes): Promise<Compressed> {
   return await Promise.resolve(chooseCodec(raw, brotliCompressSync(raw, optionsFor(raw))))
 }
 
@@ -61,7 +61,7 @@ function optionsFor(raw: Bytes): BrotliOptions {
   return { params, chunkSize: Math.max(64, raw.byteLength) }
 }
 
-function chooseCodec(raw: Bytes, out: Bytes): Packed {
+function chooseCodec(raw: Bytes, out: Bytes): Compressed {
   const savesEnough = 100 * out.byteLength <= 97 * raw.byteLength
   return savesEnough ? { codec: 1, bytes: out } : { codec: 0, bytes: raw }
 }
@@ -70,7 +70,7 @@ function chooseCodec(raw: Bytes, out: Bytes): Packed {
  * Decompresses to exactly `rawSize` bytes or throws `LENGTH_EXCEEDED`. The output is capped in
  * advance, because 421 bytes can expand to 256 MiB (S32). `label` names the data in errors.
  */
-export async function unpackBytes(
+export async function decompress(
   packed: Bytes,
   codec: Codec,
   rawSize: number,

@@ -2,7 +2,7 @@ import ignore from 'ignore'
 import { alloc } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
-import { mendCharacter, slipText, typedText } from '../base/typed.ts'
+import { lookAlikeHint, formatParseError, decodeUserText } from '../base/typed.ts'
 import { MIB } from '../base/units.ts'
 
 const ignoreFile = '.otaignore'
@@ -56,15 +56,15 @@ async function readIgnoreFile(disk: Disk, path: string): Promise<readonly string
   if (stat.type !== 'file' || stat.size > MIB) {
     throw new OtaError('BAD_TREE', `${ignoreFile} must be a regular file of at most 1 MiB`)
   }
-  const text = typedText((await disk.read(path)) ?? alloc(0))
+  const text = decodeUserText((await disk.read(path)) ?? alloc(0))
   if (typeof text !== 'string') {
-    throw new OtaError('BAD_TREE', `${ignoreFile}, ${slipText(text)}`, { hint: text.hint })
+    throw new OtaError('BAD_TREE', `${ignoreFile}, ${formatParseError(text)}`, { hint: text.hint })
   }
   const lines = text.split('\n')
   for (const [index, line] of lines.entries()) {
     const invisible = /^[^#]*?(\p{Cf})/u.exec(line.trim())?.[1]
     if (invisible === undefined) continue
-    throw new OtaError('BAD_TREE', `${ignoreFile}, line ${index + 1}: ${mendCharacter(invisible)}`)
+    throw new OtaError('BAD_TREE', `${ignoreFile}, line ${index + 1}: ${lookAlikeHint(invisible)}`)
   }
   return lines
 }

@@ -4,10 +4,10 @@ import { OtaError } from '../base/errors.ts'
 import { headBytesMax, manifestBytesMax } from '../base/limits.ts'
 import { KIB } from '../base/units.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { encoderId, unpackBytes, type Codec, type Packed } from './encoder.ts'
-import { bytesOf, decodeManifest, treeDigest, type Manifest } from './manifest.ts'
-import { sequenceOf, type Sequence } from './sequence.ts'
-import { decodeTable, encodeTable, type Chunk } from './table.ts'
+import { encoderId, decompress, type Codec, type Compressed } from './encoder.ts'
+import { totalFileBytes, decodeManifest, treeDigest, type Manifest } from './manifest.ts'
+import { buildContentSequence, type ContentSequence } from './sequence.ts'
+import { decodeChunkTable, encodeChunkTable, type Chunk } from './table.ts'
 import { ByteReader, ByteWriter } from './varint.ts'
 
 /** Block size of the head. The last block may be shorter. */
@@ -17,10 +17,10 @@ const prefixBytesMax = 4 + 2 + 4 * 8
 const magic = fromText('OTC1')
 
 /** Lists the files of a tree and how to assemble them from chunks. */
-export interface Head {
+export interface TreeHead {
   readonly manifest: Manifest
   readonly manifestBytes: Bytes
-  readonly sequence: Sequence
+  readonly sequence: ContentSequence
   /** In order of first use; chunk i is block `blocks + i` of the core. */
   readonly chunks: readonly Chunk[]
   /** Chunk indices. Concatenating these chunks gives the content sequence. */
@@ -41,11 +41,11 @@ interface Prefix {
 }
 
 export function encodeHead(
-  manifest: { readonly raw: number; readonly packed: Packed },
+  manifest: { readonly raw: number; readonly packed: Compressed },
   chunks: readonly Chunk[],
   order: readonly number[]
 ): Bytes {
-  const table = encodeTable(chunks, order)
+  const table = encodeChunkTable(chunks, order)
   const bytes = new ByteWriter()
     .bytes(magic)
     .u8(encoderId)
@@ -82,7 +82,7 @@ export function headBlocks(head: Bytes): Bytes[] {
 export async function readHead(
   artifact: Artifact,
   readBlock: (index: number) => Promise<Bytes>
-): Promise<Head> {
+): Promise<TreeHead> {
   const parts: Bytes[] = [await readBlock(0)]
   const first = parts[0] ?? new Uint8Array(0)
   const prefix = decodePrefix(first, artifact)
@@ -117,26 +117,26 @@ function checkLengths(artifact: Artifact, headBytes: number, blocks: number): vo
 
 function decodePrefix(block: Bytes, artifact: Artifact): Prefix {
   const reader = new ByteReader(block.subarray(0, prefixBytesMax), 'the head')
-  if (!equal(reader.bytes(4), magic)) throw reader.broken('does not begin with "OTC1"')
+  if (!equal(reader.bytes(4), magic)) throw reader.error('does not begin with "OTC1"')
   const encoder = reader.u8()
   if (encoder !== encoderId) {
     const message = `the tree core uses encoder ${encoder}; only ${encoderId} is supported`
     throw new OtaError('UNSUPPORTED', message, { facts: { encoder } })
   }
   const codec = reader.u8()
-  if (codec !== 0 && codec !== 1) throw reader.broken(`has the unknown codec ${codec}`)
+  if (codec !== 0 && codec !== 1) throw reader.error(`has the unknown codec ${codec}`)
   const manifestRaw = reader.varint()
   const manifestPacked = reader.varint(headBytesMax)
   const tableBytes = reader.varint(headBytesMax)
   const chunkCount = reader.varint(artifact.tree.blocks)
   if (codec === 0 && manifestRaw !== manifestPacked) {
-    throw reader.broken('declares two different lengths for an uncompressed manifest')
+    throw reader.error('declares two different lengths for an uncompressed manifest')
   }
-  return { codec, manifestRaw, manifestPacked, tableBytes, chunkCount, size: reader.at }
+  return { codec, manifestRaw, manifestPacked, tableBytes, chunkCount, size: reader.offset }
 }
 
 /** Decodes a complete head. Throws the same errors as `readHead`. */
-export async function decodeHead(bytes: Bytes, artifact: Artifact): Promise<Head> {
+export async function decodeHead(bytes: Bytes, artifact: Artifact): Promise<TreeHead> {
   const prefix = decodePrefix(bytes, artifact)
   const total = prefix.size + prefix.manifestPacked + prefix.tableBytes
   const blocks = Math.ceil(total / headBlockBytes)
@@ -150,9 +150,9 @@ export async function decodeHead(bytes: Bytes, artifact: Artifact): Promise<Head
   // The manifest matches the signed digest (S43). Now check the tree rules (S33).
   const manifest = decodeManifest(manifestBytes, artifact.platform)
   checkTotals(manifest, artifact)
-  const sequence = sequenceOf(manifest)
+  const sequence = buildContentSequence(manifest)
   const table = bytes.subarray(prefix.size + prefix.manifestPacked)
-  const { chunks, order } = decodeTable(table, prefix.chunkCount, sequence.size)
+  const { chunks, order } = decodeChunkTable(table, prefix.chunkCount, sequence.size)
   return { manifest, manifestBytes, sequence, chunks, order, blocks, bytes: total }
 }
 
@@ -162,7 +162,7 @@ async function unpackManifest(packed: Bytes, prefix: Prefix, artifact: Artifact)
     const message = `the manifest declares ${prefix.manifestRaw} bytes, too many for its entries`
     throw new OtaError('LENGTH_EXCEEDED', message, { facts })
   }
-  const raw = await unpackBytes(packed, prefix.codec, prefix.manifestRaw, 'the manifest')
+  const raw = await decompress(packed, prefix.codec, prefix.manifestRaw, 'the manifest')
   if (!equal(treeDigest(raw), artifact.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', 'the manifest does not match the signed tree digest')
   }
@@ -175,7 +175,7 @@ function manifestRawMax(artifact: Artifact): number {
 }
 
 function checkTotals(manifest: Manifest, artifact: Artifact): void {
-  const [entries, bytes] = [manifest.entries.length, bytesOf(manifest)]
+  const [entries, bytes] = [manifest.entries.length, totalFileBytes(manifest)]
   if (entries !== artifact.entries || bytes !== artifact.bytes) {
     const facts = { entries, bytes, signedEntries: artifact.entries, signedBytes: artifact.bytes }
     const message = `the tree has ${entries} entries and ${bytes} bytes, not the signed totals`

@@ -5,7 +5,7 @@
 const maxConcurrency = 3
 
 /** Runs a few tasks concurrently. `start` applies back-pressure, which bounds memory use. */
-export class Lanes {
+export class TaskPool {
   readonly #running = new Set<Promise<void>>()
   #failure: { readonly error: unknown } | null = null
 
@@ -46,11 +46,11 @@ export class Lanes {
 /**
  * Runs `task` on each item, a few at a time. Throws the first failure once all tasks have ended.
  */
-export async function inLanes<T>(
+export async function forEachConcurrent<T>(
   items: Iterable<T>,
   task: (item: T) => Promise<void>
 ): Promise<void> {
-  const pool = new Lanes()
+  const pool = new TaskPool()
   try {
     for (const item of items) await pool.start(async () => await task(item))
     await pool.end()

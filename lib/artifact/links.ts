@@ -1,20 +1,20 @@
 /** Validates the symbolic links of a release tree. */
 import { fromText } from '../base/bytes.ts'
 import { pathBytesMax } from '../base/limits.ts'
-import { badPath, foldersOf } from './paths.ts'
+import { badPath, ancestorFolders } from './paths.ts'
 
 /** Maximum length of a chain of links. */
 const maxHops = 8
 
 /** The type of every path in a tree, including implied folders. */
-export type Names = ReadonlyMap<string, 'file' | 'link' | 'folder'>
+export type PathTypes = ReadonlyMap<string, 'file' | 'link' | 'folder'>
 
 /**
  * Resolves a link to a path relative to the tree root. Throws `BAD_TREE` unless the target is zero
  * or more `../` followed by plain components and refers to an existing path below the root (S33;
  * see tar-fs CVE-2024-12905 and node-tar CVE-2026-24842).
  */
-function resolveLink(path: string, target: string, pathTypes: Names): string {
+function resolveLink(path: string, target: string, pathTypes: PathTypes): string {
   if (target === '' || fromText(target).byteLength > pathBytesMax) {
     throw badPath(path, `is a link whose target is empty or longer than ${pathBytesMax} bytes`)
   }
@@ -34,7 +34,7 @@ function resolveLink(path: string, target: string, pathTypes: Names): string {
     throw badPath(path, `${linkTo(target)}, which is not in the tree`)
   }
   // Reject intermediate links: the kernel does not resolve `link/..` lexically.
-  for (const ancestor of foldersOf(resolved)) {
+  for (const ancestor of ancestorFolders(resolved)) {
     if (pathTypes.get(ancestor) === 'link') throw badPath(path, `is a link through the link "${ancestor}"`)
   }
   return resolved
@@ -47,7 +47,7 @@ function linkTo(target: string): string {
 }
 
 /** Throws `BAD_TREE` if a link is invalid or a chain is longer than eight hops. */
-export function checkLinks(links: ReadonlyMap<string, string>, pathTypes: Names): void {
+export function checkSymlinks(links: ReadonlyMap<string, string>, pathTypes: PathTypes): void {
   const targets = new Map<string, string>()
   for (const [path, target] of links) targets.set(path, resolveLink(path, target, pathTypes))
   for (const path of links.keys()) {

@@ -3,12 +3,12 @@ import { isOtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { hash } from '../trust/hash.ts'
 import { scanTree } from './scan.ts'
-import { cutTree, readSequence, sequenceOf, type Sequence } from './sequence.ts'
+import { chunkTree, readSequence, buildContentSequence, type ContentSequence } from './sequence.ts'
 import type { Chunk } from './table.ts'
 
 interface LocalTree {
   readonly folder: string
-  readonly sequence: Sequence
+  readonly sequence: ContentSequence
 }
 
 interface ChunkLocation {
@@ -26,7 +26,7 @@ export interface LocalFile {
  * Indexes the files and chunks of local trees by hash so they can be reused. Chunks match on only
  * eight bytes of hash, so callers must verify the hash of the assembled file.
  */
-export class LocalTrees {
+export class LocalTreeIndex {
   readonly #disk: Disk
   readonly #trees: LocalTree[] = []
   readonly #contents = new Map<string, LocalFile>()
@@ -37,8 +37,8 @@ export class LocalTrees {
   }
 
   /** Hashes every file in `folders`. Skips missing or invalid folders, since reuse is optional. */
-  static async open(disk: Disk, folders: readonly string[]): Promise<LocalTrees> {
-    const trees = new LocalTrees(disk)
+  static async open(disk: Disk, folders: readonly string[]): Promise<LocalTreeIndex> {
+    const trees = new LocalTreeIndex(disk)
     for (const folder of folders) await trees.#add(folder)
     return trees
   }
@@ -46,7 +46,7 @@ export class LocalTrees {
   async #add(folder: string): Promise<void> {
     const manifest = await nullIfUnusable(scanTree(this.#disk, folder))
     if (manifest === null) return
-    this.#trees.push({ folder, sequence: sequenceOf(manifest) })
+    this.#trees.push({ folder, sequence: buildContentSequence(manifest) })
     for (const entry of manifest.entries) {
       if (entry.tag !== 'file') continue
       const file = { path: `${folder}/${entry.path}`, size: entry.size }
@@ -54,12 +54,12 @@ export class LocalTrees {
     }
   }
 
-  content(contentHash: Bytes): LocalFile | null {
+  findFile(contentHash: Bytes): LocalFile | null {
     return this.#contents.get(toHex(contentHash)) ?? null
   }
 
   /** Chunks the local trees as a publisher would. Call before `has` or `readChunk`. */
-  async cut(): Promise<void> {
+  async indexChunks(): Promise<void> {
     if (this.#chunks !== null) return
     this.#chunks = new Map()
     for (const tree of this.#trees) await nullIfUnusable(this.#indexTree(tree, this.#chunks))
@@ -68,7 +68,7 @@ export class LocalTrees {
   async #indexTree(tree: LocalTree, chunks: Map<string, ChunkLocation>): Promise<void> {
     const { folder, sequence } = tree
     // No need to verify here: files assembled from these chunks are hashed later.
-    const pieces = cutTree(this.#disk, folder, sequence, { isChecked: false })
+    const pieces = chunkTree(this.#disk, folder, sequence, { isChecked: false })
     for await (const { start, raw } of pieces) {
       chunks.set(chunkKey(raw.byteLength, hash([raw])), { tree, start })
     }

@@ -4,8 +4,8 @@ import { OtaError } from '../base/errors.ts'
 import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
 import { GIB } from '../base/units.ts'
 import { hash } from '../trust/hash.ts'
-import { checkLinks } from './links.ts'
-import { badPath, checkPath, fold, foldersOf, pathFromBytes } from './paths.ts'
+import { checkSymlinks } from './links.ts'
+import { badPath, checkPath, foldPathCase, ancestorFolders, pathFromBytes } from './paths.ts'
 import { ByteReader, ByteWriter } from './varint.ts'
 
 export type TreeEntry =
@@ -37,14 +37,14 @@ export function treeDigest(manifestBytes: Bytes): Bytes {
 }
 
 /** Sum of all file sizes. A release signs this as `bytes`. */
-export function bytesOf(manifest: Manifest): number {
+export function totalFileBytes(manifest: Manifest): number {
   let sum = 0
   for (const entry of manifest.entries) if (entry.tag === 'file') sum += entry.size
   return sum
 }
 
 /** Whether two trees are identical apart from the entries at `paths`. */
-export function sameBut(left: Manifest, right: Manifest, paths: readonly string[]): boolean {
+export function manifestsEqualExcept(left: Manifest, right: Manifest, paths: readonly string[]): boolean {
   const [a, b] = [left, right].map(({ entries }) =>
     entries.filter(({ path }) => !paths.includes(path)).toSorted(byPath)
   )
@@ -100,8 +100,8 @@ export function encodeManifest(manifest: Manifest, platform = ''): Bytes {
  */
 export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
   const reader = new ByteReader(bytes, 'the manifest')
-  if (bytes.byteLength > manifestBytesMax) throw reader.broken('is too long')
-  if (!equal(reader.bytes(4), magic)) throw reader.broken('does not begin with "OTAM"')
+  if (bytes.byteLength > manifestBytesMax) throw reader.error('is too long')
+  if (!equal(reader.bytes(4), magic)) throw reader.error('does not begin with "OTAM"')
   const [foundVersion, foundAlg] = [reader.u8(), reader.u8()]
   if (foundVersion !== version || foundAlg !== hashAlg) {
     const message = `the manifest has version ${foundVersion} and hash ${foundAlg}, not 1 and 1`
@@ -155,7 +155,7 @@ function checkTree(entries: readonly TreeEntry[], platform: string): void {
   for (const entry of entries) {
     checkPath(entry.path, platform)
     const folder = entry.path.slice(0, entry.path.lastIndexOf('/') + 1)
-    if (folder !== lastFolder) for (const parent of foldersOf(entry.path)) addImpliedFolder(parent)
+    if (folder !== lastFolder) for (const parent of ancestorFolders(entry.path)) addImpliedFolder(parent)
     lastFolder = folder
     registerPath(entry.path)
     names.set(entry.path, entry.tag)
@@ -165,11 +165,11 @@ function checkTree(entries: readonly TreeEntry[], platform: string): void {
     }
   }
   // Listed folders are known to be empty here: a child would have failed in `addImpliedFolder`.
-  checkLinks(links, names)
+  checkSymlinks(links, names)
 
   /** Records a path. Throws if it collides with another one after case folding. */
   function registerPath(path: string): void {
-    const key = fold(path)
+    const key = foldPathCase(path)
     const collision = folded.get(key)
     if (collision !== undefined) {
       const message = `and ${JSON.stringify(collision)} are the same name on some file systems`

@@ -7,10 +7,10 @@ import { encodeManifest, treeDigest, type Manifest, type TreeEntry } from './man
 import { badPath } from './paths.ts'
 import { scanTree } from './scan.ts'
 import { readExactly } from './sequence.ts'
-import { makeFolders, makeLinks, modeOf, openStage, pieceBytes, sealStage } from './stage.ts'
+import { makeFolders, makeLinks, installedFileMode, prepareStagingFolder, writeBufferBytes, sealStagingFolder } from './stage.ts'
 
 /** The expected artifact and the destination folder, which is removed on error. */
-export interface Copying {
+export interface CopyTreeOptions {
   readonly artifact: Artifact
   readonly into: string
 }
@@ -24,13 +24,13 @@ export interface Copying {
 export async function copyTree(
   disk: Disk,
   from: string,
-  { artifact, into }: Copying
+  { artifact, into }: CopyTreeOptions
 ): Promise<void> {
   await checkSize(disk, from, artifact)
   const manifest = await scanTree(disk, from)
   const digest = treeDigest(encodeManifest(manifest, artifact.platform))
   if (!equal(digest, artifact.treeDigest)) throw badPath(from, 'is not the signed tree')
-  await openStage(disk, into, artifact)
+  await prepareStagingFolder(disk, into, artifact)
   try {
     await writeTree(disk, { from, into }, manifest)
   } catch (error) {
@@ -53,7 +53,7 @@ async function writeTree(
     if (!equal(hash, entry.hash)) throw badPath(`${from}/${entry.path}`, 'changed while it was read')
   }
   await makeLinks(disk, into, entries)
-  await sealStage(disk, into, entries)
+  await sealStagingFolder(disk, into, entries)
 }
 
 type FileEntry = Extract<TreeEntry, { readonly tag: 'file' }>
@@ -65,12 +65,12 @@ async function copyFile(
 ): Promise<Bytes> {
   const hasher = new Hasher()
   await disk.create(at, alloc(0), 0o600)
-  for (let offset = 0; offset < entry.size; offset += pieceBytes) {
-    const piece = await readExactly(disk, from, offset, Math.min(pieceBytes, entry.size - offset))
+  for (let offset = 0; offset < entry.size; offset += writeBufferBytes) {
+    const piece = await readExactly(disk, from, offset, Math.min(writeBufferBytes, entry.size - offset))
     hasher.update(piece)
     await disk.append(at, piece)
   }
-  await disk.chmod(at, modeOf(entry))
+  await disk.chmod(at, installedFileMode(entry))
   return hasher.final()
 }
 

@@ -5,11 +5,11 @@ import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 import { CoreHasher, leafHash } from './corekey.ts'
-import { packBytes, type Encode } from './encoder.ts'
+import { compress, type Compressor } from './encoder.ts'
 import { encodeHead, headBlocks } from './head.ts'
-import { bytesOf, decodeManifest, encodeManifest, treeDigest, type Manifest } from './manifest.ts'
+import { totalFileBytes, decodeManifest, encodeManifest, treeDigest, type Manifest } from './manifest.ts'
 import { scanTree } from './scan.ts'
-import { cutTree, readSequence, sequenceOf, type Sequence } from './sequence.ts'
+import { chunkTree, readSequence, buildContentSequence, type ContentSequence } from './sequence.ts'
 import type { Chunk } from './table.ts'
 
 /** A packed folder: its digest, its core key and lazy access to its blocks. */
@@ -48,10 +48,10 @@ export async function packTree(
   disk: Disk,
   folder: string,
   platform = '',
-  encode: Encode = packBytes
+  encode: Compressor = compress
 ): Promise<Pack> {
   const manifest = canonicalize(await scanTree(disk, folder), platform)
-  const sequence = sequenceOf(manifest.manifest)
+  const sequence = buildContentSequence(manifest.manifest)
   const { leaves, order } = await encodeChunks({ disk, folder, sequence, encode })
   const packed = await encode(manifest.bytes)
   const chunks = leaves.map(({ chunk }) => chunk)
@@ -63,7 +63,7 @@ export async function packTree(
     manifest: manifest.manifest,
     treeDigest: treeDigest(manifest.bytes),
     entries: manifest.manifest.entries.length,
-    bytes: bytesOf(manifest.manifest),
+    bytes: totalFileBytes(manifest.manifest),
     core: hasher.core(),
     head,
     blockSizes: [
@@ -82,8 +82,8 @@ function canonicalize(manifest: Manifest, platform: string): { manifest: Manifes
 interface PackSource {
   readonly disk: Disk
   readonly folder: string
-  readonly sequence: Sequence
-  readonly encode: Encode
+  readonly sequence: ContentSequence
+  readonly encode: Compressor
 }
 
 async function encodeChunks({
@@ -95,7 +95,7 @@ async function encodeChunks({
   const leaves: Leaf[] = []
   const order: number[] = []
   const indexByHash = new Map<string, number>()
-  for await (const { start, raw } of cutTree(disk, folder, sequence)) {
+  for await (const { start, raw } of chunkTree(disk, folder, sequence)) {
     const id = hash([raw])
     const existingIndex = indexByHash.get(toHex(id))
     order.push(existingIndex ?? leaves.length)

@@ -77,13 +77,13 @@ function checkPart(path: string, part: string, isAscii: boolean): void {
  * Case-folds a path so that names a file system may treat as equal compare equal. Upper-casing
  * first makes ß match ss (node-tar CVE-2026-23950).
  */
-export function fold(path: string): string {
+export function foldPathCase(path: string): string {
   if (printableAscii.test(path)) return path.toLowerCase()
   return path.normalize('NFC').toUpperCase().toLowerCase().normalize('NFC')
 }
 
 /** Outermost first: `a/b/c` gives `a` and `a/b`. */
-export function foldersOf(path: string): string[] {
+export function ancestorFolders(path: string): string[] {
   const folders: string[] = []
   for (let slash = path.indexOf('/'); slash !== -1; slash = path.indexOf('/', slash + 1)) {
     folders.push(path.slice(0, slash))

@@ -3,38 +3,38 @@
  */
 import { equal, type Bytes } from '../base/bytes.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { blocksOf, type IndexItem, type Place } from './patch/core-index.ts'
+import { routeBlockCount, type PatchIndexItem, type RouteLocation } from './patch/core-index.ts'
 
 /** Overhead of one sparse block on the wire, in bytes: request, proof, bitfield (measured). */
 const blockOverheadBytes = 350
 /** Average stored size of a chunk block, used for estimates before the head is available. */
 const chunkBlockBytes = 24 * 1_024
 /** Longer chains cost more in time than they save in bytes. */
-export const chainMax = 4
+export const maxChainLength = 4
 
 /** A known release: its artifact and the index of its patch core. */
-export interface Step {
+export interface ChainStep {
   readonly artifact: Artifact
-  readonly items: readonly IndexItem[]
+  readonly items: readonly PatchIndexItem[]
 }
 
 /** A way to download a tree, with its cost in bytes on the wire. */
-export type Route = { readonly cost: number } & (
-  | { readonly tag: 'patch'; readonly from: Bytes; readonly place: Place }
+export type DownloadRoute = { readonly cost: number } & (
+  | { readonly tag: 'patch'; readonly from: Bytes; readonly place: RouteLocation }
   /** Patches from a local tree via other releases. The last step produces the requested tree. */
-  | { readonly tag: 'chain'; readonly from: Bytes; readonly steps: readonly Step[] }
+  | { readonly tag: 'chain'; readonly from: Bytes; readonly steps: readonly ChainStep[] }
   | { readonly tag: 'chunks' }
-  | { readonly tag: 'solid'; readonly place: Place }
+  | { readonly tag: 'solid'; readonly place: RouteLocation }
 )
 
 export interface RouteInput {
   readonly artifact: Artifact
   /** The index of the artifact's patch core. Empty if it has none. */
-  readonly items: readonly IndexItem[]
+  readonly items: readonly PatchIndexItem[]
   /** Digests of verified trees on this machine. */
   readonly local: readonly Bytes[]
   /** Other known releases for this platform. */
-  readonly others: readonly Step[]
+  readonly others: readonly ChainStep[]
   /** Largest decoder window allowed on this machine, in bits. */
   readonly lgwinMax: number
 }
@@ -43,23 +43,23 @@ export interface RouteInput {
  * Returns all routes, cheapest first. Ties are ordered patch, chain, chunks, solid. Chunks are
  * always included as the fallback. Deterministic, so similar nodes choose the same route.
  */
-export function routesOf(input: RouteInput): readonly Route[] {
-  const routes: Route[] = [...patchRoutes(input), ...chainRoutes(input), chunkRoute(input), ...solidRoutes(input)]
+export function rankRoutes(input: RouteInput): readonly DownloadRoute[] {
+  const routes: DownloadRoute[] = [...patchRoutes(input), ...chainRoutes(input), chunkRoute(input), ...solidRoutes(input)]
   return routes
     .map((route, index) => ({ route, index }))
     .toSorted((a, b) => a.route.cost - b.route.cost || a.index - b.index)
     .map(({ route }) => route)
 }
 
-function patchRoutes({ items, local, lgwinMax }: RouteInput): readonly Route[] {
-  return items.flatMap((item): Route[] => {
+function patchRoutes({ items, local, lgwinMax }: RouteInput): readonly DownloadRoute[] {
+  return items.flatMap((item): DownloadRoute[] => {
     if (item.kind !== 'patch' || item.place.lgwin > lgwinMax || !includesDigest(local, item.from)) return []
     return [{ tag: 'patch', from: item.from, place: item.place, cost: wireCost(item.place) }]
   })
 }
 
-function solidRoutes({ items, lgwinMax }: RouteInput): readonly Route[] {
-  return items.flatMap((item): Route[] =>
+function solidRoutes({ items, lgwinMax }: RouteInput): readonly DownloadRoute[] {
+  return items.flatMap((item): DownloadRoute[] =>
     item.kind === 'solid' && item.place.lgwin <= lgwinMax
       ? [{ tag: 'solid', place: item.place, cost: wireCost(item.place) }]
       : []
@@ -67,7 +67,7 @@ function solidRoutes({ items, lgwinMax }: RouteInput): readonly Route[] {
 }
 
 /** Uses the index's estimate if it lists a local base, otherwise the size of the whole core. */
-function chunkRoute({ artifact, items, local }: RouteInput): Route {
+function chunkRoute({ artifact, items, local }: RouteInput): DownloadRoute {
   const estimates = items.flatMap((item) =>
     item.kind !== 'solid' && includesDigest(local, item.from) ? [item.chunkBytes] : []
   )
@@ -77,17 +77,17 @@ function chunkRoute({ artifact, items, local }: RouteInput): Route {
 }
 
 interface Path {
-  readonly steps: readonly Step[]
+  readonly steps: readonly ChainStep[]
   readonly cost: number
 }
 
 /** The cheapest chain of two to four patches that starts from a local tree. */
-function chainRoutes({ artifact, items, local, others, lgwinMax }: RouteInput): readonly Route[] {
+function chainRoutes({ artifact, items, local, others, lgwinMax }: RouteInput): readonly DownloadRoute[] {
   let frontier: { readonly from: Bytes; readonly path: Path }[] = [
     { from: artifact.treeDigest, path: { steps: [{ artifact, items }], cost: 0 } }
   ]
-  const candidates: Route[] = []
-  for (let length = 1; length <= chainMax; length += 1) {
+  const candidates: DownloadRoute[] = []
+  for (let length = 1; length <= maxChainLength; length += 1) {
     const next: typeof frontier = []
     for (const { path } of frontier) {
       const [first] = path.steps
@@ -109,8 +109,8 @@ function chainRoutes({ artifact, items, local, others, lgwinMax }: RouteInput): 
   return best === undefined ? [] : [best]
 }
 
-function wireCost({ bytes }: Place): number {
-  return bytes + blocksOf(bytes) * blockOverheadBytes
+function wireCost({ bytes }: RouteLocation): number {
+  return bytes + routeBlockCount(bytes) * blockOverheadBytes
 }
 
 function includesDigest(digests: readonly Bytes[], digest: Bytes): boolean {

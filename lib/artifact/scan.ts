@@ -5,10 +5,10 @@ import { fileBytesMax, pathDepthMax, treeEntriesMax } from '../base/limits.ts'
 import { GIB, MIB } from '../base/units.ts'
 import type { Disk, Stat } from '../base/ports.ts'
 import { Hasher } from '../trust/hash.ts'
-import { Lanes } from './lanes.ts'
+import { TaskPool } from './lanes.ts'
 import type { Manifest, TreeEntry } from './manifest.ts'
 import { badPath } from './paths.ts'
-import { fill } from './sequence.ts'
+import { readInto } from './sequence.ts'
 
 /** Read buffer size, so that large files are never fully in memory. */
 const bufferBytes = MIB
@@ -23,12 +23,12 @@ const ownerExec = 0o100
 export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
   const root = await disk.stat(folder)
   if (root === null || root.type !== 'folder') throw badPath(folder, 'is not a folder')
-  const walk: Walk = { disk, folder, entries: [], lanes: new Lanes(), windows: [] }
+  const walk: Walk = { disk, folder, entries: [], pool: new TaskPool(), buffers: [] }
   try {
     await scanFolder(walk, '')
-    await walk.lanes.end()
+    await walk.pool.end()
   } finally {
-    await walk.lanes.settle()
+    await walk.pool.settle()
   }
   return { entries: sortEntries(walk.entries) }
 }
@@ -46,9 +46,9 @@ interface Walk {
   readonly folder: string
   readonly entries: TreeEntry[]
   /** Hashes files concurrently, so entries are appended in completion order. */
-  readonly lanes: Lanes
+  readonly pool: TaskPool
   /** Idle read buffers. Allocating one per file would take as long as reading the file. */
-  readonly windows: Bytes[]
+  readonly buffers: Bytes[]
 }
 
 async function scanFolder(walk: Walk, path: string): Promise<void> {
@@ -72,10 +72,10 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
   switch (stat.type) {
     case 'file':
       checkFile(path, stat)
-      await walk.lanes.start(async () => {
-        const buffer = walk.windows.pop() ?? alloc(bufferBytes)
+      await walk.pool.start(async () => {
+        const buffer = walk.buffers.pop() ?? alloc(bufferBytes)
         const fileHash = await hashFile(disk, fullPath, stat.size, buffer)
-        walk.windows.push(buffer)
+        walk.buffers.push(buffer)
         const exec = (stat.mode & ownerExec) !== 0
         entries.push({ tag: 'file', path, exec, size: stat.size, hash: fileHash })
       })
@@ -111,7 +111,7 @@ export async function hashFile(
   const hasher = new Hasher()
   for (let offset = 0; offset < size; offset += buffer.byteLength) {
     const part = buffer.subarray(0, size - offset)
-    await fill(disk, path, offset, part)
+    await readInto(disk, path, offset, part)
     hasher.update(part)
   }
   return hasher.final()

@@ -9,11 +9,11 @@ import { chunkBytesMax } from '../base/limits.ts'
 import { MIB } from '../base/units.ts'
 import type { Disk } from '../base/ports.ts'
 import { hash, Hasher } from '../trust/hash.ts'
-import { closesGroup, cut, groupedBelow } from './chunk.ts'
+import { closesGroup, nextChunkSize, groupedBelow } from './chunk.ts'
 import type { Manifest } from './manifest.ts'
 
 /** A distinct, non-empty file content. */
-export interface Content {
+export interface FileContent {
   /** The first path with this content. */
   readonly path: string
   readonly size: number
@@ -22,12 +22,12 @@ export interface Content {
   readonly start: number
 }
 
-export interface Sequence {
-  readonly contents: readonly Content[]
+export interface ContentSequence {
+  readonly contents: readonly FileContent[]
   readonly size: number
 }
 
-export interface Piece {
+export interface RawChunk {
   /** Offset in the sequence. */
   readonly start: number
   readonly raw: Bytes
@@ -35,9 +35,9 @@ export interface Piece {
 
 const windowBytes = MIB
 
-export function sequenceOf(manifest: Manifest): Sequence {
+export function buildContentSequence(manifest: Manifest): ContentSequence {
   const seen = new Set<string>()
-  const contents: Content[] = []
+  const contents: FileContent[] = []
   let size = 0
   for (const entry of manifest.entries) {
     if (entry.tag !== 'file' || entry.size === 0) continue
@@ -54,7 +54,7 @@ export function sequenceOf(manifest: Manifest): Sequence {
 export async function readSequence(
   disk: Disk,
   folder: string,
-  sequence: Sequence,
+  sequence: ContentSequence,
   range: { readonly start: number; readonly size: number }
 ): Promise<Bytes> {
   const raw = alloc(range.size)
@@ -65,14 +65,14 @@ export async function readSequence(
     assert(content !== undefined, 'a range lies inside its sequence')
     const next = Math.min(content.start + content.size, end)
     const part = raw.subarray(position - range.start, next - range.start)
-    await fill(disk, `${folder}/${content.path}`, position - content.start, part)
+    await readInto(disk, `${folder}/${content.path}`, position - content.start, part)
     position = next
   }
   return raw
 }
 
 /** Binary search for the content that contains `position`. */
-function contentAt(sequence: Sequence, position: number): number {
+function contentAt(sequence: ContentSequence, position: number): number {
   let low = 0
   let high = sequence.contents.length - 1
   while (low < high) {
@@ -88,14 +88,14 @@ function contentAt(sequence: Sequence, position: number): number {
  * the next is requested. Throws `HASH_MISMATCH` if a file no longer matches the manifest. Callers
  * that verify the end result can disable that check with `isChecked`.
  */
-export async function* cutTree(
+export async function* chunkTree(
   disk: Disk,
   folder: string,
-  sequence: Sequence,
+  sequence: ContentSequence,
   { isChecked = true } = {}
-): AsyncGenerator<Piece> {
+): AsyncGenerator<RawChunk> {
   const tree = { disk, folder, isChecked, window: alloc(windowBytes) }
-  let group: Content[] = []
+  let group: FileContent[] = []
   let groupSize = 0
   for (const content of sequence.contents) {
     const isSmall = content.size < groupedBelow
@@ -129,12 +129,12 @@ interface ChunkingContext {
 /** Reads consecutive small files as one chunk. */
 async function readGroup(
   { disk, folder, isChecked, window }: ChunkingContext,
-  group: readonly Content[]
-): Promise<Piece> {
+  group: readonly FileContent[]
+): Promise<RawChunk> {
   let end = 0
   for (const content of group) {
     const part = window.subarray(end, end + content.size)
-    await fill(disk, `${folder}/${content.path}`, 0, part)
+    await readInto(disk, `${folder}/${content.path}`, 0, part)
     if (isChecked) checkContent(content, hash([part]))
     end += content.size
   }
@@ -143,8 +143,8 @@ async function readGroup(
 
 async function* chunkFile(
   { disk, folder, isChecked, window }: ChunkingContext,
-  content: Content
-): AsyncGenerator<Piece> {
+  content: FileContent
+): AsyncGenerator<RawChunk> {
   const path = `${folder}/${content.path}`
   const hasher = isChecked ? new Hasher() : null
   let from = 0
@@ -156,10 +156,10 @@ async function* chunkFile(
       end -= from
       from = 0
       const more = Math.min(windowBytes, remaining) - end
-      await fill(disk, path, done + end, window.subarray(end, end + more))
+      await readInto(disk, path, done + end, window.subarray(end, end + more))
       end += more
     }
-    const size = cut(window.subarray(0, end), from)
+    const size = nextChunkSize(window.subarray(0, end), from)
     const raw = window.subarray(from, from + size)
     hasher?.update(raw)
     yield { start: content.start + done, raw }
@@ -169,7 +169,7 @@ async function* chunkFile(
   if (hasher !== null) checkContent(content, hasher.final())
 }
 
-function checkContent(content: Content, actualHash: Bytes): void {
+function checkContent(content: FileContent, actualHash: Bytes): void {
   if (equal(content.hash, actualHash)) return
   const facts = { path: content.path }
   throw new OtaError('HASH_MISMATCH', `"${content.path}" changed while it was read`, { facts })
@@ -186,7 +186,7 @@ export async function readExactly(
 }
 
 /** Like `readExactly`, but fills an existing buffer. */
-export async function fill(disk: Disk, path: string, offset: number, into: Bytes): Promise<void> {
+export async function readInto(disk: Disk, path: string, offset: number, into: Bytes): Promise<void> {
   const size = into.byteLength
   const bytes = requireLength(path, offset, size, await disk.readAt(path, offset, size, into))
   if (bytes.buffer !== into.buffer) into.set(bytes)

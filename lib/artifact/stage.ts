@@ -5,17 +5,17 @@ import type { Disk } from '../base/ports.ts'
 import { formatSize, MIB } from '../base/units.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { Hasher } from '../trust/hash.ts'
-import { inLanes } from './lanes.ts'
+import { forEachConcurrent } from './lanes.ts'
 import type { TreeEntry } from './manifest.ts'
-import { foldersOf } from './paths.ts'
+import { ancestorFolders } from './paths.ts'
 import { readExactly } from './sequence.ts'
 
 /** Maximum bytes that each task buffers before writing. */
-export const pieceBytes = 4 * MIB
+export const writeBufferBytes = 4 * MIB
 const fileMode = { false: 0o444, true: 0o555 } as const
 
 /** The final, read-only mode of an installed file. */
-export function modeOf(entry: { readonly exec: boolean }): number {
+export function installedFileMode(entry: { readonly exec: boolean }): number {
   return fileMode[`${entry.exec}`]
 }
 
@@ -23,7 +23,7 @@ export function modeOf(entry: { readonly exec: boolean }): number {
  * Checks the destination and creates its parents. Throws `USAGE` if it is not empty and `NO_SPACE`
  * if the tree would take more than half of the free space.
  */
-export async function openStage(disk: Disk, into: string, artifact: Artifact): Promise<void> {
+export async function prepareStagingFolder(disk: Disk, into: string, artifact: Artifact): Promise<void> {
   if ((await disk.list(into)).length > 0) {
     throw new OtaError('USAGE', `"${into}" is not empty`, {
       hint: 'name a folder that does not exist yet'
@@ -67,19 +67,19 @@ export async function makeLinks(
 function allFolders(entries: readonly TreeEntry[]): string[] {
   const folders = new Set<string>()
   for (const entry of entries) {
-    for (const folder of foldersOf(entry.path)) folders.add(folder)
+    for (const folder of ancestorFolders(entry.path)) folders.add(folder)
     if (entry.tag === 'folder') folders.add(entry.path)
   }
   return [...folders]
 }
 
 /** Syncs every folder and makes it read-only. The root stays writable so it can be renamed. */
-export async function sealStage(
+export async function sealStagingFolder(
   disk: Disk,
   into: string,
   entries: readonly TreeEntry[]
 ): Promise<void> {
-  await inLanes(allFolders(entries), async (folder) => {
+  await forEachConcurrent(allFolders(entries), async (folder) => {
     await disk.syncFolder(`${into}/${folder}`)
     await disk.chmod(`${into}/${folder}`, 0o555)
   })
@@ -97,8 +97,8 @@ export async function copyVerified(
   const stat = await disk.stat(destination)
   if (stat?.size === content.size) {
     const hasher = new Hasher()
-    for (let offset = 0; offset < content.size; offset += pieceBytes) {
-      const size = Math.min(pieceBytes, content.size - offset)
+    for (let offset = 0; offset < content.size; offset += writeBufferBytes) {
+      const size = Math.min(writeBufferBytes, content.size - offset)
       hasher.update(await readExactly(disk, destination, offset, size))
     }
     if (equal(hasher.final(), content.hash)) return true

@@ -13,7 +13,7 @@ export interface Chunk {
   readonly hash8: Bytes
 }
 
-export function encodeTable(chunks: readonly Chunk[], order: readonly number[]): Bytes {
+export function encodeChunkTable(chunks: readonly Chunk[], order: readonly number[]): Bytes {
   const out = new ByteWriter()
   for (const chunk of chunks) out.varint(chunk.rawSize * 2 + chunk.codec).bytes(chunk.hash8)
   let seen = 0
@@ -36,19 +36,19 @@ export function encodeTable(chunks: readonly Chunk[], order: readonly number[]):
  * Decodes a table whose chunks must add up to `sequenceSize`. Throws `BAD_TREE` for an invalid
  * chunk size, a forward reference, a non-maximal run, a wrong total or trailing bytes.
  */
-export function decodeTable(
+export function decodeChunkTable(
   bytes: Bytes,
   chunkCount: number,
   sequenceSize: number
 ): { chunks: Chunk[]; order: number[] } {
   const reader = new ByteReader(bytes, 'the chunk table')
   // Each chunk takes at least nine bytes. Reject impossible counts before allocating.
-  if (chunkCount * 9 > bytes.byteLength) throw reader.broken('is too short for its chunks')
+  if (chunkCount * 9 > bytes.byteLength) throw reader.error('is too short for its chunks')
   const chunks: Chunk[] = []
   for (let i = 0; i < chunkCount; i += 1) {
     const encoded = reader.varint(chunkBytesMax * 2 + 1)
     const rawSize = Math.floor(encoded / 2)
-    if (rawSize === 0) throw reader.broken('has an empty chunk')
+    if (rawSize === 0) throw reader.error('has an empty chunk')
     chunks.push({ rawSize, codec: encoded % 2 === 0 ? 0 : 1, hash8: copy(reader.bytes(8)) })
   }
   const order = new OrderReader(reader, chunks, sequenceSize).read()
@@ -75,7 +75,7 @@ class OrderReader {
   read(): number[] {
     while (this.#produced < this.#size) this.#applyOp(this.#reader.varint())
     if (this.#seen !== this.#chunks.length)
-      throw this.#reader.broken('has chunks that no file uses')
+      throw this.#reader.error('has chunks that no file uses')
     return this.order
   }
 
@@ -83,17 +83,17 @@ class OrderReader {
     const value = Math.floor(encoded / 2)
     if (encoded % 2 === 1) {
       if (value >= this.#seen) {
-        throw this.#reader.broken(`uses chunk ${value} again before its first use`)
+        throw this.#reader.error(`uses chunk ${value} again before its first use`)
       }
       this.#appendChunk(value)
       this.#wasRun = false
       return
     }
     if (value === 0 || this.#wasRun) {
-      throw this.#reader.broken('has a run that is empty or not maximal')
+      throw this.#reader.error('has a run that is empty or not maximal')
     }
     if (this.#seen + value > this.#chunks.length) {
-      throw this.#reader.broken('uses more chunks than it has')
+      throw this.#reader.error('uses more chunks than it has')
     }
     for (const end = this.#seen + value; this.#seen < end; this.#seen += 1) this.#appendChunk(this.#seen)
     this.#wasRun = true
@@ -102,7 +102,7 @@ class OrderReader {
   #appendChunk(index: number): void {
     this.#produced += this.#chunks[index]?.rawSize ?? 0
     if (this.#produced > this.#size) {
-      throw this.#reader.broken('exceeds the total size of the files in the manifest')
+      throw this.#reader.error('exceeds the total size of the files in the manifest')
     }
     this.order.push(index)
   }

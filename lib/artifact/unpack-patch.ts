@@ -5,36 +5,36 @@ import { fileBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { Hasher } from '../trust/hash.ts'
-import { Lanes } from './lanes.ts'
+import { TaskPool } from './lanes.ts'
 import { encodeManifest, treeDigest, type Manifest } from './manifest.ts'
-import { applyWindow, isFor } from './patch/apply.ts'
-import { complete, decodeDelta, type NewTree } from './patch/delta-read.ts'
-import type { Desc } from './patch/desc.ts'
+import { applyWindow, matchesDigestPrefix } from './patch/apply.ts'
+import { completeManifest, decodeDelta, type NewTree } from './patch/delta-read.ts'
+import type { StreamDescriptor } from './patch/desc.ts'
 import type { FileEntry } from './patch/delta.ts'
-import { Joined } from './patch/joined.ts'
+import { ConcatenatedFiles } from './patch/joined.ts'
 import {
-  heldBytesMax,
-  heldLiterals,
-  plainLiterals,
+  maxBufferedLiteralBytes,
+  bufferedLiterals,
+  uncompressedLiterals,
   StreamedLiterals,
   type Literals
 } from './patch/literals.ts'
-import { decodePrefix, payloadSize, prefixBytesMax, type PatchPrefix } from './patch/file.ts'
+import { decodePatchHeader, payloadSize, maxPatchHeaderBytes, type PatchHeader } from './patch/file.ts'
 import { badPatch } from './patch/sink.ts'
 import { unpackStream } from './patch/stream-coder.ts'
 import { scanTree } from './scan.ts'
-import { makeFolders, makeLinks, modeOf, openStage, pieceBytes, sealStage } from './stage.ts'
+import { makeFolders, makeLinks, installedFileMode, prepareStagingFolder, writeBufferBytes, sealStagingFolder } from './stage.ts'
 import { verifyTree } from './verify.ts'
 
 /** Random access to a patch. `size` comes from the patch core index. */
-export interface PatchBytes {
+export interface PatchSource {
   readonly size: number
   read(offset: number, size: number): Promise<Bytes>
 }
 
-export interface PatchOptions {
+export interface UnpackPatchOptions {
   readonly artifact: Artifact
-  readonly patch: PatchBytes
+  readonly patch: PatchSource
   /** The base tree, which is verified first. Null for a solid stream. */
   readonly from: { readonly folder: string; readonly treeDigest: Bytes } | null
   /** Must be absent or empty, and on the same disk as the version folders. */
@@ -49,12 +49,12 @@ export interface PatchOptions {
  * Throws `PATCH_FAILED`, `BAD_TREE` or `HASH_MISMATCH` if the patch or base is invalid; the caller
  * should then try another route (S34). Throws `NO_SPACE` and `USAGE` like `unpackTree`.
  */
-export async function unpackPatch(disk: Disk, options: PatchOptions): Promise<Manifest> {
+export async function unpackPatch(disk: Disk, options: UnpackPatchOptions): Promise<Manifest> {
   const { artifact, into, from } = options
   const base = await verifyBase(disk, from)
-  const head = await options.patch.read(0, Math.min(prefixBytesMax, options.patch.size))
-  const header = decodePrefix(head)
-  if (!isFor(header.from, from?.treeDigest ?? null) || !isFor(header.to, artifact.treeDigest)) {
+  const head = await options.patch.read(0, Math.min(maxPatchHeaderBytes, options.patch.size))
+  const header = decodePatchHeader(head)
+  if (!matchesDigestPrefix(header.from, from?.treeDigest ?? null) || !matchesDigestPrefix(header.to, artifact.treeDigest)) {
     throw badPatch('is for another pair of trees')
   }
   if (header.size + payloadSize(header) !== options.patch.size) {
@@ -63,12 +63,12 @@ export async function unpackPatch(disk: Disk, options: PatchOptions): Promise<Ma
   const delta = await readStream(options.patch, header.size, header.delta)
   const tree = decodeDelta(delta, base)
   checkTotals(tree, header, artifact)
-  await openStage(disk, into, artifact)
+  await prepareStagingFolder(disk, into, artifact)
   options.signal?.throwIfAborted()
   try {
-    const unpacker = new PatchUnpacker(disk, options, { base, prefix: header, tree })
+    const unpacker = new PatchUnpacker(disk, options, { base, header, tree })
     const manifest = await unpacker.run()
-    await sealStage(disk, into, manifest.entries)
+    await sealStagingFolder(disk, into, manifest.entries)
     return manifest
   } catch (error) {
     await disk.remove(into)
@@ -77,7 +77,7 @@ export async function unpackPatch(disk: Disk, options: PatchOptions): Promise<Ma
 }
 
 /** Rehashes the base, since a damaged file would corrupt the result. */
-async function verifyBase(disk: Disk, from: PatchOptions['from']): Promise<Manifest> {
+async function verifyBase(disk: Disk, from: UnpackPatchOptions['from']): Promise<Manifest> {
   if (from === null) return { entries: [] }
   const scanned = await scanTree(disk, from.folder)
   if (equal(treeDigest(encodeManifest(scanned)), from.treeDigest)) return scanned
@@ -87,7 +87,7 @@ async function verifyBase(disk: Disk, from: PatchOptions['from']): Promise<Manif
 /** Checks the signed sizes and counts before anything is written (S33). */
 function checkTotals(
   { entries, sizes, sources }: NewTree,
-  header: PatchPrefix,
+  header: PatchHeader,
   artifact: Artifact
 ) {
   const target = sizes.reduce((sum, size) => sum + size, 0)
@@ -105,62 +105,62 @@ function entrySize(item: NewTree['entries'][number], sizes: readonly number[]): 
   return item.entry.tag === 'file' ? item.entry.size : 0
 }
 
-async function readStream(patch: PatchBytes, offset: number, desc: Desc): Promise<Bytes> {
+async function readStream(patch: PatchSource, offset: number, desc: StreamDescriptor): Promise<Bytes> {
   return await unpackStream(await patch.read(offset, desc.packedSize), desc)
 }
 
 /** Long literals are streamed: in a solid stream they make up the entire tree. */
 async function openLiterals(
-  patch: PatchBytes,
+  patch: PatchSource,
   offset: number,
-  desc: Desc
+  desc: StreamDescriptor
 ): Promise<Literals & { readonly close?: () => void }> {
-  if (desc.rawSize <= heldBytesMax) return heldLiterals(await readStream(patch, offset, desc))
+  if (desc.rawSize <= maxBufferedLiteralBytes) return bufferedLiterals(await readStream(patch, offset, desc))
   const read = async (at: number, size: number): Promise<Bytes> =>
     await patch.read(offset + at, size)
-  return desc.codec === 0 ? plainLiterals(read, desc.rawSize) : new StreamedLiterals(read, desc)
+  return desc.codec === 0 ? uncompressedLiterals(read, desc.rawSize) : new StreamedLiterals(read, desc)
 }
 
 interface DecodedPatch {
   readonly base: Manifest
-  readonly prefix: PatchPrefix
+  readonly header: PatchHeader
   readonly tree: NewTree
 }
 
 /** A target file being written through a buffer. */
 interface OutputFile {
-  readonly at: string
+  readonly path: string
   readonly mode: number
-  left: number
+  remaining: number
   readonly hasher: Hasher
   /** The first `size` bytes have not been flushed yet. */
-  held: Uint8Array
+  buffer: Uint8Array
   size: number
   isNew: boolean
 }
 
 class PatchUnpacker {
   readonly #disk: Disk
-  readonly #options: PatchOptions
+  readonly #options: UnpackPatchOptions
   readonly #decoded: DecodedPatch
-  readonly #source: Joined
+  readonly #source: ConcatenatedFiles
   readonly #hashes: Bytes[] = []
   /** For each target content, the first entry that uses it. It is written to that path. */
   readonly #targets: readonly TargetEntry[]
   readonly #written = new Set<string>()
-  readonly #pool = new Lanes()
+  readonly #pool = new TaskPool()
   #currentFile: OutputFile | null = null
 
-  constructor(disk: Disk, options: PatchOptions, decoded: DecodedPatch) {
+  constructor(disk: Disk, options: UnpackPatchOptions, decoded: DecodedPatch) {
     this.#disk = disk
     this.#options = options
     this.#decoded = decoded
-    this.#source = new Joined(disk, options.from?.folder ?? '', decoded.tree.sources)
+    this.#source = new ConcatenatedFiles(disk, options.from?.folder ?? '', decoded.tree.sources)
     this.#targets = firstEntryPerTarget(decoded.tree)
   }
 
   async run(): Promise<Manifest> {
-    const { tree, prefix: header } = this.#decoded
+    const { tree, header } = this.#decoded
     const drafts = tree.entries.map((item) =>
       item.tag === 'known'
         ? item.entry
@@ -181,11 +181,11 @@ class PatchUnpacker {
     return manifest
   }
 
-  async #writeFiles(header: PatchPrefix): Promise<Manifest> {
+  async #writeFiles(header: PatchHeader): Promise<Manifest> {
     let offset = header.size + header.delta.packedSize
     for (const window of header.windows) offset = await this.#applyWindow(window, offset)
     await this.#createEmptyFiles()
-    const manifest = complete(this.#decoded.tree, this.#hashes)
+    const manifest = completeManifest(this.#decoded.tree, this.#hashes)
     const digest = treeDigest(encodeManifest(manifest, this.#platform))
     if (!equal(digest, this.#options.artifact.treeDigest)) {
       throw new OtaError('PATCH_FAILED', 'the patch does not produce the signed tree')
@@ -201,10 +201,10 @@ class PatchUnpacker {
     return this.#options.artifact.platform
   }
 
-  async #applyWindow(window: PatchPrefix['windows'][number], from: number): Promise<number> {
+  async #applyWindow(window: PatchHeader['windows'][number], from: number): Promise<number> {
     const { patch, signal } = this.#options
     let offset = from
-    const next = async (desc: Desc): Promise<Bytes> => {
+    const next = async (desc: StreamDescriptor): Promise<Bytes> => {
       const at = offset
       offset += desc.packedSize
       return await readStream(patch, at, desc)
@@ -234,15 +234,15 @@ class PatchUnpacker {
   async #write(piece: Bytes): Promise<void> {
     for (let offset = 0; offset < piece.byteLength;) {
       const file = this.#currentFile ?? (await this.#openNextFile())
-      const capacity = file.held.byteLength - file.size
-      const part = piece.subarray(offset, offset + Math.min(file.left, capacity))
+      const capacity = file.buffer.byteLength - file.size
+      const part = piece.subarray(offset, offset + Math.min(file.remaining, capacity))
       file.hasher.update(part)
-      file.held.set(part, file.size)
+      file.buffer.set(part, file.size)
       file.size += part.byteLength
-      file.left -= part.byteLength
+      file.remaining -= part.byteLength
       offset += part.byteLength
-      if (file.left === 0) await this.#finish(file)
-      else if (file.size === file.held.byteLength) await this.#flush(file)
+      if (file.remaining === 0) await this.#finish(file)
+      else if (file.size === file.buffer.byteLength) await this.#flush(file)
     }
   }
 
@@ -254,22 +254,22 @@ class PatchUnpacker {
     if (targetEntry === undefined || remaining === undefined) throw badPatch('produces too many bytes')
     const path = `${this.#options.into}/${targetEntry.path}`
     this.#written.add(path)
-    const buffer = new Uint8Array(Math.min(remaining, pieceBytes))
+    const buffer = new Uint8Array(Math.min(remaining, writeBufferBytes))
     const hasher = new Hasher()
-    this.#currentFile = { at: path, mode: modeOf(targetEntry), left: remaining, hasher, held: buffer, size: 0, isNew: true }
+    this.#currentFile = { path, mode: installedFileMode(targetEntry), remaining, hasher, buffer, size: 0, isNew: true }
     return this.#currentFile
   }
 
   async #flush(file: OutputFile): Promise<void> {
-    const bytes = file.held.subarray(0, file.size)
-    if (file.isNew) await this.#disk.create(file.at, bytes, 0o600)
-    else await this.#disk.append(file.at, bytes)
+    const bytes = file.buffer.subarray(0, file.size)
+    if (file.isNew) await this.#disk.create(file.path, bytes, 0o600)
+    else await this.#disk.append(file.path, bytes)
     file.isNew = false
     file.size = 0
   }
 
   async #finish(file: OutputFile): Promise<void> {
-    const { at: path, mode, held: buffer } = file
+    const { path, mode, buffer } = file
     this.#hashes.push(file.hasher.final())
     this.#currentFile = null
     if (file.isNew) {
@@ -287,7 +287,7 @@ class PatchUnpacker {
       const targetEntry = this.#targets[index]
       if (targetEntry === undefined) throw badPatch('produces too many files')
       const path = `${this.#options.into}/${targetEntry.path}`
-      await this.#disk.create(path, new Uint8Array(0), modeOf(targetEntry))
+      await this.#disk.create(path, new Uint8Array(0), installedFileMode(targetEntry))
       this.#written.add(path)
       this.#hashes.push(new Hasher().final())
     }
@@ -315,12 +315,12 @@ class PatchUnpacker {
     const from = pathByHash.get(toHex(entry.hash))
     if (this.#written.has(path)) return
     if (entry.size === 0) {
-      await this.#disk.create(path, new Uint8Array(0), modeOf(entry))
+      await this.#disk.create(path, new Uint8Array(0), installedFileMode(entry))
       return
     }
     if (from === undefined) throw badPatch('refers to unknown content')
     // The source was hashed earlier, and `verifyTree` hashes the copy.
-    await this.#disk.clone(path, from, modeOf(entry))
+    await this.#disk.clone(path, from, installedFileMode(entry))
   }
 }
 

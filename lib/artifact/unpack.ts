@@ -5,19 +5,19 @@ import { chunkBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { hash, Hasher } from '../trust/hash.ts'
-import { checkHash, ContentReader } from './content.ts'
-import { readHead, type Head } from './head.ts'
-import { Lanes } from './lanes.ts'
-import { LocalTrees } from './local.ts'
-import type { Content } from './sequence.ts'
+import { checkContentHash, ContentReader } from './content.ts'
+import { readHead, type TreeHead } from './head.ts'
+import { TaskPool } from './lanes.ts'
+import { LocalTreeIndex } from './local.ts'
+import type { FileContent } from './sequence.ts'
 import {
   copyVerified,
   makeFolders,
   makeLinks,
-  modeOf,
-  openStage,
-  pieceBytes,
-  sealStage
+  installedFileMode,
+  prepareStagingFolder,
+  writeBufferBytes,
+  sealStagingFolder
 } from './stage.ts'
 import type { TreeEntry } from './manifest.ts'
 import { verifyTree } from './verify.ts'
@@ -43,15 +43,15 @@ export interface UnpackOptions {
  * Throws `NO_SPACE` if the tree would take more than half of the free space, `USAGE` if `into` is
  * not empty, and the errors of `readHead`, `verifyTree` and `readBlock`.
  */
-export async function unpackTree(disk: Disk, options: UnpackOptions): Promise<Head> {
+export async function unpackTree(disk: Disk, options: UnpackOptions): Promise<TreeHead> {
   const head = await readHead(options.artifact, (index) => boundedRead(options, index))
-  await openStage(disk, options.into, options.artifact)
+  await prepareStagingFolder(disk, options.into, options.artifact)
   options.signal?.throwIfAborted()
-  const local = await LocalTrees.open(disk, options.reuse)
+  const local = await LocalTreeIndex.open(disk, options.reuse)
   try {
     await makeFolders(disk, options.into, head.manifest.entries)
     await new TreeUnpacker(disk, options, head, local).run()
-    await sealStage(disk, options.into, head.manifest.entries)
+    await sealStagingFolder(disk, options.into, head.manifest.entries)
   } catch (error) {
     await disk.remove(options.into)
     throw error
@@ -79,15 +79,15 @@ class TreeUnpacker {
   readonly #disk: Disk
   readonly #into: string
   readonly #options: UnpackOptions
-  readonly #head: Head
-  readonly #local: LocalTrees
+  readonly #head: TreeHead
+  readonly #local: LocalTreeIndex
   readonly #contents: ContentReader
-  readonly #pool = new Lanes()
+  readonly #pool = new TaskPool()
   /** Destination of each distinct content, by hash. Those in `#unfinished` are being written. */
   readonly #pathByHash = new Map<string, string>()
   readonly #unfinished = new Set<string>()
 
-  constructor(disk: Disk, options: UnpackOptions, head: Head, local: LocalTrees) {
+  constructor(disk: Disk, options: UnpackOptions, head: TreeHead, local: LocalTreeIndex) {
     this.#disk = disk
     this.#into = options.into
     this.#options = options
@@ -111,9 +111,9 @@ class TreeUnpacker {
 
   async #plan(): Promise<void> {
     const missing = this.#head.sequence.contents.filter(
-      (content) => this.#local.content(content.hash) === null
+      (content) => this.#local.findFile(content.hash) === null
     )
-    if (missing.length > 0) await this.#local.cut()
+    if (missing.length > 0) await this.#local.indexChunks()
     await this.#options.onNeed?.(this.#contents.blocksFor(missing))
   }
 
@@ -127,23 +127,23 @@ class TreeUnpacker {
   }
 
   /** Chunks are read sequentially, while files are written concurrently. */
-  async #createFile(entry: Extract<TreeEntry, { tag: 'file' }>, content: Content | null): Promise<void> {
+  async #createFile(entry: Extract<TreeEntry, { tag: 'file' }>, content: FileContent | null): Promise<void> {
     const path = `${this.#into}/${entry.path}`
-    const mode = modeOf(entry)
+    const mode = installedFileMode(entry)
     if (content === null) {
       await this.#pool.start(async () => await this.#disk.create(path, emptyBytes, mode))
       return
     }
     const key = toHex(entry.hash)
     if (this.#unfinished.has(key)) await this.#pool.end()
-    const from = this.#pathByHash.get(key) ?? this.#local.content(entry.hash)?.path ?? null
+    const from = this.#pathByHash.get(key) ?? this.#local.findFile(entry.hash)?.path ?? null
     this.#pathByHash.set(key, path)
     if (from !== null) {
       await this.#startWrite(key, async () => {
         if (await copyVerified(this.#disk, path, from, { ...content, mode })) return
         await this.#write(path, content, mode)
       })
-    } else if (content.size <= pieceBytes) {
+    } else if (content.size <= writeBufferBytes) {
       const bytes = await this.#readVerified(content)
       await this.#startWrite(key, async () => await this.#disk.create(path, bytes, mode))
     } else {
@@ -160,38 +160,38 @@ class TreeUnpacker {
   }
 
   /** Writes a file from chunks. A local chunk may be wrong, so a mismatch retries from the core. */
-  async #write(path: string, content: Content, mode: number): Promise<void> {
-    if (content.size <= pieceBytes) {
+  async #write(path: string, content: FileContent, mode: number): Promise<void> {
+    if (content.size <= writeBufferBytes) {
       await this.#disk.create(path, await this.#readVerified(content), mode)
       return
     }
     if (!equal(await this.#streamToFile(path, content, false), content.hash)) {
       await this.#disk.remove(path)
-      checkHash(content, await this.#streamToFile(path, content, true))
+      checkContentHash(content, await this.#streamToFile(path, content, true))
     }
     await this.#disk.chmod(path, mode)
   }
 
   /** Reads a small file into memory and verifies it before it is written. */
-  async #readVerified(content: Content): Promise<Bytes> {
+  async #readVerified(content: FileContent): Promise<Bytes> {
     const bytes = await this.#readAll(content, false)
     if (equal(hash([bytes]), content.hash)) return bytes
     const fromCore = await this.#readAll(content, true)
-    checkHash(content, hash([fromCore]))
+    checkContentHash(content, hash([fromCore]))
     return fromCore
   }
 
-  async #readAll(content: Content, coreOnly: boolean): Promise<Bytes> {
+  async #readAll(content: FileContent, coreOnly: boolean): Promise<Bytes> {
     const parts: Bytes[] = []
     for await (const part of this.#contents.read(content, coreOnly)) parts.push(part)
     return parts.length === 1 && parts[0] !== undefined ? parts[0] : concat(parts)
   }
 
   /** Streams a file to disk and returns the hash of the bytes written. */
-  async #streamToFile(path: string, content: Content, coreOnly: boolean): Promise<Bytes> {
+  async #streamToFile(path: string, content: FileContent, coreOnly: boolean): Promise<Bytes> {
     const hasher = new Hasher()
     // Reuse one buffer, since allocating costs more than filling it.
-    const buffer = alloc(Math.min(content.size, pieceBytes + chunkBytesMax))
+    const buffer = alloc(Math.min(content.size, writeBufferBytes + chunkBytesMax))
     let buffered = 0
     let isNew = true
     const flush = async (): Promise<void> => {
@@ -205,7 +205,7 @@ class TreeUnpacker {
       hasher.update(part)
       buffer.set(part, buffered)
       buffered += part.byteLength
-      if (buffered >= pieceBytes) await flush()
+      if (buffered >= writeBufferBytes) await flush()
     }
     if (buffered > 0) await flush()
     return hasher.final()

@@ -54,25 +54,25 @@ export class ByteReader {
     this.#label = label
   }
 
-  get at(): number {
+  get offset(): number {
     return this.#offset
   }
 
-  get left(): number {
+  get remaining(): number {
     return this.#bytes.byteLength - this.#offset
   }
 
   /** Returns a view of the next `size` bytes. */
   bytes(size: number): Bytes {
-    if (size > this.left) throw this.broken(`needs ${size} more bytes and has ${this.left}`)
+    if (size > this.remaining) throw this.error(`needs ${size} more bytes and has ${this.remaining}`)
     const part = this.#bytes.subarray(this.#offset, this.#offset + size)
     this.#offset += size
     return part
   }
 
   /** Skips `size` bytes and returns their offset. Avoids allocating a view in hot loops. */
-  pass(size: number): number {
-    if (size > this.left) throw this.broken(`needs ${size} more bytes and has ${this.left}`)
+  skip(size: number): number {
+    if (size > this.remaining) throw this.error(`needs ${size} more bytes and has ${this.remaining}`)
     const from = this.#offset
     this.#offset += size
     return from
@@ -80,7 +80,7 @@ export class ByteReader {
 
   u8(): number {
     const byte = this.#bytes[this.#offset]
-    if (byte === undefined) throw this.broken('ends early')
+    if (byte === undefined) throw this.error('ends early')
     this.#offset += 1
     return byte
   }
@@ -93,20 +93,20 @@ export class ByteReader {
       const byte = this.u8()
       value += (byte & 0x7f) * scale
       if (byte < 0x80) {
-        if (byte === 0 && count > 0) throw this.broken('has an integer longer than needed')
-        if (value > max) throw this.broken(`has ${value} where at most ${max} is allowed`)
+        if (byte === 0 && count > 0) throw this.error('has an integer longer than needed')
+        if (value > max) throw this.error(`has ${value} where at most ${max} is allowed`)
         return value
       }
       scale *= 0x80
     }
-    throw this.broken('has an integer above 2^53 - 1')
+    throw this.error('has an integer above 2^53 - 1')
   }
 
   end(): void {
-    if (this.left > 0) throw this.broken(`has ${this.left} bytes after its end`)
+    if (this.remaining > 0) throw this.error(`has ${this.remaining} bytes after its end`)
   }
 
-  broken(reason: string): OtaError {
+  error(reason: string): OtaError {
     return new OtaError('BAD_TREE', `${this.#label} ${reason}`, { facts: { at: this.#offset } })
   }
 }

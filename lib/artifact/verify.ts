@@ -2,12 +2,12 @@ import { equal } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { bytesOf, encodeManifest, treeDigest, type Manifest, type TreeEntry } from './manifest.ts'
+import { totalFileBytes, encodeManifest, treeDigest, type Manifest, type TreeEntry } from './manifest.ts'
 import { badPath } from './paths.ts'
 import { scanTree } from './scan.ts'
 
 /** The signed properties that a folder must match. */
-export type Expected = Pick<Artifact, 'platform' | 'treeDigest' | 'entries' | 'bytes'>
+export type ExpectedTree = Pick<Artifact, 'platform' | 'treeDigest' | 'entries' | 'bytes'>
 
 /**
  * Rehashes a folder and compares its tree digest. Runs after unpacking and before execution. Throws
@@ -17,12 +17,12 @@ export type Expected = Pick<Artifact, 'platform' | 'treeDigest' | 'entries' | 'b
 export async function verifyTree(
   disk: Disk,
   folder: string,
-  expected: Expected,
+  expected: ExpectedTree,
   manifest: Manifest | null = null
 ): Promise<void> {
   const onDisk = await scanTree(disk, folder)
   if (manifest !== null) compareTrees(manifest, onDisk)
-  if (onDisk.entries.length !== expected.entries || bytesOf(onDisk) !== expected.bytes) {
+  if (onDisk.entries.length !== expected.entries || totalFileBytes(onDisk) !== expected.bytes) {
     const facts = { have: onDisk.entries.length, need: expected.entries }
     throw new OtaError('BAD_TREE', `the entries of "${folder}" differ from the signed tree`, { facts })
   }

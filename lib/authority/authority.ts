@@ -2,19 +2,19 @@ import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError, type Facts } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import type { AuthId } from '../records/frames/authority.ts'
-import type { Believed, Held } from '../trust/belief/believed.ts'
-import { walkOn } from '../trust/belief/settle.ts'
+import type { TrustState, HeldStatement } from '../trust/belief/believed.ts'
+import { advanceChain } from '../trust/belief/settle.ts'
 import { statementId } from '../trust/ids.ts'
-import type { Ruling } from '../trust/intake/admission.ts'
-import { verdictOf, type Verdict } from '../trust/intake/admit.ts'
-import { restore, type Stored, type Told } from '../trust/intake/restore.ts'
+import type { AdmissionResult } from '../trust/intake/admission.ts'
+import { toAdmissionVerdict, type AdmissionVerdict } from '../trust/intake/admit.ts'
+import { restoreTrustState, type StoredStatement, type TrustRoots } from '../trust/intake/restore.ts'
 import { parseJoin, type Join } from '../trust/join.ts'
-import { toName } from '../trust/names.ts'
-import { Files, placeOf, writeOrder, type Filed, type Height } from './files.ts'
-import { Parked } from './parked.ts'
-import { Past } from './past.ts'
-import { Round, type Arrival } from './round.ts'
-import { offeredBytes, offeredIds, Wants } from './wants.ts'
+import { toZ32 } from '../trust/names.ts'
+import { StatementStore, folderFor, writeOrder, type StatementFile, type ChannelHeight } from './files.ts'
+import { DeferredStatements } from './parked.ts'
+import { TrustStateHistory } from './past.ts'
+import { IntakeBatch, type IncomingStatement } from './round.ts'
+import { offeredBytes, offeredIds, StatementRequests } from './wants.ts'
 
 export interface AuthorityOptions {
   /** Folder that stores this node's statements. It must have no other writer. */
@@ -31,24 +31,24 @@ export interface AuthorityOptions {
  * files alone.
  */
 export class Authority {
-  readonly #files: Files
+  readonly #files: StatementStore
   readonly #log: Log
   readonly #nowMs: () => number
-  readonly #wants = new Wants()
-  #deferred = new Parked()
-  readonly #listeners = new Set<(trustState: Believed) => void>()
-  readonly #history: Past
+  readonly #wants = new StatementRequests()
+  #deferred = new DeferredStatements()
+  readonly #listeners = new Set<(trustState: TrustState) => void>()
+  readonly #history: TrustStateHistory
   readonly #logged = new Set<string>()
-  #trustState: Believed
+  #trustState: TrustState
   readonly #queue: QueuedStatement[] = []
   #isBusy = false
   #inUse: () => readonly Bytes[] = () => []
 
-  private constructor(files: Files, log: Log, state: InitialState) {
+  private constructor(files: StatementStore, log: Log, state: InitialState) {
     this.#files = files
     this.#log = log
     this.#nowMs = state.nowMs
-    this.#trustState = state.believed
+    this.#trustState = state.trustState
     this.#history = state.past
   }
 
@@ -60,7 +60,7 @@ export class Authority {
   static async open(disk: Disk, log: Log, options: AuthorityOptions): Promise<Authority> {
     const { join: joinOption } = options
     const { network, checkpoint } = typeof joinOption === 'string' ? parseJoin(joinOption) : joinOption
-    const files = new Files(disk, log, { folder: options.folder, network })
+    const files = new StatementStore(disk, log, { folder: options.folder, network })
     const { join, heights } = await files.readSeen()
     const adopted = join?.checkpoint ?? null
     const storedFiles = await files.read()
@@ -71,15 +71,15 @@ export class Authority {
     const trustState = restoreState({ network, checkpoint, adopted }, stored, files)
     assertSameBranch(trustState, { network, checkpoint })
     const digests = await files.readDigests()
-    const past = new Past(files, heights, digests)
-    const state = { believed: trustState, past, nowMs: options.nowMs }
+    const past = new TrustStateHistory(files, heights, digests)
+    const state = { trustState, past, nowMs: options.nowMs }
     const authority = new Authority(files, log, state)
     await authority.#reconcileFiles(storedFiles)
     return authority
   }
 
   /** The current trust state: an immutable value, replaced on each change. */
-  get believed(): Believed {
+  get trustState(): TrustState {
     return this.#trustState
   }
 
@@ -92,7 +92,7 @@ export class Authority {
   }
 
   /** The highest (epoch, seq) ever admitted in a channel. Never decreases. */
-  height(channel: string): Height | null {
+  height(channel: string): ChannelHeight | null {
     return this.#history.height(channel)
   }
 
@@ -106,7 +106,7 @@ export class Authority {
    * input resolves to a refusal. Statements that arrive during a write form the next batch. Rejects
    * only on a disk error, leaving the state unchanged.
    */
-  intake(bytes: Bytes, from: string): Promise<Verdict> {
+  intake(bytes: Bytes, from: string): Promise<AdmissionVerdict> {
     return new Promise((resolve, reject) => {
       this.#queue.push({ bytes, from, resolve, reject })
       if (!this.#isBusy) void this.#drain()
@@ -114,7 +114,7 @@ export class Authority {
   }
 
   /** Calls `listener` after each change is durable. Returns an unsubscribe function. */
-  onChange(listener: (trustState: Believed) => void): () => void {
+  onChange(listener: (trustState: TrustState) => void): () => void {
     this.#listeners.add(listener)
     return () => {
       this.#listeners.delete(listener)
@@ -152,9 +152,9 @@ export class Authority {
     this.#isBusy = false
   }
 
-  async #processBatch(arrivals: readonly Arrival[]): Promise<readonly Verdict[]> {
-    const parked = this.#deferred.fork()
-    const batch = new Round({
+  async #processBatch(arrivals: readonly IncomingStatement[]): Promise<readonly AdmissionVerdict[]> {
+    const parked = this.#deferred.clone()
+    const batch = new IntakeBatch({
       start: this.#trustState,
       inUse: this.#inUse(),
       parked,
@@ -163,11 +163,11 @@ export class Authority {
     })
     try {
       const results = arrivals.map((arrival) => batch.take(arrival))
-      const after = batch.believed()
+      const after = batch.finish()
       await this.#commit(after, batch)
       this.#deferred = parked
-      for (const { ruling: result, from } of batch.said) this.#logResult(result, from)
-      return results.map((result) => verdictOf(result, this.#trustState))
+      for (const { ruling: result, from } of batch.results) this.#logResult(result, from)
+      return results.map((result) => toAdmissionVerdict(result, this.#trustState))
     } catch (error) {
       this.#wants.clear()
       throw error
@@ -175,7 +175,7 @@ export class Authority {
   }
 
   /** Writes the files, replaces the state, then notifies listeners. */
-  async #commit(after: Believed, batch: Round): Promise<void> {
+  async #commit(after: TrustState, batch: IntakeBatch): Promise<void> {
     const before = this.#trustState
     const changes = diffStates(before, after)
     if (changes === null) return
@@ -184,61 +184,61 @@ export class Authority {
     this.#logChanges(before, batch)
     for (const listener of this.#listeners) listener(after)
     // A long chain advances 256 steps per cycle, each durable before the next (S20).
-    const next = after.trust === before.trust ? null : walkOn(after)
+    const next = after.trust === before.trust ? null : advanceChain(after)
     if (next !== null) await this.#commit(next, batch)
   }
 
-  async #persist(after: Believed, { changed, gone }: Changes): Promise<void> {
+  async #persist(after: TrustState, { changed, removed }: Changes): Promise<void> {
     const before = this.#trustState
     await this.#write(changed, before.held)
-    for (const entry of gone) await this.#files.remove(placeOf(entry), entry.any.known.id)
+    for (const entry of removed) await this.#files.remove(folderFor(entry), entry.parsed.known.id)
     // These writes are independent, and disk latency delays propagation, so run them in parallel.
     const adoptedChanged = !sameAdopted(before, after)
-    await Promise.all([this.#history.noteHeights(after, adoptedChanged), this.#history.noteDigest(after)])
+    await Promise.all([this.#history.recordHeights(after, adoptedChanged), this.#history.recordDigest(after)])
   }
 
-  async #write(changed: readonly Held[], before: Believed['held']): Promise<void> {
-    for (const entry of changed.toSorted((a, b) => writeOrder(a.any, b.any))) {
-      const { id } = entry.any.known
-      await this.#files.write(placeOf(entry), entry)
+  async #write(changed: readonly HeldStatement[], before: TrustState['held']): Promise<void> {
+    for (const entry of changed.toSorted((a, b) => writeOrder(a.parsed, b.parsed))) {
+      const { id } = entry.parsed.known
+      await this.#files.write(folderFor(entry), entry)
       const previous = before.get(toHex(id))
-      if (previous !== undefined && placeOf(previous) !== placeOf(entry)) {
-        await this.#files.remove(placeOf(previous), id)
+      if (previous !== undefined && folderFor(previous) !== folderFor(entry)) {
+        await this.#files.remove(folderFor(previous), id)
       }
     }
   }
 
   /** Moves or removes files to match the restored state. */
-  async #reconcileFiles(storedFiles: ReadonlyMap<string, Filed>): Promise<void> {
+  async #reconcileFiles(storedFiles: ReadonlyMap<string, StatementFile>): Promise<void> {
     for (const [hex, entry] of this.#trustState.held) {
       const location = storedFiles.get(hex)?.place ?? 'pending'
-      if (location === placeOf(entry)) continue
-      await this.#files.write(placeOf(entry), entry)
+      if (location === folderFor(entry)) continue
+      await this.#files.write(folderFor(entry), entry)
     }
     for (const [hex, { statement, place }] of storedFiles) {
       const entry = this.#trustState.held.get(hex)
-      if (entry !== undefined && placeOf(entry) === place) continue
+      if (entry !== undefined && folderFor(entry) === place) continue
       await this.#files.remove(place, statementId(statement.canonical))
     }
-    await this.#history.noteHeights(this.#trustState, false)
-    await this.#history.noteDigest(this.#trustState)
+    await this.#history.recordHeights(this.#trustState, false)
+    await this.#history.recordDigest(this.#trustState)
   }
 
   /** Logs one event for each statement that was admitted or lapsed, whatever caused it (S36). */
-  #logChanges(before: Believed, batch: Round): void {
-    for (const [hex, { any: parsed, standing }] of this.#trustState.held) {
-      const previous = before.held.get(hex)?.standing.tag
-      if (standing.tag === previous) continue
-      const facts: Facts = { id: hex, type: parsed.tag, from: batch.carrierOf(hex) ?? firstSender(batch) }
-      if (standing.tag === 'admitted') this.#log('authority.admitted', facts)
-      else if (previous === 'admitted') this.#log('authority.lapsed', { ...facts, code: standing.code })
+  #logChanges(before: TrustState, batch: IntakeBatch): void {
+    for (const [hex, { parsed, status }] of this.#trustState.held) {
+      const previous = before.held.get(hex)?.status.tag
+      if (status.tag === previous) continue
+      const facts: Facts = { id: hex, type: parsed.tag, from: batch.senderOf(hex) ?? firstSender(batch) }
+      if (status.tag === 'admitted') this.#log('authority.admitted', facts)
+      else if (previous === 'admitted') this.#log('authority.lapsed', { ...facts, code: status.code })
     }
     if (this.#trustState.fork.length > 0 && before.fork.length === 0) {
       this.#log('authority.alarm', { code: 'TRUST_FORK', from: firstSender(batch) })
     }
   }
 
-  #logResult(result: Ruling, from: string): void {
+  #logResult(result: AdmissionResult, from: string): void {
     if (result.tag === 'admitted' && result.alarm !== null) {
       this.#log('authority.alarm', { id: toHex(result.id), code: result.alarm, from })
     }
@@ -264,54 +264,54 @@ const maxBatchSize = 64
 /** The set of logged refusals is cleared at this size, at the cost of some repeated lines. */
 const maxLoggedRefusals = 1_024
 
-function restoreState(roots: Told, stored: readonly Stored[], files: Files): Believed {
+function restoreState(roots: TrustRoots, stored: readonly StoredStatement[], files: StatementStore): TrustState {
   try {
-    return restore(roots, stored).believed
+    return restoreTrustState(roots, stored).trustState
   } catch (error) {
     if (!isOtaError(error, 'BOOTSTRAP_MISMATCH')) throw error
-    throw files.mismatch(`trusted/${toName(roots.network)}`, 'is damaged', error)
+    throw files.mismatchError(`trusted/${toZ32(roots.network)}`, 'is damaged', error)
   }
 }
 
 interface InitialState {
-  readonly believed: Believed
-  readonly past: Past
+  readonly trustState: TrustState
+  readonly past: TrustStateHistory
   readonly nowMs: () => number
 }
 
 interface Changes {
-  readonly changed: readonly Held[]
-  readonly gone: readonly Held[]
+  readonly changed: readonly HeldStatement[]
+  readonly removed: readonly HeldStatement[]
 }
 
 /** The file changes between two states, or null if there is nothing to persist. */
-function diffStates(before: Believed, after: Believed): Changes | null {
+function diffStates(before: TrustState, after: TrustState): Changes | null {
   if (after === before) return null
   const changed = [...after.held].filter(([hex, entry]) => {
     const previous = before.held.get(hex)
-    return previous?.any !== entry.any || previous.settled !== entry.settled
+    return previous?.parsed !== entry.parsed || previous.settled !== entry.settled
   })
   const gone = [...before.held].filter(([hex]) => !after.held.has(hex))
   if (changed.length + gone.length === 0 && sameAdopted(before, after)) return null
-  return { changed: changed.map(([, entry]) => entry), gone: gone.map(([, entry]) => entry) }
+  return { changed: changed.map(([, entry]) => entry), removed: gone.map(([, entry]) => entry) }
 }
 
-interface QueuedStatement extends Arrival {
-  readonly resolve: (verdict: Verdict) => void
+interface QueuedStatement extends IncomingStatement {
+  readonly resolve: (verdict: AdmissionVerdict) => void
   readonly reject: (reason: unknown) => void
 }
 
 /** The batch's first sender, to which previously pending statements are attributed. */
-function firstSender({ said }: Round): string {
-  return said[0]?.from ?? ''
+function firstSender({ results }: IntakeBatch): string {
+  return results[0]?.from ?? ''
 }
 
-function sameAdopted({ adopted: a }: Believed, { adopted: b }: Believed): boolean {
+function sameAdopted({ adopted: a }: TrustState, { adopted: b }: TrustState): boolean {
   return a === b || (a !== null && b !== null && equal(a.id, b.id))
 }
 
 /** Throws if the stored chain is on a different branch than the join string's checkpoint (S93). */
-function assertSameBranch({ trusts, adopted }: Believed, { checkpoint }: Join): void {
+function assertSameBranch({ trusts, adopted }: TrustState, { checkpoint }: Join): void {
   if (checkpoint === null || adopted === null || adopted.version < checkpoint.version) return
   const atVersion = trusts.filter(({ body }) => body.version === checkpoint.version)
   const conflicts =

@@ -1,5 +1,5 @@
 import type { Code } from '../base/codes.ts'
-import type { Verdict } from '../trust/intake/admit.ts'
+import type { AdmissionVerdict } from '../trust/intake/admit.ts'
 
 /** Errors that an honest peer cannot cause, whichever trust version it has. */
 const peerFaultCodes: ReadonlySet<Code> = new Set<Code>([
@@ -15,7 +15,7 @@ const peerFaultCodes: ReadonlySet<Code> = new Set<Code>([
  * Whether the sender is to blame for a failed statement. One that is merely early, late or short of
  * its quorum on this node may be valid on the sender's.
  */
-export function isPeerFault(verdict: Verdict): boolean {
+export function isPeerFault(verdict: AdmissionVerdict): boolean {
   if (verdict.tag === 'pending') return verdict.code === 'BAD_SIGNATURE'
   if (verdict.tag !== 'refused') return false
   const isOversized = verdict.code === 'OVER_LIMIT' && verdict.id === null

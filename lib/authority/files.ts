@@ -2,38 +2,38 @@ import { equal, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { decodeStatement, encodeStatement, type Statement } from '../records/authority/statement.ts'
-import type { Believed, Held } from '../trust/belief/believed.ts'
-import type { AnyKnown } from '../trust/belief/known.ts'
+import type { TrustState, HeldStatement } from '../trust/belief/believed.ts'
+import type { ParsedStatement } from '../trust/belief/known.ts'
 import { statementId } from '../trust/ids.ts'
 import { readStatement } from '../trust/intake/read.ts'
 import { formatJoin, parseJoin, type Join } from '../trust/join.ts'
-import { fromName, toName } from '../trust/names.ts'
+import { fromZ32, toZ32 } from '../trust/names.ts'
 
 /** A statement read from disk, and the subfolder it was in. */
-export interface Filed {
+export interface StatementFile {
   readonly statement: Statement
-  readonly place: Place
+  readonly place: StatementFolder
 }
 
-export type Place = 'trusted' | 'pending'
+export type StatementFolder = 'trusted' | 'pending'
 
 /** The highest (epoch, seq) this node has seen in a channel. */
-export interface Height {
+export interface ChannelHeight {
   readonly epoch: number
   readonly seq: number
 }
 
 /** Contents of the `seen` file: the last adopted trust and the height of each channel. */
-export interface Seen {
+export interface SeenFile {
   readonly join: Join | null
-  readonly heights: ReadonlyMap<string, Height>
+  readonly heights: ReadonlyMap<string, ChannelHeight>
 }
 
 /**
  * Durable storage for a node's statements. `trusted/<id>` and `pending/<id>` each hold one
  * statement with its signatures; `seen` holds high-water marks.
  */
-export class Files {
+export class StatementStore {
   readonly #disk: Disk
   readonly #log: Log
   readonly #folder: string
@@ -50,8 +50,8 @@ export class Files {
    * Reads all statements, keyed by hex id. Damaged files are moved aside, to be fetched from peers
    * again. Throws `BOOTSTRAP_MISMATCH` if the first trust is damaged or another network's (S25).
    */
-  async read(): Promise<ReadonlyMap<string, Filed>> {
-    const found = new Map<string, Filed>()
+  async read(): Promise<ReadonlyMap<string, StatementFile>> {
+    const found = new Map<string, StatementFile>()
     for (const place of ['pending', 'trusted'] as const) {
       await this.#disk.makeFolder(`${this.#folder}/${place}`)
     }
@@ -70,17 +70,17 @@ export class Files {
     return found
   }
 
-  async write(place: Place, entry: Held): Promise<void> {
-    const { statement, id } = entry.any.known
+  async write(place: StatementFolder, entry: HeldStatement): Promise<void> {
+    const { statement, id } = entry.parsed.known
     await this.#disk.writeDurable(this.#path(place, id), encodeStatement(statement))
   }
 
-  async remove(place: Place, id: Bytes): Promise<void> {
+  async remove(place: StatementFolder, id: Bytes): Promise<void> {
     await this.#disk.remove(this.#path(place, id))
   }
 
   /** Throws `BOOTSTRAP_MISMATCH` if the folder belongs to another network (S25). */
-  async readSeen(): Promise<Seen> {
+  async readSeen(): Promise<SeenFile> {
     const bytes = await this.#disk.read(`${this.#folder}/seen`)
     if (bytes === null) return { join: null, heights: new Map() }
     const seen = parseSeen(toText(bytes))
@@ -89,12 +89,12 @@ export class Files {
       return { join: null, heights: new Map() }
     }
     if (seen.join !== null && !equal(seen.join.network, this.#network)) {
-      throw this.mismatch('seen', 'belongs to another network')
+      throw this.mismatchError('seen', 'belongs to another network')
     }
     return seen
   }
 
-  async writeSeen(trustState: Believed, heights: Seen['heights']): Promise<void> {
+  async writeSeen(trustState: TrustState, heights: SeenFile['heights']): Promise<void> {
     const lines = [formatJoin(trustState.network, trustState.adopted)]
     for (const [channel, { epoch, seq }] of [...heights].toSorted(byChannel)) {
       lines.push(`${channel} ${epoch} ${seq}`)
@@ -119,7 +119,7 @@ export class Files {
     await this.#disk.writeDurable(`${this.#folder}/digests`, bytes)
   }
 
-  async #readOne(place: Place, id: Bytes): Promise<Statement | null> {
+  async #readOne(place: StatementFolder, id: Bytes): Promise<Statement | null> {
     const bytes = await this.#disk.read(this.#path(place, id))
     if (bytes === null) return null
     try {
@@ -131,19 +131,19 @@ export class Files {
       return statement
     } catch (error) {
       if (!isOtaError(error)) throw error
-      const file = `${place}/${toName(id)}`
-      if (equal(id, this.#network)) throw this.mismatch(file, 'is damaged', error)
+      const file = `${place}/${toZ32(id)}`
+      if (equal(id, this.#network)) throw this.mismatchError(file, 'is damaged', error)
       if (error.code === 'BOOTSTRAP_MISMATCH' || error.code === 'WRONG_NETWORK') {
-        throw this.mismatch(file, 'belongs to another network', error)
+        throw this.mismatchError(file, 'belongs to another network', error)
       }
       await this.#moveToDamaged(place, id, error)
       return null
     }
   }
 
-  async #moveToDamaged(place: Place, id: Bytes, { code }: OtaError): Promise<void> {
+  async #moveToDamaged(place: StatementFolder, id: Bytes, { code }: OtaError): Promise<void> {
     const from = this.#path(place, id)
-    const to = `${this.#folder}/damaged/${toName(id)}`
+    const to = `${this.#folder}/damaged/${toZ32(id)}`
     await this.#disk.makeFolder(`${this.#folder}/damaged`)
     await this.#disk.remove(to)
     await this.#disk.rename(from, to)
@@ -151,7 +151,7 @@ export class Files {
   }
 
   /** Builds the startup error for an unusable file (S25). */
-  mismatch(file: string, reason: string, cause?: unknown): OtaError {
+  mismatchError(file: string, reason: string, cause?: unknown): OtaError {
     return new OtaError('BOOTSTRAP_MISMATCH', `${this.#folder}/${file} ${reason}`, {
       hint: `move ${this.#folder} away and import a bundle, or correct the network id`,
       facts: { file: `${this.#folder}/${file}`, network: toHex(this.#network) },
@@ -159,42 +159,42 @@ export class Files {
     })
   }
 
-  #path(place: Place, id: Bytes): string {
-    return `${this.#folder}/${place}/${toName(id)}`
+  #path(place: StatementFolder, id: Bytes): string {
+    return `${this.#folder}/${place}/${toZ32(id)}`
   }
 }
 
-function byChannel([a]: readonly [string, Height], [b]: readonly [string, Height]): number {
+function byChannel([a]: readonly [string, ChannelHeight], [b]: readonly [string, ChannelHeight]): number {
   return a < b ? -1 : 1
 }
 
 /** A statement is stored in `trusted` once it has reached its quorum. */
-export function placeOf({ settled }: Pick<Held, 'settled'>): Place {
+export function folderFor({ settled }: Pick<HeldStatement, 'settled'>): StatementFolder {
   return settled ? 'trusted' : 'pending'
 }
 
 /** Sorts trusts first, in ascending order, so that a crash leaves a usable chain. */
-export function writeOrder(a: AnyKnown, b: AnyKnown): number {
+export function writeOrder(a: ParsedStatement, b: ParsedStatement): number {
   return versionOf(a) - versionOf(b)
 }
 
-function versionOf(parsed: AnyKnown): number {
+function versionOf(parsed: ParsedStatement): number {
   return parsed.tag === 'trust' ? parsed.known.body.version : Number.MAX_SAFE_INTEGER
 }
 
 /** Parses a file name as an id. Returns null for other files, such as temporary ones. */
 function parseFileName(name: string): Bytes | null {
   try {
-    return fromName(name)
+    return fromZ32(name)
   } catch (error) {
     if (isOtaError(error, 'USAGE')) return null
     throw error
   }
 }
 
-function parseSeen(text: string): Seen | null {
+function parseSeen(text: string): SeenFile | null {
   const [first = '', ...rest] = text.split('\n')
-  const heights = new Map<string, Height>()
+  const heights = new Map<string, ChannelHeight>()
   for (const line of rest) {
     if (line === '') continue
     const [channel, epoch, seq, ...extra] = line.split(' ')

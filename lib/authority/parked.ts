@@ -2,8 +2,8 @@ import { equal, type Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
 import { decodeEntry } from '../records/authority/entries.ts'
 import type { Statement } from '../records/authority/statement.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import type { Ruling } from '../trust/intake/admission.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import type { AdmissionResult } from '../trust/intake/admission.ts'
 
 /** Maximum number of buffered statements, each at most 60 KiB. */
 const maxDeferred = 64
@@ -28,7 +28,7 @@ interface Arrival {
  * signed only by retired keys are stored on disk. They are retried from here when the next trust or
  * signature arrives.
  */
-export class Parked {
+export class DeferredStatements {
   #arrivals: readonly Arrival[]
 
   constructor(arrivals: readonly Arrival[] = []) {
@@ -36,8 +36,8 @@ export class Parked {
   }
 
   /** Returns an independent copy, for a batch that may fail. */
-  fork(): Parked {
-    return new Parked(this.#arrivals)
+  clone(): DeferredStatements {
+    return new DeferredStatements(this.#arrivals)
   }
 
   /** When full, drops the busiest sender's oldest entry, so a flood evicts only itself (S99). */
@@ -49,14 +49,14 @@ export class Parked {
   }
 
   /** Removes and returns the copies of one statement, which may carry further signatures. */
-  takeOf(id: Bytes): readonly Arrival[] {
+  takeById(id: Bytes): readonly Arrival[] {
     const taken = this.#arrivals.filter((entry) => equal(entry.id, id))
     this.#arrivals = this.#arrivals.filter((entry) => !equal(entry.id, id))
     return taken
   }
 
   /** Removes and returns all entries, oldest first. */
-  take(): readonly Arrival[] {
+  takeAll(): readonly Arrival[] {
     const taken = this.#arrivals
     this.#arrivals = []
     return taken
@@ -73,20 +73,20 @@ function busiestSender(arrivals: readonly Arrival[]): string {
 /** A statement's hex id and admission result. */
 interface Evaluated {
   readonly hex: string
-  readonly ruling: Ruling
+  readonly ruling: AdmissionResult
 }
 
 /**
  * Whether a statement should be retried under a later trust: it failed for a reason a trust can
  * resolve, or it carries signatures by keys not listed yet, such as those of incoming signers.
  */
-export function isEarly(
+export function shouldDefer(
   { hex, ruling }: Evaluated,
   { entries }: Statement,
-  { held }: Pick<Believed, 'held'>
+  { held }: Pick<TrustState, 'held'>
 ): boolean {
   if (ruling.tag === 'refused' || ruling.tag === 'pending') return retryableCodes.has(ruling.code)
-  const signers = held.get(hex)?.any.known.signers ?? []
+  const signers = held.get(hex)?.parsed.known.signers ?? []
   return entries.some((entry) => {
     if (signers.some((key) => startsWith(entry.bytes, key))) return false
     return decodeEntry(entry) !== null

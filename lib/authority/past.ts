@@ -1,22 +1,22 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import { compareOrder } from '../trust/belief/order.ts'
 import { authorityDigest } from '../trust/views/digest.ts'
-import type { Files, Height } from './files.ts'
+import type { StatementStore, ChannelHeight } from './files.ts'
 
 /** Enough for a day of changes, which is the maximum age of a beacon. */
 const maxDigests = 64
 
 /** Durable history of the trust state: recent digests and the height of each channel. */
-export class Past {
-  readonly #files: Pick<Files, 'writeSeen' | 'writeDigests'>
-  #heights: ReadonlyMap<string, Height>
+export class TrustStateHistory {
+  readonly #files: Pick<StatementStore, 'writeSeen' | 'writeDigests'>
+  #heights: ReadonlyMap<string, ChannelHeight>
   /** Oldest first. */
   #digests: readonly string[]
 
   constructor(
-    files: Pick<Files, 'writeSeen' | 'writeDigests'>,
-    heights: ReadonlyMap<string, Height>,
+    files: Pick<StatementStore, 'writeSeen' | 'writeDigests'>,
+    heights: ReadonlyMap<string, ChannelHeight>,
     digests: readonly string[]
   ) {
     this.#files = files
@@ -30,12 +30,12 @@ export class Past {
   }
 
   /** The highest (epoch, seq) that was ever admitted in a channel. */
-  height(channel: string): Height | null {
+  height(channel: string): ChannelHeight | null {
     return this.#heights.get(channel) ?? null
   }
 
   /** Records the state's digest. A repeated digest moves to the end. */
-  async noteDigest(trustState: Believed): Promise<void> {
+  async recordDigest(trustState: TrustState): Promise<void> {
     const digest = toHex(authorityDigest(trustState))
     if (this.#digests.at(-1) === digest) return
     const others = this.#digests.filter((other) => other !== digest)
@@ -45,7 +45,7 @@ export class Past {
   }
 
   /** Raises the heights. `adoptedChanged` forces a write, as the file also holds that trust. */
-  async noteHeights(trustState: Believed, adoptedChanged: boolean): Promise<void> {
+  async recordHeights(trustState: TrustState, adoptedChanged: boolean): Promise<void> {
     const heights = new Map(this.#heights)
     for (const { body } of trustState.releases) {
       const current = heights.get(body.channel)

@@ -1,28 +1,28 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeStatement, type Statement } from '../records/authority/statement.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import { Admission, type Ruling } from '../trust/intake/admission.ts'
-import { isEarly, type Parked } from './parked.ts'
-import type { Wants } from './wants.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import { Admission, type AdmissionResult } from '../trust/intake/admission.ts'
+import { shouldDefer, type DeferredStatements } from './parked.ts'
+import type { StatementRequests } from './wants.ts'
 
 /** An encoded statement, and its sender's name for the log. */
-export interface Arrival {
+export interface IncomingStatement {
   readonly bytes: Bytes
   readonly from: string
 }
 
-export interface Said {
-  readonly ruling: Ruling
+export interface BatchResult {
+  readonly ruling: AdmissionResult
   readonly from: string
 }
 
-export interface RoundParts {
-  readonly start: Believed
+export interface IntakeBatchOptions {
+  readonly start: TrustState
   /** Releases exempt from eviction. */
   readonly inUse: readonly Bytes[]
-  readonly parked: Parked
-  readonly wants: Wants
+  readonly parked: DeferredStatements
+  readonly wants: StatementRequests
   readonly nowMs: number
 }
 
@@ -30,16 +30,16 @@ export interface RoundParts {
  * Validates a batch of statements in memory; the caller must persist the result before using it.
  * Whenever the trust chain changes, deferred statements are retried, which may change it again.
  */
-export class Round {
+export class IntakeBatch {
   readonly #admission: Admission
-  readonly #deferred: Parked
-  readonly #wants: Wants
+  readonly #deferred: DeferredStatements
+  readonly #wants: StatementRequests
   readonly #nowMs: number
-  readonly #results: Said[] = []
+  readonly #results: BatchResult[] = []
   /** The last sender of each statement, by hex id. */
   readonly #senders = new Map<string, string>()
 
-  constructor({ start, inUse, parked, wants, nowMs }: RoundParts) {
+  constructor({ start, inUse, parked, wants, nowMs }: IntakeBatchOptions) {
     this.#admission = new Admission(start, { inUse })
     this.#deferred = parked
     this.#wants = wants
@@ -47,30 +47,30 @@ export class Round {
   }
 
   /** All results in order, including those of retried statements. */
-  get said(): readonly Said[] {
+  get results(): readonly BatchResult[] {
     return this.#results
   }
 
-  carrierOf(hex: string): string | null {
+  senderOf(hex: string): string | null {
     return this.#senders.get(hex) ?? null
   }
 
-  believed(): Believed {
-    return this.#admission.believed()
+  finish(): TrustState {
+    return this.#admission.finish()
   }
 
-  take(arrival: Arrival): Ruling {
+  take(arrival: IncomingStatement): AdmissionResult {
     let { trusts } = this.#admission.view
     const ruling = this.#takeOne(arrival)
     // The list is immutable, so a new identity means that the chain changed.
     while (trusts !== this.#admission.view.trusts) {
       trusts = this.#admission.view.trusts
-      for (const deferred of this.#deferred.take()) this.#takeOne(deferred)
+      for (const deferred of this.#deferred.takeAll()) this.#takeOne(deferred)
     }
     return ruling
   }
 
-  #takeOne({ bytes, from }: Arrival): Ruling {
+  #takeOne({ bytes, from }: IncomingStatement): AdmissionResult {
     let statement: Statement
     try {
       statement = decodeStatement(bytes)
@@ -85,16 +85,16 @@ export class Round {
     if (id === null) return ruling
     const hex = toHex(id)
     const { view } = this.#admission
-    this.#wants.note(view, hex, statement.entries.length)
+    this.#wants.recordAttempt(view, hex, statement.entries.length)
     this.#senders.set(hex, from)
     const isNewlyPending = ruling.tag === 'pending' && ruling.isNew
-    const earlier = isNewlyPending ? this.#deferred.takeOf(id) : []
-    if (isEarly({ hex, ruling }, statement, view)) this.#deferred.add({ id, bytes, from })
+    const earlier = isNewlyPending ? this.#deferred.takeById(id) : []
+    if (shouldDefer({ hex, ruling }, statement, view)) this.#deferred.add({ id, bytes, from })
     return this.#mergeDeferred(ruling, earlier)
   }
 
   /** Merges deferred copies into a newly pending statement and returns the best result. */
-  #mergeDeferred(ruling: Ruling, earlier: ReturnType<Parked['takeOf']>): Ruling {
+  #mergeDeferred(ruling: AdmissionResult, earlier: ReturnType<DeferredStatements['takeById']>): AdmissionResult {
     let best = ruling
     for (const arrival of earlier) {
       const next = this.#takeOne(arrival)
@@ -103,7 +103,7 @@ export class Round {
     return best
   }
 
-  #record(ruling: Ruling, from: string): Ruling {
+  #record(ruling: AdmissionResult, from: string): AdmissionResult {
     this.#results.push({ ruling, from })
     return ruling
   }

@@ -11,7 +11,7 @@ import { signEvidence } from '../trust/sign.ts'
  * crash the same bytes are sent again instead of being re-signed: two different records with one
  * sequence number are equivocation and would disqualify the node's evidence.
  */
-export class Said {
+export class OwnEvidenceLog {
   readonly #disk: Disk
   readonly #path: string
   readonly #network: Bytes
@@ -31,8 +31,8 @@ export class Said {
     disk: Disk,
     path: string,
     identity: { readonly network: Bytes; readonly pair: KeyPair }
-  ): Promise<Said> {
-    const log = new Said(disk, path, identity.network, identity.pair)
+  ): Promise<OwnEvidenceLog> {
+    const log = new OwnEvidenceLog(disk, path, identity.network, identity.pair)
     const bytes = await disk.read(path)
     if (bytes !== null) await log.#load(bytes)
     return log
@@ -47,7 +47,7 @@ export class Said {
    * Signs and durably stores the drafts not signed before. Returns the record for every draft, old
    * or new. `tsS` is unix time in seconds.
    */
-  async say(drafts: readonly EvidenceDraft[], tsS: number): Promise<readonly Evidence[]> {
+  async signOnce(drafts: readonly EvidenceDraft[], tsS: number): Promise<readonly Evidence[]> {
     const records: Evidence[] = []
     const added = new Map<string, Evidence>()
     for (const draft of drafts) {

@@ -3,8 +3,8 @@ import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { trustStepsMax } from '../base/limits.ts'
 import { encodeStatement, STATEMENT } from '../records/authority/statement.ts'
 import type { AuthId } from '../records/frames/authority.ts'
-import type { Believed, Held } from '../trust/belief/believed.ts'
-import type { AnyKnown } from '../trust/belief/known.ts'
+import type { TrustState, HeldStatement } from '../trust/belief/believed.ts'
+import type { ParsedStatement } from '../trust/belief/known.ts'
 
 /** The record of tried ids is cleared at this size, at the cost of some repeated requests. */
 const maxTried = 4_096
@@ -13,8 +13,8 @@ const maxTried = 4_096
 const maxCatchUpTrusts = 128
 
 /** Only admitted and kept statements are offered, never pending ones (S99). */
-function isOffered({ standing }: Held): boolean {
-  return standing.tag === 'admitted' || standing.tag === 'kept'
+function isOffered({ status }: HeldStatement): boolean {
+  return status.tag === 'admitted' || status.tag === 'kept'
 }
 
 /**
@@ -25,7 +25,7 @@ function isOffered({ standing }: Held): boolean {
  * 4. Revokes, of which one stolen enrol key could create a thousand.
  * 5. The remaining trusts.
  */
-export function offeredIds(trustState: Believed, peerTrust: number): readonly AuthId[] {
+export function offeredIds(trustState: TrustState, peerTrust: number): readonly AuthId[] {
   const offered = [...trustState.held.values()].filter(isOffered)
   const ranked = offered.map((held) => ({ held, rank: rank(held, trustState, peerTrust) }))
   return ranked
@@ -36,9 +36,9 @@ export function offeredIds(trustState: Believed, peerTrust: number): readonly Au
 }
 
 /** An encoded statement with its signatures, or null if it is not offered. */
-export function offeredBytes({ held }: Believed, id: Bytes): Bytes | null {
+export function offeredBytes({ held }: TrustState, id: Bytes): Bytes | null {
   const entry = held.get(toHex(id))
-  return entry !== undefined && isOffered(entry) ? encodeStatement(entry.any.known.statement) : null
+  return entry !== undefined && isOffered(entry) ? encodeStatement(entry.parsed.known.statement) : null
 }
 
 /**
@@ -49,12 +49,12 @@ export function offeredBytes({ held }: Believed, id: Bytes): Bytes | null {
  * ascending order, at most 256 (S20); then the rest, with old trusts last. A node with no trust
  * requests only those it can verify by id: trust 1 and the checkpoint.
  */
-export class Wants {
+export class StatementRequests {
   readonly #tried = new Map<string, number>()
-  #chain: Believed['trusts'] = []
+  #chain: TrustState['trusts'] = []
 
   /** Records that a statement was tried with `sigs` signatures under the current chain. */
-  note(trustState: Believed, hex: string, sigs: number): void {
+  recordAttempt(trustState: TrustState, hex: string, sigs: number): void {
     this.#resetIfChainChanged(trustState)
     if (this.#tried.size >= maxTried) this.#tried.clear()
     this.#tried.set(hex, Math.max(sigs, this.#tried.get(hex) ?? 0))
@@ -65,13 +65,13 @@ export class Wants {
     this.#tried.clear()
   }
 
-  list(trustState: Believed, ids: readonly AuthId[]): readonly Bytes[] {
+  list(trustState: TrustState, ids: readonly AuthId[]): readonly Bytes[] {
     this.#resetIfChainChanged(trustState)
     const wanted = ids.filter((entry) => this.#isWanted(trustState, entry))
     return sortByUrgency(wanted, trustState.trust?.body.version ?? 0).map(({ id }) => id)
   }
 
-  #isWanted(trustState: Believed, { id, sigs }: AuthId): boolean {
+  #isWanted(trustState: TrustState, { id, sigs }: AuthId): boolean {
     const { trust, network, checkpoint, adopted } = trustState
     const hex = toHex(id)
     const held = trustState.held.get(hex)
@@ -80,11 +80,11 @@ export class Wants {
       return held === undefined && roots.some((root) => root !== undefined && equal(root, id))
     }
     if (sigs <= (this.#tried.get(hex) ?? -1)) return false
-    return held === undefined || sigs > held.any.known.signers.length
+    return held === undefined || sigs > held.parsed.known.signers.length
   }
 
   /** A new trust may accept signatures that earlier ones did not. */
-  #resetIfChainChanged({ trusts }: Believed): void {
+  #resetIfChainChanged({ trusts }: TrustState): void {
     if (trusts === this.#chain) return
     this.#chain = trusts
     this.#tried.clear()
@@ -112,7 +112,7 @@ function typePriority({ type }: AuthId): number {
   return type === STATEMENT.control ? 0 : 1
 }
 
-function toAuthId({ any: parsed }: Held): AuthId {
+function toAuthId({ parsed }: HeldStatement): AuthId {
   const { id, signers } = parsed.known
   const base = { type: typeOf(parsed), id, a: 0, b: 0, sigs: signers.length }
   if (parsed.tag === 'trust') return { ...base, a: parsed.known.body.version }
@@ -120,11 +120,11 @@ function toAuthId({ any: parsed }: Held): AuthId {
   return base
 }
 
-function typeOf(parsed: AnyKnown): number {
+function typeOf(parsed: ParsedStatement): number {
   return parsed.tag === 'other' ? parsed.known.body.type : STATEMENT[parsed.tag]
 }
 
-function rank({ any: parsed }: Held, { network, trust }: Believed, peerTrust: number): number {
+function rank({ parsed }: HeldStatement, { network, trust }: TrustState, peerTrust: number): number {
   if (parsed.tag !== 'trust') return parsed.tag === 'revoke' ? 3.5 : 3
   if (trust !== null && equal(parsed.known.id, trust.id)) return 0
   if (equal(parsed.known.id, network)) return 1
@@ -134,10 +134,10 @@ function rank({ any: parsed }: Held, { network, trust }: Believed, peerTrust: nu
   return 4 + (Number.MAX_SAFE_INTEGER - 4 - version)
 }
 
-function issuedMs({ any: parsed }: Held): number {
+function issuedMs({ parsed }: HeldStatement): number {
   return 'head' in parsed.known.body ? parsed.known.body.head.issuedMs : 0
 }
 
-function byId(a: Held, b: Held): number {
-  return compare(a.any.known.id, b.any.known.id)
+function byId(a: HeldStatement, b: HeldStatement): number {
+  return compare(a.parsed.known.id, b.parsed.known.id)
 }

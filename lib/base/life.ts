@@ -10,7 +10,7 @@ export interface Closable {
  * if `start` throws midway (when ready-resource would skip `_close`), if it was never opened, or if
  * it is closed twice.
  */
-export abstract class Life extends ReadyResource {
+export abstract class Resource extends ReadyResource {
   readonly #owned: Closable[] = []
 
   /** Opens the resource. Register everything that needs closing with `own`. */

@@ -37,9 +37,9 @@ export const channelsMax = 8
  * Permanent statements (refusals, floors, resumes, eras) per trust, and revokes per key. Stolen
  * keys can exhaust only the quota of their own trust.
  */
-export const lastingMax = 1_024
+export const permanentStatementsMax = 1_024
 /** Conflicting documents stored per trust version. Two already prove a fork (S17). */
-export const rivalsMax = 16
+export const trustForksMax = 16
 /** Steps along the trust chain in one cycle (S20). */
 export const trustStepsMax = 256
 /** Feeds of a network. */
@@ -93,9 +93,9 @@ export const socketLineBytesMax = 64 * KIB
 export const diskMarginBytes = 64 * MIB
 
 /** Statements and evidence in one bundle or mirror. Fits several authority sets. */
-export const offlinePapersMax = 8_192
+export const offlineRecordsMax = 8_192
 /** Their total size. They are held in memory during validation. */
-export const offlinePapersBytesMax = 24 * MIB
+export const offlineRecordsBytesMax = 24 * MIB
 /** Cores in one bundle or mirror. Fits ten releases for six platforms with room to spare. */
 export const offlineCoresMax = 256
 /** A block of any static core: a chunk of a tree, or a piece of a route. */

@@ -12,7 +12,7 @@ export interface Clock {
 }
 
 /** Randomness for timers, peer selection and keys. Rollout order and arms use hashes instead. */
-export interface Dice {
+export interface Random {
   /** Uniform in [0, 1). */
   next(): number
   /** Fills the array with cryptographically secure bytes and returns it. */

@@ -2,7 +2,7 @@
 import type { Bytes } from './bytes.ts'
 
 /** A syntax error with its location and a suggested fix. */
-export interface Slip {
+export interface ParseError {
   /** Lines and columns start at 1. `column` is null if the error applies to the whole line. */
   readonly line: number
   readonly column: number | null
@@ -11,7 +11,7 @@ export interface Slip {
 }
 
 /** Formats an error as `line 3, column 14: reason`. */
-export function slipText({ line, column, reason }: Slip): string {
+export function formatParseError({ line, column, reason }: ParseError): string {
   return `line ${line}${column === null ? '' : `, column ${column}`}: ${reason}`
 }
 
@@ -19,25 +19,25 @@ export function slipText({ line, column, reason }: Slip): string {
  * Decodes UTF-8 or UTF-16, with or without a byte order mark, and normalizes line endings. Other
  * encodings are an error, because guessing could change the content.
  */
-export function typedText(bytes: Bytes): string | Slip {
-  const text = new TextDecoder(encodingOf(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
+export function decodeUserText(bytes: Bytes): string | ParseError {
+  const text = new TextDecoder(detectEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
   return text.includes('\ufffd') ? notUtf8(text) : text
 }
 
 /** The error for the first line that contains a replacement character. */
-export function notUtf8(text: string): Slip {
+export function notUtf8(text: string): ParseError {
   const line = text.slice(0, text.indexOf('\ufffd')).split('\n').length
   return { line, column: null, reason: 'is not UTF-8', hint: 'save the file as UTF-8' }
 }
 
 /** Strips a UTF-8 byte order mark. */
-export function withoutMark(bytes: Bytes): Bytes {
+export function stripBom(bytes: Bytes): Bytes {
   const [first, second, third] = bytes
   return first === 0xef && second === 0xbb && third === 0xbf ? bytes.subarray(3) : bytes
 }
 
 /** Detects the encoding, assuming the text starts with ASCII or a byte order mark. */
-export function encodingOf([first, second]: Bytes): 'utf-8' | 'utf-16le' | 'utf-16be' {
+export function detectEncoding([first, second]: Bytes): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (first === undefined || second === undefined) return 'utf-8'
   if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le'
   return first === 0 || (first === 0xfe && second === 0xff) ? 'utf-16be' : 'utf-8'
@@ -50,7 +50,7 @@ const lookAlikes = /[“”„‟«»″‘’‚‛′´\uff01-\uff5e]|(?! )[\p
  * A hint for replacing the first typographic quote, full-width or invisible character in `text`.
  * Null if there is none.
  */
-export function mendCharacter(text: string): string | null {
+export function lookAlikeHint(text: string): string | null {
   const found = lookAlikes.exec(text)?.[0]
   if (found === undefined) return null
   const code = found.codePointAt(0) ?? 0

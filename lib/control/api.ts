@@ -1,7 +1,7 @@
 import type { Facts } from '../base/errors.ts'
 
 /** The node operations exposed on the control socket. */
-export interface Controlled {
+export interface ControlApi {
   /** The node's status as JSON: running and next release, peers, freshness. */
   status(): Promise<object>
   /** Explains why a release (id prefix of 6 or more characters; null: newest) is not installed. */

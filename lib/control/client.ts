@@ -5,7 +5,7 @@ import { OtaError } from '../base/errors.ts'
 
 const defaultTimeoutMs = 10_000
 
-export interface Call {
+export interface DaemonRequest {
   readonly method: 'GET' | 'POST'
   /** For example `/status`, `/why/gdear5yo` or `/command/hold`. */
   readonly path: string
@@ -15,7 +15,7 @@ export interface Call {
 }
 
 /** Sends a request. Rejects with the daemon's error, or `NO_PEERS` if it is unreachable. */
-export function callDaemon(socket: string, call: Call): Promise<object> {
+export function callDaemon(socket: string, call: DaemonRequest): Promise<object> {
   return new Promise((resolve, reject) => {
     const message = request(
       { socketPath: socket, method: call.method, path: call.path },
@@ -42,13 +42,13 @@ export function callDaemon(socket: string, call: Call): Promise<object> {
 }
 
 /** `onOpen` is called once the stream is connected, then `onEvent` for each event. */
-export interface Hearer {
+export interface DaemonListener {
   onOpen(): void
   onEvent(event: string, facts: object): void
 }
 
 /** Streams the daemon's events. Resolves when the connection ends or `signal` aborts. */
-export function hearDaemon(socket: string, listener: Hearer, signal: AbortSignal): Promise<void> {
+export function streamDaemonEvents(socket: string, listener: DaemonListener, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const message = request({ socketPath: socket, path: '/events', signal }, (response) => {
       response.setEncoding('utf8')
@@ -67,7 +67,7 @@ export function hearDaemon(socket: string, listener: Hearer, signal: AbortSignal
   })
 }
 
-function dispatchBlock(block: string, listener: Hearer): void {
+function dispatchBlock(block: string, listener: DaemonListener): void {
   const [, event = '', data = ''] = /^event: (.*)\ndata: (.*)$/.exec(block) ?? []
   const facts: unknown = data === '' ? null : JSON.parse(data)
   if (typeof facts === 'object' && facts !== null) listener.onEvent(event, facts)

@@ -4,18 +4,18 @@ import { fromText } from '../base/bytes.ts'
 import { EXIT } from '../base/codes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import { socketLineBytesMax } from '../base/limits.ts'
-import { Life } from '../base/life.ts'
-import type { Controlled } from './api.ts'
+import { Resource } from '../base/life.ts'
+import type { ControlApi } from './api.ts'
 
 /**
  * Serves the control API over HTTP on a home's Unix socket. File permissions (folder 0700, socket
  * 0600) are the only authentication; there is no network listener.
  */
-export class ControlServer extends Life {
-  readonly #node: Controlled
+export class ControlServer extends Resource {
+  readonly #node: ControlApi
   readonly #path: string
 
-  constructor(node: Controlled, path: string) {
+  constructor(node: ControlApi, path: string) {
     super()
     this.#node = node
     this.#path = path

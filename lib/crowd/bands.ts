@@ -3,7 +3,7 @@
  */
 import { PPM } from '../base/units.ts'
 import type { Policy } from '../records/authority/policy.ts'
-import { senderLine, shareBound, type U64 } from './draws.ts'
+import { reporterCutoff, shareBound, type U64 } from './draws.ts'
 
 export type Arm = 'treated' | 'control'
 
@@ -50,7 +50,7 @@ const stageReportersMax = 3_200
 const extraReportersMax = 7_200
 
 /** Computes the bands of a plan. The last stage excludes the hold-back while it bakes. */
-export function bandsOf({ plan }: Policy): Bands {
+export function computeBands({ plan }: Policy): Bands {
   const { small, nodes, holdBackPpm } = plan
   const ends: U64[][] = [[0n], [0n]]
   const steps = [0, 0]
@@ -84,23 +84,23 @@ export function bandsOf({ plan }: Policy): Bands {
       approve: stage.approve,
       widthPpm,
       reachPpm,
-      lineT: small ? rankSpace : senderLine(stage.kT, nodes, widthPpm),
-      lineC: senderLine(stage.kC, nodes, PPM - reachPpm),
+      lineT: small ? rankSpace : reporterCutoff(stage.kT, nodes, widthPpm),
+      lineC: reporterCutoff(stage.kC, nodes, PPM - reachPpm),
       moreT: small ? smallReportersMax : factor * stage.kT,
       moreC: factor * stage.kC,
-      lineMoreT: small ? rankSpace : senderLine(factor * stage.kT, nodes, widthPpm),
-      lineMoreC: senderLine(factor * stage.kC, nodes, PPM - reachPpm)
+      lineMoreT: small ? rankSpace : reporterCutoff(factor * stage.kT, nodes, widthPpm),
+      lineMoreC: reporterCutoff(factor * stage.kC, nodes, PPM - reachPpm)
     }
   })
   return { small, nodes, list, ends }
 }
 
 /** The population of a stratum: 1 for nodes on the release this one `fixes`, which go first. */
-export function whoOf(stratum: number): number {
+export function populationOf(stratum: number): number {
   return (stratum & 0x0f) === 2 ? 1 : 0
 }
 
-export interface Place {
+export interface NodePosition {
   readonly u: U64
   readonly who: number
   /** Stages of delay for the node's tier: 0 leaf, 1 normal, 2 critical. */
@@ -111,7 +111,7 @@ export interface Place {
  * A node's arm in step s, given its position u and lag L: treated if T(s−1−L) ≤ u < T(s−L), control
  * if u ≥ T(s−L). Null if it was treated earlier or is in another population.
  */
-export function armOf(bands: Bands, stage: number, { u, who, lag }: Place): Arm | null {
+export function armOf(bands: Bands, stage: number, { u, who, lag }: NodePosition): Arm | null {
   const band = bands.list[stage - 1]
   if (band === undefined || band.who !== who) return null
   if (bands.small) return 'treated'
@@ -130,7 +130,7 @@ export const noTiers: Tiers = [1, 0, 0]
  * The fleet share of each arm of a stage, in ppm, allowing for tier delays. These can leave a stage
  * with few treated nodes, or none.
  */
-export function armsOf(
+export function armShares(
   { list }: Bands,
   { who, step }: Band,
   tiers: Tiers
@@ -147,7 +147,7 @@ export function armsOf(
 }
 
 /** The stage in which a node is treated, or null if it upgrades only on completion. */
-export function stageOf(bands: Bands, place: Place): number | null {
+export function stageOf(bands: Bands, place: NodePosition): number | null {
   for (const { stage } of bands.list) {
     if (armOf(bands, stage, place) === 'treated') return stage
   }

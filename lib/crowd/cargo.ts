@@ -1,16 +1,16 @@
 import { compareOrder } from '../trust/belief/order.ts'
-import type { Panels } from './panel/panels.ts'
+import type { PreflightStore } from './panel/panels.ts'
 import type { SetView } from './ports.ts'
-import type { CensusBook } from './sets/census-book.ts'
-import { SIZE, type Cargo, type Load } from './sets/load.ts'
-import type { Room } from './sets/room.ts'
+import type { CensusStore } from './sets/census-book.ts'
+import { OVERHEAD_BYTES, type EvidenceUsage, type Evictable } from './sets/load.ts'
+import type { RolloutEvidence } from './sets/room.ts'
 
-export interface Held {
-  readonly rooms: readonly Room[]
-  readonly panels: Panels
-  readonly censuses: readonly CensusBook[]
+export interface EvidenceStores {
+  readonly rollouts: readonly RolloutEvidence[]
+  readonly preflight: PreflightStore
+  readonly censuses: readonly CensusStore[]
   /** Verdicts and role evidence. These are bounded by the number of keys and never evicted. */
-  readonly lasting: readonly SetView[]
+  readonly permanent: readonly SetView[]
   /** The channel this node follows, or null to treat all channels alike. */
   readonly channel: string | null
 }
@@ -20,41 +20,41 @@ export interface Held {
  * evidence on releases whose successor has reports, finished censuses, and reports on other
  * channels. Current evidence for this node's channel is never evicted.
  */
-export function cargoOf({ rooms, panels, censuses, lasting, channel }: Held): Cargo {
-  const ordered = rooms.toSorted((a, b) => issuedMs(a) - issuedMs(b))
+export function measureEvidence({ rollouts, preflight, censuses, permanent, channel }: EvidenceStores): EvidenceUsage {
+  const ordered = rollouts.toSorted((a, b) => issuedMs(a) - issuedMs(b))
   const superseded = ordered.filter((evidence) => ordered.some((other) => isSuperseded(evidence, other)))
   const otherChannels = ordered.filter((evidence) => channel !== null && channelOf(evidence) !== channel)
-  const preflightOf = (subset: readonly Room[]): readonly Load[] =>
-    subset.flatMap(({ rollout }) => panels.load(rollout.hex) ?? [])
+  const preflightOf = (subset: readonly RolloutEvidence[]): readonly Evictable[] =>
+    subset.flatMap(({ rollout }) => preflight.evictable(rollout.hex) ?? [])
   const reports = ordered.map((evidence) => evidence.reports())
   const all = [...reports, ...preflightOf(ordered), ...censuses]
-  const permanentBytes = lasting.reduce((sum, { count }) => sum + count * SIZE.voice, 0)
+  const permanentBytes = permanent.reduce((sum, { count }) => sum + count * OVERHEAD_BYTES.voice, 0)
   return {
     bytes: all.reduce((sum, { bytes }) => sum + bytes, permanentBytes),
-    loose: lazily([
-      () => ordered.map((evidence) => evidence.earlier()),
+    evictable: lazily([
+      () => ordered.map((evidence) => evidence.replacedReports()),
       () => [...superseded.map((evidence) => evidence.reports()), ...preflightOf(superseded)],
-      () => censuses.flatMap((store) => store.loads()),
+      () => censuses.flatMap((store) => store.evictable()),
       () => otherChannels.map((evidence) => evidence.reports())
     ])
   }
 }
 
 /** Measures each group only when it is reached, as earlier evictions may have shrunk it. */
-function* lazily(groups: readonly (() => readonly Load[])[]): Iterable<Load> {
+function* lazily(groups: readonly (() => readonly Evictable[])[]): Iterable<Evictable> {
   for (const group of groups) yield* group()
 }
 
 /** A channel has one live rollout, so reports on a later release supersede this one. */
-function isSuperseded(evidence: Room, other: Room): boolean {
+function isSuperseded(evidence: RolloutEvidence, other: RolloutEvidence): boolean {
   const [release, next] = [evidence.rollout.known.body, other.rollout.known.body]
   return release.channel === next.channel && compareOrder(release, next) < 0 && other.isReported
 }
 
-function channelOf({ rollout }: Room): string {
+function channelOf({ rollout }: RolloutEvidence): string {
   return rollout.known.body.channel
 }
 
-function issuedMs({ rollout }: Room): number {
+function issuedMs({ rollout }: RolloutEvidence): number {
   return rollout.known.body.head.issuedMs
 }

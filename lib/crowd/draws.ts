@@ -1,9 +1,9 @@
 /** Deterministic draws that assign each node its rollout position, ranks and delays. */
 import { alloc, copy, equal, fromText, toBigInt, type Bytes } from '../base/bytes.ts'
 import { PPM } from '../base/units.ts'
-import { draw64, draws64 } from '../trust/draw.ts'
+import { draw64, batchDraw64 } from '../trust/draw.ts'
 import { hash, hash128 } from '../trust/hash.ts'
-import { ManyHashes } from '../trust/many/hashes.ts'
+import { BatchHasher } from '../trust/many/hashes.ts'
 
 /** A rank or position: the first eight bytes of a hash, big-endian. */
 export type U64 = bigint
@@ -11,13 +11,13 @@ export type U64 = bigint
 const rankSpace = 1n << 64n
 
 /** A node's position in the rollout order. No input can be varied freely to bias it (S59). */
-export function placeOf(seed: Bytes, nodeKey: Bytes): U64 {
+export function drawPosition(seed: Bytes, nodeKey: Bytes): U64 {
   return draw64('cohort', [seed, nodeKey])
 }
 
 /** A batch version of `drawPosition`. */
-export function placesOf(seed: Bytes): (nodeKey: Bytes) => U64 {
-  return draws64('cohort', [seed])
+export function drawPositions(seed: Bytes): (nodeKey: Bytes) => U64 {
+  return batchDraw64('cohort', [seed])
 }
 
 export interface Lottery {
@@ -32,7 +32,7 @@ export function reporterRank({ seed, resume }: Lottery, stage: number, nodeKey: 
 
 /** A batch version of `reporterRank`. */
 export function reporterRanks({ seed, resume }: Lottery, stage: number): (nodeKey: Bytes) => U64 {
-  return draws64('report', [seed, resume, stage])
+  return batchDraw64('report', [seed, resume, stage])
 }
 
 /** A node's rank among verdict signers. The same for all three kinds, so it counts once. */
@@ -42,27 +42,27 @@ export function verdictRank({ seed, resume }: Lottery, nodeKey: Bytes): U64 {
 
 /** A batch version of `verdictRank`. */
 export function verdictRanks({ seed, resume }: Lottery): (nodeKey: Bytes) => U64 {
-  return draws64('verdict', [seed, resume])
+  return batchDraw64('verdict', [seed, resume])
 }
 
-export interface Delay {
+export interface JitterInput {
   readonly lottery: Lottery
   readonly stage: number
   readonly nodeKey: Bytes
 }
 
 /** Delay of a switch or an enrolment, as a share of its window in 2⁻⁶⁴. */
-export function jitterDraw({ lottery, stage, nodeKey }: Delay): U64 {
+export function jitterDraw({ lottery, stage, nodeKey }: JitterInput): U64 {
   return draw64('jitter', [lottery.seed, lottery.resume, stage, nodeKey])
 }
 
 /** Delay in ms of a switch or an enrolment within a window of `windowMs`. */
-export function jitterMs(input: Delay, windowMs: number): number {
+export function jitterMs(input: JitterInput, windowMs: number): number {
   return scaleToWindow(jitterDraw(input), windowMs)
 }
 
 /** Delay in ms of a rollback ordered by the fleet or a quorum, within `spreadMs` (S106). */
-export function undoMs(release: Bytes, nodeKey: Bytes, spreadMs: number): number {
+export function rollbackDelayMs(release: Bytes, nodeKey: Bytes, spreadMs: number): number {
   return scaleToWindow(draw64('undo', [release, nodeKey]), spreadMs)
 }
 
@@ -80,14 +80,14 @@ export function shareBound(ppm: number): U64 {
  * A node reports if its rank is below 1.25 · k · 2⁶⁴ / N, where N is the arm's size; in a small arm
  * all do. N comes from the signed fleet size, so every node computes the same cutoff.
  */
-export function senderLine(k: number, nodes: number, armPpm: number): U64 {
+export function reporterCutoff(k: number, nodes: number, armPpm: number): U64 {
   const arm = BigInt(nodes) * BigInt(armPpm)
   const wanted = BigInt(k) * 125n * BigInt(PPM)
   return arm * 100n <= wanted ? rankSpace : (wanted << 64n) / (arm * 100n)
 }
 
 /** A node signs verdicts if its rank is below 80 · 2⁶⁴ / N. With up to 80 nodes, all do. */
-export function verdictLine(nodes: number): U64 {
+export function verdictCutoff(nodes: number): U64 {
   return nodes <= 80 ? rankSpace : (80n << 64n) / BigInt(nodes)
 }
 
@@ -112,10 +112,10 @@ export function censusTicket(salt: Bytes, nodeKey: Bytes): bigint {
 
 /** Returns a fast test for whether a node's ticket is below `cutoff`. */
 export function ticketsBelow(salt: Bytes, cutoff: bigint): (nodeKey: Bytes) => boolean {
-  const hasher = new ManyHashes(alloc(0), { size: 16, key: salt })
+  const hasher = new BatchHasher(alloc(0), { size: 16, key: salt })
   const cutoffHead = Number(cutoff >> 96n)
   return (nodeKey) => {
-    const ticket = hasher.of(nodeKey)
+    const ticket = hasher.digest(nodeKey)
     // The first four bytes almost always decide.
     const head = ticket.getUint32(0, false)
     if (head !== cutoffHead) return head < cutoffHead
@@ -124,7 +124,7 @@ export function ticketsBelow(salt: Bytes, cutoff: bigint): (nodeKey: Bytes) => b
 }
 
 /** A node takes part in the census iff its ticket is below this: 1.25 · k · 2¹²⁸ / N̂. */
-export function censusLine(k: number, nodes: number): bigint {
+export function censusCutoff(k: number, nodes: number): bigint {
   return nodes * 100 <= k * 125 ? 1n << 128n : ((BigInt(k) * 125n) << 128n) / (BigInt(nodes) * 100n)
 }
 

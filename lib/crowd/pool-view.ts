@@ -1,29 +1,29 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Evidence } from '../records/evidence/evidence.ts'
-import type { Attestations, Brakes, Claim, Endorsement, Freshness } from './acts/types.ts'
+import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness } from './acts/types.ts'
 import type { CensusEstimate } from './sets/census-book.ts'
-import type { Member } from './sets/census.ts'
+import type { CensusMember } from './sets/census.ts'
 import type { U64 } from './draws.ts'
 import type { Tiers } from './bands.ts'
-import type { Fold } from './sets/fold.ts'
-import type { Shadows } from './panel/shadows.ts'
-import type { Votes } from './panel/votes.ts'
+import type { Aggregate } from './sets/fold.ts'
+import type { ShadowSummary } from './panel/shadows.ts'
+import type { VoteTally } from './panel/votes.ts'
 import type { Reporter } from './sets/reporter.ts'
-import type { ReportPlace } from './sets/room.ts'
+import type { ReportPosition } from './sets/room.ts'
 import type { Rollout } from './rollouts.ts'
 import type { PoolSeat } from './sets/seats.ts'
-import type { Reading, Word } from './sets/verdicts.ts'
-import type { Places } from './sets/membership-book.ts'
-import type { Seated } from './weights.ts'
+import type { MajorityVerdict, VerdictKind } from './sets/verdicts.ts'
+import type { MembershipLimits } from './sets/membership-book.ts'
+import type { SeatedNode } from './weights.ts'
 
 /** The read-only queries that `decide` makes on the evidence. `hex` is a release id in hex. */
 export interface PoolView {
   /** Returns null for an unknown release. */
   rollout(hex: string): Rollout | null
-  fold(hex: string): Fold
+  fold(hex: string): Aggregate
   reporters(hex: string): readonly Reporter[]
-  verdicts(hex: string): Reading
-  members(nowMs: number): readonly Member[]
+  verdicts(hex: string): MajorityVerdict
+  members(nowMs: number): readonly CensusMember[]
   census(nowMs: number): CensusEstimate
   /** With open membership every key has a seat, and evidence never halts a rollout. */
   readonly isOpen: boolean
@@ -35,14 +35,14 @@ export interface PoolView {
   /** Whether a node's weight is above the mean of the known members. */
   isHeavy(nodeKey: Bytes): boolean
   /** Whether a report of this rank would be among the k that count. */
-  lacksReport(hex: string, position: ReportPlace): boolean
-  lacksVerdict(hex: string, kind: Word, nodeKey: Bytes): boolean
+  lacksReport(hex: string, position: ReportPosition): boolean
+  lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean
   /** Results of the shadow runs that precede the first cutover (S115). */
-  shadows(hex: string): Shadows
+  shadows(hex: string): ShadowSummary
   /** Whether a shadow run by the node at this position is still needed. */
   lacksShadow(hex: string, position: U64): boolean
   /** The operators' votes, or null for an unknown release. */
-  votes(hex: string): Votes | null
+  votes(hex: string): VoteTally | null
   /** The effect of brakes on a release, timed from their receipt (S104). */
   brakes(hex: string, nowMs: number): Brakes
   /** The builders' results for one artifact (S54, S55, S56). */
@@ -52,7 +52,7 @@ export interface PoolView {
   /** The age of the newest beacons (S37, S38). */
   freshness(nowMs: number): Freshness
   /** A state that fresh beacons report and this node has never had (S39, S40). */
-  claim(nowMs: number): Claim | null
+  claim(nowMs: number): WithholdingClaim | null
 }
 
 export interface PoolOptions {
@@ -62,7 +62,7 @@ export interface PoolOptions {
   readonly seatOf?: (hex: string) => PoolSeat | null
   readonly tiers?: Tiers
   /** Replaces the list of members, for simulations that use weights. */
-  readonly seated?: () => readonly Seated[]
+  readonly seated?: () => readonly SeatedNode[]
   /** The channel this node follows. Reports on other channels may be evicted. */
   readonly channel?: string
   /** Memory limit for evidence. Default: 32 MiB. */
@@ -70,5 +70,5 @@ export interface PoolOptions {
   /** This node's key, whose membership is never evicted. */
   readonly own?: Bytes
   /** Membership limits. Default: 4,096 common and 16,384 others. */
-  readonly places?: Places
+  readonly places?: MembershipLimits
 }

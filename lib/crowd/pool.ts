@@ -2,36 +2,36 @@ import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeEvidence } from '../records/evidence/envelope.ts'
 import type { Evidence } from '../records/evidence/evidence.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import { verifyEvidence } from '../trust/sign.ts'
-import { Acts } from './acts/acts.ts'
+import { RoleEvidence } from './acts/acts.ts'
 import type { HadDigest } from './acts/claims.ts'
-import type { Attestations, Brakes, Claim, Endorsement, Freshness, Kept } from './acts/types.ts'
-import { ignored, rejected, skewMs } from './answers.ts'
-import { cargoOf } from './cargo.ts'
-import { Ceiling, type Cargo } from './sets/load.ts'
-import { CensusBook, eraHeard, type CensusEstimate, type EraHeard } from './sets/census-book.ts'
-import { hourly, tenMinutes, ttlMsOf, type Member } from './sets/census.ts'
+import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness, PersistedRecord } from './acts/types.ts'
+import { ignored, rejected, maxClockSkewMs } from './answers.ts'
+import { measureEvidence } from './cargo.ts'
+import { EvidenceBudget, type EvidenceUsage } from './sets/load.ts'
+import { CensusStore, mergeEraCensus, type CensusEstimate, type EraCensus } from './sets/census-book.ts'
+import { hourly, tenMinutes, censusTtlMs, type CensusMember } from './sets/census.ts'
 import { verdictRank, type U64 } from './draws.ts'
-import { fleetOf, type Fleet } from './sets/fleet.ts'
-import { indexOf } from './sets/view-index.ts'
+import { summariseFleet, type FleetSummary } from './sets/fleet.ts'
+import { indexSetView } from './sets/view-index.ts'
 import { noTiers, type Tiers } from './bands.ts'
-import { emptyFold, type Fold } from './sets/fold.ts'
-import { MembershipBook } from './sets/membership-book.ts'
+import { emptyAggregate, type Aggregate } from './sets/fold.ts'
+import { MembershipStore } from './sets/membership-book.ts'
 import type { PoolOptions, PoolView } from './pool-view.ts'
-import { Panels } from './panel/panels.ts'
-import type { Shadows } from './panel/shadows.ts'
-import type { Votes } from './panel/votes.ts'
-import type { EvidencePool, Offer, SetView } from './ports.ts'
+import { PreflightStore } from './panel/panels.ts'
+import type { ShadowSummary } from './panel/shadows.ts'
+import type { VoteTally } from './panel/votes.ts'
+import type { EvidencePool, OfferResult, SetView } from './ports.ts'
 import type { Reporter } from './sets/reporter.ts'
-import type { Node, ReportPlace } from './sets/room.ts'
-import { Rooms } from './sets/rooms.ts'
+import type { ReporterKey, ReportPosition } from './sets/room.ts'
+import { ReportStore } from './sets/rooms.ts'
 import type { Rollout } from './rollouts.ts'
 import { openSeat, type PoolSeat } from './sets/seats.ts'
-import type { Reading, Word } from './sets/verdicts.ts'
-import { heldByWeight, isHeavy, weightOfAll, type Seated } from './weights.ts'
+import type { MajorityVerdict, VerdictKind } from './sets/verdicts.ts'
+import { heldByWeight, isHeavy, totalWeight, type SeatedNode } from './weights.ts'
 
-const noMembers: readonly Seated[] = []
+const noMembers: readonly SeatedNode[] = []
 
 /** Maximum records buffered while their signers' certificates have not arrived. */
 const maxDeferred = 256
@@ -42,31 +42,31 @@ const maxDeferred = 256
  */
 export class Pool implements EvidencePool, PoolView {
   readonly #options: PoolOptions
-  #trustState: Believed
-  readonly #memberships: MembershipBook
-  readonly #census: CensusBook
+  #trustState: TrustState
+  readonly #memberships: MembershipStore
+  readonly #census: CensusStore
   /** Taken every ten minutes while an era is pending. Not used for rollouts. */
-  readonly #eraCensus: CensusBook
-  readonly #roles: Acts
-  readonly #rollouts: Rooms
-  readonly #preflight: Panels
+  readonly #eraCensus: CensusStore
+  readonly #roles: RoleEvidence
+  readonly #rollouts: ReportStore
+  readonly #preflight: PreflightStore
   #deferred: Evidence[] = []
-  readonly #budget: Ceiling
+  readonly #budget: EvidenceBudget
 
-  constructor(trustState: Believed, options: PoolOptions = {}) {
-    this.#budget = new Ceiling(() => this.#measure(), options.bytesMax)
+  constructor(trustState: TrustState, options: PoolOptions = {}) {
+    this.#budget = new EvidenceBudget(() => this.#measure(), options.bytesMax)
     this.#trustState = trustState
     this.#options = options
-    this.#memberships = new MembershipBook(trustState, options.own, options.places)
-    this.#census = new CensusBook(trustState.network)
-    this.#eraCensus = new CensusBook(trustState.network, tenMinutes)
-    this.#roles = new Acts({ believed: trustState, verify: (evidence) => this.#verify(evidence) })
+    this.#memberships = new MembershipStore(trustState, options.own, options.places)
+    this.#census = new CensusStore(trustState.network)
+    this.#eraCensus = new CensusStore(trustState.network, tenMinutes)
+    this.#roles = new RoleEvidence({ trustState, verify: (evidence) => this.#verify(evidence) })
     const checks = {
       verify: (evidence: Evidence) => this.#verify(evidence),
-      isSeated: (node: Node) => this.#isSeated(node)
+      isSeated: (node: ReporterKey) => this.#isSeated(node)
     }
-    this.#preflight = new Panels(trustState, checks)
-    this.#rollouts = new Rooms(trustState, checks)
+    this.#preflight = new PreflightStore(trustState, checks)
+    this.#rollouts = new ReportStore(trustState, checks)
   }
 
   /**
@@ -74,18 +74,18 @@ export class Pool implements EvidencePool, PoolView {
    * revoked slots and removed keys. `hadDigest` recognises earlier states, across restarts; if it
    * is omitted, the previous function stays in use.
    */
-  setContext(context: { readonly believed: Believed; readonly hadDigest?: HadDigest }): void {
-    const { believed: trustState, hadDigest } = context
+  setContext(context: { readonly trustState: TrustState; readonly hadDigest?: HadDigest }): void {
+    const { trustState, hadDigest } = context
     this.#roles.setContext(trustState, hadDigest)
     if (trustState === this.#trustState) return
     this.#trustState = trustState
-    this.#memberships.setBelieved(trustState)
-    this.#rollouts.setBelieved(trustState)
-    this.#preflight.setBelieved(trustState)
+    this.#memberships.setTrustState(trustState)
+    this.#rollouts.setTrustState(trustState)
+    this.#preflight.setTrustState(trustState)
     this.#dropUnseated()
   }
 
-  offer(item: Bytes, nowMs: number): Offer {
+  offer(item: Bytes, nowMs: number): OfferResult {
     try {
       if (item[0] === 0x75) return this.#offerMembership(item, nowMs)
       return this.add(decodeEvidence(item, this.#trustState.network), nowMs)
@@ -97,12 +97,12 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   /** Adds evidence that is already decoded: this node's own, or a simulated node's. */
-  add(evidence: Evidence, nowMs: number): Offer {
+  add(evidence: Evidence, nowMs: number): OfferResult {
     const { tag } = evidence.body
     if (tag === 'brake' || tag === 'beacon' || tag === 'attest' || tag === 'endorse') {
       return this.#roles.add(evidence, nowMs)
     }
-    if (evidence.tsS * 1_000 > nowMs + skewMs) return ignored
+    if (evidence.tsS * 1_000 > nowMs + maxClockSkewMs) return ignored
     const hex = toHex(evidence.signer)
     const seat = this.#seat(hex, evidence.signer)
     if (seat === null) {
@@ -132,7 +132,7 @@ export class Pool implements EvidencePool, PoolView {
     if (membership !== null) return membership
     const hex = toHex(id)
     for (const view of this.sets()) {
-      const wire = indexOf(view).get(hex)
+      const wire = indexSetView(view).get(hex)
       if (wire !== undefined) return wire
     }
     return null
@@ -146,22 +146,22 @@ export class Pool implements EvidencePool, PoolView {
     return this.#rollouts.get(hex)?.rollout ?? null
   }
 
-  fold(hex: string): Fold {
+  fold(hex: string): Aggregate {
     // The trust state may briefly list a release that the pool has not opened yet.
-    return this.#rollouts.get(hex)?.fold() ?? emptyFold
+    return this.#rollouts.get(hex)?.fold() ?? emptyAggregate
   }
 
   reporters(hex: string): readonly Reporter[] {
     return this.#rollouts.get(hex)?.reporters() ?? []
   }
 
-  verdicts(hex: string): Reading {
+  verdicts(hex: string): MajorityVerdict {
     const evidence = this.#rollouts.get(hex)
     if (evidence === undefined || this.isOpen) return { tag: 'none', voters: 0 }
     return evidence.reading()
   }
 
-  members(nowMs: number): readonly Member[] {
+  members(nowMs: number): readonly CensusMember[] {
     return this.#census.members(nowMs)
   }
 
@@ -170,13 +170,13 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   /** The census data used to decide on eras. */
-  eraHeard(nowMs: number): EraHeard {
-    return eraHeard(this.#census, this.#eraCensus, nowMs)
+  eraHeard(nowMs: number): EraCensus {
+    return mergeEraCensus(this.#census, this.#eraCensus, nowMs)
   }
 
   /** The fleet broken down by release, platform and era (`ota-node versions`). */
-  fleet(nowMs: number): Fleet {
-    return fleetOf(this.#census.newest(nowMs), this.census(nowMs), (key) => this.seatOf(key))
+  fleet(nowMs: number): FleetSummary {
+    return summariseFleet(this.#census.newest(nowMs), this.census(nowMs), (key) => this.seatOf(key))
   }
 
   get isOpen(): boolean {
@@ -199,10 +199,10 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   isHeavy(nodeKey: Bytes): boolean {
-    return isHeavy(this.seatOf(nodeKey)?.weight ?? 1, weightOfAll(this.#seated()))
+    return isHeavy(this.seatOf(nodeKey)?.weight ?? 1, totalWeight(this.#seated()))
   }
 
-  #seated(): readonly Seated[] {
+  #seated(): readonly SeatedNode[] {
     const { seated, seatOf } = this.#options
     if (seated !== undefined) return seated()
     return this.isOpen || seatOf !== undefined ? noMembers : this.#memberships.seated()
@@ -210,20 +210,20 @@ export class Pool implements EvidencePool, PoolView {
 
   /** Number of slots claimed by two keys. Neither key counts (S103). */
   doubledSlots(): number {
-    return this.#memberships.doubled()
+    return this.#memberships.contestedCount()
   }
 
-  lacksReport(hex: string, position: ReportPlace): boolean {
-    return this.#rollouts.get(hex)?.lacks(position) ?? false
+  lacksReport(hex: string, position: ReportPosition): boolean {
+    return this.#rollouts.get(hex)?.needsReport(position) ?? false
   }
 
-  lacksVerdict(hex: string, kind: Word, nodeKey: Bytes): boolean {
+  lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean {
     const evidence = this.#rollouts.get(hex)
     if (evidence === undefined) return false
     return evidence.verdicts.hasRoom(kind, verdictRank(evidence.rollout.lottery, nodeKey), toHex(nodeKey))
   }
 
-  shadows(hex: string): Shadows {
+  shadows(hex: string): ShadowSummary {
     return this.#preflight.shadows(hex)
   }
 
@@ -231,7 +231,7 @@ export class Pool implements EvidencePool, PoolView {
     return this.#preflight.lacksShadow(hex, position)
   }
 
-  votes(hex: string): Votes | null {
+  votes(hex: string): VoteTally | null {
     return this.#preflight.votes(hex)
   }
 
@@ -251,7 +251,7 @@ export class Pool implements EvidencePool, PoolView {
     return this.#roles.freshness(nowMs)
   }
 
-  claim(nowMs: number): Claim | null {
+  claim(nowMs: number): WithholdingClaim | null {
     return this.#roles.claim(nowMs)
   }
 
@@ -259,26 +259,26 @@ export class Pool implements EvidencePool, PoolView {
    * The records to store durably and pass to `restore`, which preserve brake receipt times and
    * beacon sequence numbers. Returns the same array until something changes.
    */
-  kept(): readonly Kept[] {
+  kept(): readonly PersistedRecord[] {
     return this.#roles.kept()
   }
 
   /** Loads persisted records. Call before offering any evidence. */
-  restore(records: readonly Kept[], nowMs: number): void {
+  restore(records: readonly PersistedRecord[], nowMs: number): void {
     this.#roles.restore(records, nowMs)
   }
 
-  #addCensus(evidence: Evidence, seat: PoolSeat, nowMs: number): Offer {
+  #addCensus(evidence: Evidence, seat: PoolSeat, nowMs: number): OfferResult {
     const { seq, ttlS, tsS } = evidence
     const [store, schedule] = seq === 0 ? [this.#census, hourly] : [this.#eraCensus, tenMinutes]
-    const staleMs = Math.min(ttlS * 1_000, ttlMsOf(schedule)) + skewMs
+    const staleMs = Math.min(ttlS * 1_000, censusTtlMs(schedule)) + maxClockSkewMs
     if (ttlS === 0 || tsS * 1_000 + staleMs < nowMs) return ignored
     const anchor = this.#anchor(evidence.subject)
     if (anchor === null || seat.issuedMs >= anchor.beforeMs) return ignored
     return store.offer(evidence, anchor.id, { nowMs, verify: (record) => this.#verify(record) })
   }
 
-  #offerMembership(item: Bytes, nowMs: number): Offer {
+  #offerMembership(item: Bytes, nowMs: number): OfferResult {
     if (this.#memberships.isFull) this.#markActiveSeats(nowMs)
     const offer = this.#memberships.offer(item, this.#trustState.network, nowMs)
     if (offer.answer !== 'accepted') return offer
@@ -296,18 +296,18 @@ export class Pool implements EvidencePool, PoolView {
     for (const { key } of this.members(nowMs)) this.seatOf(key)
   }
 
-  #measure(): Cargo {
+  #measure(): EvidenceUsage {
     const rollouts = this.#rollouts.all
     const permanent = [...rollouts.flatMap((evidence) => evidence.verdictViews()), ...this.#roles.views()]
     const censuses = [this.#census, this.#eraCensus]
     const { channel = null } = this.#options
-    return cargoOf({ rooms: rollouts, panels: this.#preflight, censuses, lasting: permanent, channel })
+    return measureEvidence({ rollouts, preflight: this.#preflight, censuses, permanent, channel })
   }
 
   #anchor(subject: Bytes): { readonly id: Bytes; readonly beforeMs: number } | null {
     const { network } = this.#trustState
     if (equal(subject, network.subarray(0, 16))) return { id: network, beforeMs: Infinity }
-    const rollout = this.#rollouts.about(subject)
+    const rollout = this.#rollouts.findBySubject(subject)
     return rollout === undefined ? null : { id: rollout.id, beforeMs: rollout.votersBeforeMs }
   }
 
@@ -326,12 +326,12 @@ export class Pool implements EvidencePool, PoolView {
     if (this.#deferred.length > maxDeferred) this.#deferred.shift()
   }
 
-  #isSeated({ hex, key }: Node): boolean {
+  #isSeated({ hex, key }: ReporterKey): boolean {
     return this.#seat(hex, key) !== null
   }
 
   #dropUnseated(): void {
-    this.#rollouts.keep()
-    this.#preflight.keep()
+    this.#rollouts.dropUnseated()
+    this.#preflight.dropUnseated()
   }
 }

@@ -21,7 +21,7 @@ export interface SetView {
  * - `ignored`: irrelevant or outranked, through no fault of the sender.
  * - `rejected`: invalid; the sender should not have relayed it.
  */
-export interface Offer {
+export interface OfferResult {
   readonly answer: 'accepted' | 'duplicate' | 'ignored' | 'rejected'
   readonly id: Bytes | null
   readonly spread: 'eager' | 'lazy' | 'none'
@@ -33,7 +33,7 @@ export interface Offer {
 /** The operations that gossip needs: add a record, list the sets, fetch a record. */
 export interface EvidencePool {
   /** `item` is evidence in its wire form, or a membership (first byte 0x75). */
-  offer(item: Bytes, nowMs: number): Offer
+  offer(item: Bytes, nowMs: number): OfferResult
   sets(): readonly SetView[]
   get(id: Bytes): Bytes | null
   /**

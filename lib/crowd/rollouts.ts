@@ -3,12 +3,12 @@ import { toHex, type Bytes } from '../base/bytes.ts'
 import { DAY, HOUR } from '../base/units.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import { strataOf } from '../records/authority/strata.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import { releaseSeed } from '../trust/belief/drawers.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
 import { admittedReleases, compareOrder } from '../trust/belief/order.ts'
 import { excludedKeys, resumeNumber } from '../trust/views/permission.ts'
-import { bandsOf, type Bands } from './bands.ts'
+import { computeBands, type Bands } from './bands.ts'
 import type { Lottery } from './draws.ts'
 import type { PoolSeat } from './sets/seats.ts'
 
@@ -37,7 +37,7 @@ export interface Rollout {
 }
 
 /** The rollouts of all admitted releases, by hex id. Memoised per trust state. */
-export function rolloutsOf(trustState: Believed): ReadonlyMap<string, Rollout> {
+export function rolloutsOf(trustState: TrustState): ReadonlyMap<string, Rollout> {
   const cached = memo.get(trustState)
   if (cached !== undefined) return cached
   const rollouts = new Map<string, Rollout>()
@@ -49,12 +49,12 @@ export function rolloutsOf(trustState: Believed): ReadonlyMap<string, Rollout> {
   return rollouts
 }
 
-const memo = new WeakMap<Believed, ReadonlyMap<string, Rollout>>()
+const memo = new WeakMap<TrustState, ReadonlyMap<string, Rollout>>()
 
 /** Certificate age requirements are waived in networks younger than this. */
 const youngNetworkMs = 7 * DAY
 
-function buildRollout(trustState: Believed, known: KnownRelease): Rollout {
+function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
   const { body, id } = known
   const hex = toHex(id)
   const resume = resumeNumber(trustState, id)
@@ -72,7 +72,7 @@ function buildRollout(trustState: Believed, known: KnownRelease): Rollout {
     subject: hex.slice(0, 32),
     lottery: { seed: releaseSeed(known), resume },
     policy: body.policy,
-    bands: bandsOf(body.policy),
+    bands: computeBands(body.policy),
     resume,
     platforms,
     strata: labelSelectors(body.policy, platforms.length),
@@ -94,17 +94,17 @@ function labelSelectors({ ext }: Policy, platforms: number): readonly string[] {
 const groupsMax = 16
 
 /** Number of comparison groups: platforms times labels, including one for unmatched nodes. */
-export function groupsOf({ platforms, strata }: Pick<Rollout, 'platforms' | 'strata'>): number {
+export function groupCount({ platforms, strata }: Pick<Rollout, 'platforms' | 'strata'>): number {
   return Math.min(groupsMax, Math.max(1, platforms.length) * (strata.length + 1))
 }
 
 /** Stages by which a node is delayed: its tier, or 0 if the plan's order is purely random. */
-export function lagIn({ policy }: Rollout, { lag }: Pick<PoolSeat, 'lag'>): 0 | 1 | 2 {
+export function stageLag({ policy }: Rollout, { lag }: Pick<PoolSeat, 'lag'>): 0 | 1 | 2 {
   return policy.how.order === 'random' ? 0 : lag
 }
 
 /** The date of trust 1, or 0 if it is not held. */
-function foundedMs({ trusts }: Believed): number {
+function foundedMs({ trusts }: TrustState): number {
   const first = trusts.find(({ body }) => body.version === 1)
   return first?.body.issuedMs ?? 0
 }

@@ -2,12 +2,12 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { PPM } from '../base/units.ts'
 import { stageOf } from './bands.ts'
-import { placeOf, type U64 } from './draws.ts'
-import { lagIn, type Rollout } from './rollouts.ts'
+import { drawPosition, type U64 } from './draws.ts'
+import { stageLag, type Rollout } from './rollouts.ts'
 import type { PoolSeat } from './sets/seats.ts'
 
 /** A node key and its seat. */
-export interface Seated {
+export interface SeatedNode {
   readonly key: Bytes
   readonly seat: PoolSeat
 }
@@ -26,7 +26,7 @@ export function isHeavy(weight: number, total: Totals): boolean {
 }
 
 /** The total weight and node count, cached per list. */
-export function weightOfAll(seated: readonly Seated[]): Totals {
+export function totalWeight(seated: readonly SeatedNode[]): Totals {
   const cached = totalsCache.get(seated)
   if (cached !== undefined) return cached
   const weight = seated.reduce((total, { seat }) => total + (seat.weight ?? 1), 0)
@@ -40,7 +40,7 @@ interface Totals {
   readonly nodes: number
 }
 
-const totalsCache = new WeakMap<readonly Seated[], Totals>()
+const totalsCache = new WeakMap<readonly SeatedNode[], Totals>()
 
 /**
  * Maps the hex key of each delayed node to the stage it waits for (Infinity: completion). Heavy
@@ -49,7 +49,7 @@ const totalsCache = new WeakMap<readonly Seated[], Totals>()
  */
 export function heldByWeight(
   rollout: Rollout,
-  seated: readonly Seated[]
+  seated: readonly SeatedNode[]
 ): ReadonlyMap<string, number> {
   const byRollout = delayCache.get(seated) ?? new Map<string, ReadonlyMap<string, number>>()
   delayCache.set(seated, byRollout)
@@ -58,17 +58,17 @@ export function heldByWeight(
   return cached
 }
 
-const delayCache = new WeakMap<readonly Seated[], Map<string, ReadonlyMap<string, number>>>()
+const delayCache = new WeakMap<readonly SeatedNode[], Map<string, ReadonlyMap<string, number>>>()
 
-function computeDelays(rollout: Rollout, seated: readonly Seated[]): ReadonlyMap<string, number> {
-  const total = weightOfAll(seated)
+function computeDelays(rollout: Rollout, seated: readonly SeatedNode[]): ReadonlyMap<string, number> {
+  const total = totalWeight(seated)
   const delays = new Map<string, number>()
   const heavyNodes: HeavyNode[] = []
   const lightWeightByStage = new Map<number, number>()
   for (const { key, seat } of seated) {
     const { weight = 1 } = seat
-    const u = placeOf(rollout.lottery.seed, key)
-    const stage = stageOf(rollout.bands, { u, who: 0, lag: lagIn(rollout, seat) }) ?? 0
+    const u = drawPosition(rollout.lottery.seed, key)
+    const stage = stageOf(rollout.bands, { u, who: 0, lag: stageLag(rollout, seat) }) ?? 0
     if (isHeavy(weight, total)) heavyNodes.push({ hex: toHex(key), weight, u, stage })
     else lightWeightByStage.set(stage, (lightWeightByStage.get(stage) ?? 0) + weight)
   }

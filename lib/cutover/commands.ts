@@ -1,7 +1,7 @@
-import type { QuarantineWhy } from '../records/journal-line.ts'
+import type { QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
-import type { Insistence, SlotName, Verdicts } from './state.ts'
+import type { CheckRequirement, SlotName, Verdicts } from './state.ts'
 
 /**
  * Side effects requested by the cutover state machine. All are idempotent, because recovery repeats
@@ -43,8 +43,8 @@ export type Command =
       readonly op: number
       readonly release: ReleaseName
       readonly from: Pair | null
-      readonly shadow: Insistence
-      readonly phoneHome: Insistence
+      readonly shadow: CheckRequirement
+      readonly phoneHome: CheckRequirement
     }
   /** Stop the shadow and delete the copies. Neither this nor the stopped work replies. */
   | { readonly tag: 'end-shadow'; readonly op: number }
@@ -119,7 +119,7 @@ export interface Report {
   readonly release: ReleaseName
   /** Only `failed` with `why: 'own'` counts against the release. */
   readonly result: 'committed' | 'failed' | 'undone' | 'dropped' | 'shadowed' | 'blocked'
-  readonly why: QuarantineWhy | null
+  readonly why: QuarantineReason | null
   readonly reason: Reason | null
   /** Rehearsal results; null if there was no rehearsal. */
   readonly verdicts: Verdicts | null

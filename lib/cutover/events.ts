@@ -106,7 +106,7 @@ export type Event =
 export type SlotEvent = Extract<Event, { slot: SlotName }>
 
 /** Events from the fleet or the operator. */
-export type FromOutside = Extract<
+export type ExternalEvent = Extract<
   Event,
   {
     tag:
@@ -126,7 +126,7 @@ export type FromOutside = Extract<
 >
 
 /** Events that start or advance a rehearsal. */
-export type Rehearsed = Extract<
+export type RehearsalEvent = Extract<
   Event,
   {
     tag:

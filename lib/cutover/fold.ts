@@ -1,15 +1,15 @@
 /** Converts between the cutover state and journal lines. */
 import { unreachable } from '../base/assert.ts'
 import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
-import { isAgain } from './edges/op.ts'
+import { isControlRestart } from './edges/op.ts'
 import { applyQuarantine } from './quarantine.ts'
 import { isReason, type Reason } from './reasons.ts'
-import type { Op, State, Undo } from './state.ts'
+import type { Op, CutoverState, Undo } from './state.ts'
 
 const rolledBackEdge = 33
 
 /** The state of a new node. */
-export const emptyState: State = {
+export const emptyState: CutoverState = {
   pointer: null,
   op: null,
   lastOp: 0,
@@ -38,7 +38,7 @@ export const emptyState: State = {
  * Applies a journal line. `step` makes its persistent changes through this function too, so a
  * replay always reaches the same state.
  */
-export function applyLine(state: State, line: JournalDraft): State {
+export function applyLine(state: CutoverState, line: JournalDraft): CutoverState {
   switch (line.tag) {
     case 'edge': {
       const lastOp = Math.max(state.lastOp, line.op)
@@ -46,7 +46,7 @@ export function applyLine(state: State, line: JournalDraft): State {
       const after = { ...state, op: readOp(line), lastOp, undo }
       const { level, fromLevel, from, release } = line
       // A control restart leaves the recorded levels unchanged.
-      if (release !== null && isAgain({ release, from })) return after
+      if (release !== null && isControlRestart({ release, from })) return after
       if (line.edge === rolledBackEdge) {
         return { ...after, level: fromLevel, prevLevel: 0, restarts: true }
       }
@@ -85,7 +85,7 @@ export function applyLine(state: State, line: JournalDraft): State {
 }
 
 /** The journal line for an edge that results in `state`. `ended` is the op it ended, if any. */
-export function edgeLine(state: State, edge: number, ended: Op | null = null): EdgeLine {
+export function edgeLine(state: CutoverState, edge: number, ended: Op | null = null): EdgeLine {
   const op = state.op ?? ended
   const { undo } = state
   const slot = op?.slot ?? null
@@ -128,7 +128,7 @@ export function edgeLine(state: State, edge: number, ended: Op | null = null): E
 }
 
 /** Everything persistent, as the lines of a fresh journal (without notes). */
-export function compactLines(state: State): readonly JournalDraft[] {
+export function compactLines(state: CutoverState): readonly JournalDraft[] {
   const { pointer, lastOp, lastGood, gcAt, held, handover, level, prevLevel, restarts } = state
   const quarantine: JournalDraft[] = state.quarantine.map(({ nextMs, ...rest }) => ({
     tag: 'quarantine',

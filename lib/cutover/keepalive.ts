@@ -10,10 +10,10 @@ export interface Backoff {
   readonly mostMs: number
 }
 
-export const usualBackoff: Backoff = { leastMs: 1_000, mostMs: 60_000 }
+export const defaultBackoff: Backoff = { leastMs: 1_000, mostMs: 60_000 }
 
 /** Adds an exit and drops those older than a minute. Setting the clock back drops none. */
-export function noteExit(exits: readonly number[], nowMs: number): readonly number[] {
+export function recordExit(exits: readonly number[], nowMs: number): readonly number[] {
   return [...exits.filter((ms) => nowMs - ms < crashWindowMs), nowMs].slice(-16)
 }
 
@@ -22,7 +22,7 @@ export function isCrashLoop(exits: readonly number[]): boolean {
 }
 
 /** Delay before restart number `count` (from 1): 1, 2, 4 … 60 s by default. */
-export function backoffMs(count: number, backoff: Backoff = usualBackoff): number {
+export function backoffMs(count: number, backoff: Backoff = defaultBackoff): number {
   const doublings = Math.min(Math.max(0, count - 1), 16)
   return Math.min(backoff.mostMs, backoff.leastMs * 2 ** doublings)
 }

@@ -1,9 +1,9 @@
 /** Rules for quarantining a release on this node and for lifting the quarantine. */
 import { DAY, HOUR, MINUTE } from '../base/units.ts'
-import type { QuarantineLine, QuarantineWhy, UnquarantineLine } from '../records/journal-line.ts'
+import type { QuarantineLine, QuarantineReason, UnquarantineLine } from '../records/journal-line.ts'
 import type { ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
-import type { Quarantine, State } from './state.ts'
+import type { Quarantine, CutoverState } from './state.ts'
 
 /** Automatic retry delays for `host` failures. After the last, the operator must act (S78). */
 const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
@@ -11,15 +11,15 @@ const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
 /** Attempts allowed for a release that fails by its own fault: the first and one retry. */
 const ownTriesMax = 2
 
-export function isQuarantined(state: State, release: ReleaseName): boolean {
+export function isQuarantined(state: CutoverState, release: ReleaseName): boolean {
   return state.quarantine.some((entry) => entry.active && entry.release === release)
 }
 
 /** The line that quarantines `release`; null if such a quarantine is already active. */
 export function quarantineLine(
-  state: State,
+  state: CutoverState,
   release: ReleaseName,
-  cause: { readonly why: QuarantineWhy; readonly code: Reason },
+  cause: { readonly why: QuarantineReason; readonly code: Reason },
   nowMs: number
 ): QuarantineLine | null {
   const existing = find(state, release, cause.why)
@@ -35,7 +35,7 @@ export function quarantineLine(
 }
 
 /** Host quarantines whose next try is due. */
-export function retriesDue(state: State, nowMs: number): readonly UnquarantineLine[] {
+export function retriesDue(state: CutoverState, nowMs: number): readonly UnquarantineLine[] {
   return state.quarantine
     .filter(({ active, nextMs }) => active && nextMs !== null && nextMs <= nowMs)
     .map(({ release, why }) => ({ tag: 'unquarantine', release, why, by: 'retry' }))
@@ -43,7 +43,7 @@ export function retriesDue(state: State, nowMs: number): readonly UnquarantineLi
 
 /** A resume lifts the `fleet` quarantine, never one from a local failure (S78). */
 export function liftedByResume(
-  state: State,
+  state: CutoverState,
   release: ReleaseName,
   by: string
 ): readonly UnquarantineLine[] {
@@ -53,19 +53,19 @@ export function liftedByResume(
 
 /** A release that failed here is tried once more when the fleet completed it. */
 export function liftedByCompletion(
-  state: State,
+  state: CutoverState,
   release: ReleaseName
 ): readonly UnquarantineLine[] {
   return liftedOnce(state, release, 'completed')
 }
 
 /** A fail-fast plan retries a first failure once. */
-export function liftedByPlan(state: State, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByPlan(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
   return liftedOnce(state, release, 'plan')
 }
 
 function liftedOnce(
-  state: State,
+  state: CutoverState,
   release: ReleaseName,
   by: 'completed' | 'plan'
 ): readonly UnquarantineLine[] {
@@ -75,21 +75,21 @@ function liftedOnce(
 }
 
 /** `quarantine clear` lifts every quarantine of the release. */
-export function liftedByHand(state: State, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByClear(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
   return state.quarantine
     .filter((entry) => entry.active && entry.release === release)
     .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'operator' }))
 }
 
 /** `apply` lifts a `host` quarantine, assuming that the operator has fixed the cause. */
-export function liftedByYes(state: State, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByApply(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
   const lifted = { tag: 'unquarantine', release, why: 'host', by: 'operator' } as const
   return entry?.active === true ? [lifted] : []
 }
 
 /** Freed disk space lifts a `disk` quarantine before its scheduled retry. */
-export function liftedByRoom(state: State, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByFreeSpace(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
   const lifted = { tag: 'unquarantine', release, why: 'host', by: 'retry' } as const
   return entry?.active === true && entry.code === 'disk' ? [lifted] : []
@@ -113,8 +113,8 @@ export function applyQuarantine(
 }
 
 /** How long the previous version is kept after its successor is completed or superseded. */
-export const previousStaysMs = DAY
+export const previousRetentionMs = DAY
 
-function find(state: State, release: ReleaseName, why: QuarantineWhy): Quarantine | undefined {
+function find(state: CutoverState, release: ReleaseName, why: QuarantineReason): Quarantine | undefined {
   return state.quarantine.find((entry) => entry.release === release && entry.why === why)
 }

@@ -1,5 +1,5 @@
 import type { Code } from '../base/codes.ts'
-import type { QuarantineWhy } from '../records/journal-line.ts'
+import type { QuarantineReason } from '../records/journal-line.ts'
 
 /**
  * The reasons an attempt can end, each with the party at fault: the release (`own`), the host or
@@ -44,7 +44,7 @@ const QUARANTINE_KINDS = {
   'no-source': null,
   'fetch-budget': null,
   'not-eligible': null
-} as const satisfies Readonly<Record<string, QuarantineWhy | null>>
+} as const satisfies Readonly<Record<string, QuarantineReason | null>>
 
 export type Reason = keyof typeof QUARANTINE_KINDS
 
@@ -81,12 +81,12 @@ const CODES: Readonly<Partial<Record<Reason, Code>>> = {
 }
 
 /** Which quarantine a reason sets, or null for none. */
-export function whyOf(reason: Reason): QuarantineWhy | null {
+export function quarantineKind(reason: Reason): QuarantineReason | null {
   return QUARANTINE_KINDS[reason]
 }
 
 /** The user-facing error code for a reason. */
-export function codeOf(reason: Reason): Code {
+export function reasonCode(reason: Reason): Code {
   return CODES[reason] ?? 'QUARANTINED'
 }
 
@@ -96,7 +96,7 @@ export function isReason(text: string | null): text is Reason {
 }
 
 /** Whether the release cannot stay running, which permits a rollback even below a floor (S102). */
-export function doesNotStayUp(reason: Reason): boolean {
+export function isLivenessFailure(reason: Reason): boolean {
   const reasons: readonly Reason[] = ['start-timeout', 'exit', 'crash-loop', 'watchdog']
   return reasons.includes(reason)
 }

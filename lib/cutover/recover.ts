@@ -1,25 +1,25 @@
 import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pointer } from '../records/pointer.ts'
-import { empty, takeBack } from './edges/back.ts'
+import { stopForDownMigration, beginRollback } from './edges/back.ts'
 import { journalPointers } from './choose-pointer.ts'
 import { applyLine, compactLines, emptyState } from './fold.ts'
-import { bothSpeak, serveAgain } from './edges/handover.ts'
-import { isAgain, isBefore, rehearsalsMax } from './edges/op.ts'
-import { tellAgain, tellOnTrial } from './edges/told.ts'
-import { committed, staysWarm, startOnTrial } from './edges/trial.ts'
-import type { Op, Slot, SlotName, State } from './state.ts'
-import { isUp, other, Turn, type Step } from './edges/turn.ts'
+import { bothUseControlStream, ensureServing } from './edges/handover.ts'
+import { isControlRestart, isBefore, rehearsalsMax } from './edges/op.ts'
+import { resendParams, beginParamsTrial } from './edges/told.ts'
+import { finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
+import type { Op, Slot, SlotName, CutoverState } from './state.ts'
+import { isUp, otherSlot, StepBuilder, type Step } from './edges/turn.ts'
 
 /** The stored state and running processes found at daemon startup. */
-export interface Found {
+export interface RecoveryInput {
   readonly lines: readonly JournalDraft[]
-  readonly fault: State['fault']
+  readonly fault: CutoverState['fault']
   /** The result of `choosePointer`; null if nothing is installed. */
   readonly pointer: Pointer | null
   /** The highest op that created a generation on disk. */
   readonly lastStateOp?: number
   /** The launcher's current slots; both null after a host or launcher restart. */
-  readonly slots: State['slots']
+  readonly slots: CutoverState['slots']
   readonly routed: SlotName | null
   /** The launcher kept running while the daemon was down. */
   readonly alive: boolean
@@ -32,9 +32,9 @@ export interface Found {
  * is authoritative: a completed flip is never undone and an incomplete one is never assumed. The
  * installed app starts without a signature check.
  */
-export function recover(input: Found, nowMs: number): Step {
+export function recover(input: RecoveryInput, nowMs: number): Step {
   const { parked = [], fault, pointer } = input
-  const step = new Turn(input.lines.reduce(applyLine, emptyState), nowMs)
+  const step = new StepBuilder(input.lines.reduce(applyLine, emptyState), nowMs)
   if (fault === null) resetStaleJournal(step, input)
   const live = restartSlot(step.state.op, pointer) ?? liveSlot(input, pointer)
   step.set({ fault, parked, ...processes(input), pointer, live })
@@ -49,7 +49,7 @@ export function recover(input: Found, nowMs: number): Step {
  * A lost or outdated journal must not resume an op that is over, run its clean-up timer, or reuse
  * an op number: generations are discarded by that number.
  */
-function resetStaleJournal(step: Turn, { lines, pointer, lastStateOp = 0 }: Found): void {
+function resetStaleJournal(step: StepBuilder, { lines, pointer, lastStateOp = 0 }: RecoveryInput): void {
   const { state } = step
   const { confirmed, proposed } = journalPointers(lines)
   const lastOp = Math.max(state.lastOp, pointer?.op ?? 0, lastStateOp)
@@ -60,7 +60,7 @@ function resetStaleJournal(step: Turn, { lines, pointer, lastStateOp = 0 }: Foun
   step.lines(compactLines({ ...state, pointer, lastOp, op: null, undo: null, gcAt: null }))
 }
 
-function processes({ slots, routed }: Found): Pick<State, 'slots' | 'routed'> {
+function processes({ slots, routed }: RecoveryInput): Pick<CutoverState, 'slots' | 'routed'> {
   return { slots, routed }
 }
 
@@ -68,19 +68,19 @@ function processes({ slots, routed }: Found): Pick<State, 'slots' | 'routed'> {
 function restartSlot(op: Op | null, pointer: Pointer | null): SlotName | null {
   if (op === null || op.slot === null || pointer === null) return null
   const isFlipped = op.state !== 'back' && pointer.op === op.op
-  return isFlipped ? op.slot : other(op.slot)
+  return isFlipped ? op.slot : otherSlot(op.slot)
 }
 
-function liveSlot({ slots, routed }: Found, pointer: Pointer | null): SlotName {
+function liveSlot({ slots, routed }: RecoveryInput, pointer: Pointer | null): SlotName {
   if (pointer !== null && slots.a?.release === pointer.release) return 'a'
   if (pointer !== null && slots.b?.release === pointer.release) return 'b'
   return routed ?? (slots.a === null ? 'a' : slots.b === null ? 'b' : 'a')
 }
 
-function recoverOp(step: Turn, op: Op, alive: boolean): void {
+function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
   const { release } = op
   const isEarly = isBefore(op.state, 'trial') && step.state.pointer?.op !== op.op
-  if (isAgain(op) && isEarly) {
+  if (isControlRestart(op) && isEarly) {
     abandonRestart(step, op)
     return
   }
@@ -129,21 +129,21 @@ function recoverOp(step: Turn, op: Op, alive: boolean): void {
 }
 
 /** Abandons an interrupted control restart and keeps the old process. */
-function abandonRestart(step: Turn, op: Op): void {
+function abandonRestart(step: StepBuilder, op: Op): void {
   const { live, slots } = step.state
-  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothSpeak(op)
+  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
   if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
   step.drop(0, 'host-lost')
 }
 
 /** The pointer was not flipped: keeps the old version and waits for another turn. */
-function backToWaiting(step: Turn, op: Op, alive: boolean): void {
+function backToWaiting(step: StepBuilder, op: Op, alive: boolean): void {
   for (const name of ['a', 'b'] as const) {
     const slot = step.state.slots[name]
     if (slot?.release === op.release) step.end(name, false)
   }
   const { live, slots } = step.state
-  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothSpeak(op)
+  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
   if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
   // A daemon crash is not the release's fault, but a host crash may be.
   const rehearsals = alive ? Math.max(0, op.rehearsals - 1) : op.rehearsals
@@ -163,32 +163,32 @@ function backToWaiting(step: Turn, op: Op, alive: boolean): void {
 }
 
 /** Marks a process that may have released its lock, so that it is resumed explicitly. */
-function markReleased(step: Turn, name: SlotName): void {
+function markReleased(step: StepBuilder, name: SlotName): void {
   const slot = step.state.slots[name]
   if (slot !== null) step.slot(name, { ...slot, status: 'released' })
 }
 
 /** The pointer was flipped before the crash, so the trial begins. */
-function enterTrial(step: Turn, op: Op): void {
+function enterTrial(step: StepBuilder, op: Op): void {
   if (!op.restarts) {
-    tellOnTrial(step)
+    beginParamsTrial(step)
     return
   }
   const { live } = step.state
-  const old = step.state.slots[other(live)]
-  if (op.handover === 'exclusive' && bothSpeak(op) && isUp(old?.status)) markReleased(step, other(live))
-  const status = step.state.slots[other(live)]?.status
+  const old = step.state.slots[otherSlot(live)]
+  if (op.handover === 'exclusive' && bothUseControlStream(op) && isUp(old?.status)) markReleased(step, otherSlot(live))
+  const status = step.state.slots[otherSlot(live)]?.status
   const warm = old?.release === op.from?.release && staysWarm(op, status)
   const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs
   const trial: Op = { ...op, state: 'trial', next: null, warm, deadline: step.nowMs + durationMs }
-  if (!isAgain(op)) step.set({ undo: null, gcAt: null })
+  if (!isControlRestart(op)) step.set({ undo: null, gcAt: null })
   step.edge(15, trial)
   resumeTrial(step, trial)
 }
 
-function resumeTrial(step: Turn, op: Op): void {
+function resumeTrial(step: StepBuilder, op: Op): void {
   if (!op.restarts) {
-    tellAgain(step, op)
+    resendParams(step, op)
     return
   }
   const { live, slots } = step.state
@@ -199,7 +199,7 @@ function resumeTrial(step: Turn, op: Op): void {
     const isOver = current !== null && current.release === op.release
     // The start was journaled but never happened, so the release has not failed.
     const isFirst = op.handover === 'exclusive' && !isOver
-    if (warm && !isFirst) takeBack(step, 31, 'exit')
+    if (warm && !isFirst) beginRollback(step, 31, 'exit')
     else startOnTrial(step)
     return
   }
@@ -207,28 +207,28 @@ function resumeTrial(step: Turn, op: Op): void {
   if (op.from !== null && op.level === 2 && current.status === 'starting') step.takeOver(live)
   else step.route(live)
   if (!warm) {
-    step.end(other(live), true)
+    step.end(otherSlot(live), true)
     return
   }
-  step.command({ tag: 'keep', slot: other(live), restart: false })
-  if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: live, to: other(live) })
+  step.command({ tag: 'keep', slot: otherSlot(live), restart: false })
+  if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: live, to: otherSlot(live) })
 }
 
-function recoverCommit(step: Turn, op: Op): void {
+function recoverCommit(step: StepBuilder, op: Op): void {
   const { pointer } = step.state
   if (op.next === null || pointer === null) return
   if (pointer.phase === 'committed' && pointer.seq >= op.next.seq) {
     step.set({ op: { ...op, next: pointer } })
-    committed(step)
+    finishCommit(step)
   } else step.flip(op.next)
 }
 
 /** Restarts an interrupted rollback from the pointer write. */
-function recoverRollback(step: Turn, op: Op): void {
+function recoverRollback(step: StepBuilder, op: Op): void {
   const { from, next } = op
   if (from === null) return
   if (next === null) {
-    empty(step)
+    stopForDownMigration(step)
     return
   }
   if (!op.restarts) {
@@ -251,19 +251,19 @@ function recoverRollback(step: Turn, op: Op): void {
 }
 
 /** Starts the installed release if it should be running. */
-function keepRunning(step: Turn): void {
+function keepRunning(step: StepBuilder): void {
   const { op, pointer, live, slots, fault } = step.state
   stopStrayProcesses(step)
   if (pointer === null || op?.state === 'trial' || op?.state === 'back') return
   const slot = slots[live]
-  serveAgain(step)
+  ensureServing(step)
   if (slot !== null && slot.status !== 'down') {
     if (fault === null) step.command({ tag: 'keep', slot: live, restart: true })
   }
 }
 
 /** Stops processes that belong to neither the pointer nor a handover. */
-function stopStrayProcesses(step: Turn): void {
+function stopStrayProcesses(step: StepBuilder): void {
   const { op, pointer, slots } = step.state
   // An interrupted recovery may have left the new version running while its op waits.
   const isHandingOver = op !== null && !isBefore(op.state, 'cutover')
@@ -272,21 +272,21 @@ function stopStrayProcesses(step: Turn): void {
     const slot = slots[name]
     if (slot !== null && !expected.includes(slot.release)) step.end(name, true)
   }
-  const extra = slots[other(step.state.live)]
-  if (op === null && extra !== null) step.end(other(step.state.live), true)
+  const extra = slots[otherSlot(step.state.live)]
+  if (op === null && extra !== null) step.end(otherSlot(step.state.live), true)
 }
 
-function isWarm(step: Turn, op: Op): boolean {
-  const old = step.state.slots[other(step.state.live)]
+function isWarm(step: StepBuilder, op: Op): boolean {
+  const old = step.state.slots[otherSlot(step.state.live)]
   return op.warm && isUp(old?.status) && old?.release === op.from?.release
 }
 
-function targetSlot(step: Turn, { slot }: Op, release: string): SlotName | null {
+function targetSlot(step: StepBuilder, { slot }: Op, release: string): SlotName | null {
   if (slot === null) return slotHolding(step, release)
-  return step.state.slots[other(slot)] === null ? null : other(slot)
+  return step.state.slots[otherSlot(slot)] === null ? null : otherSlot(slot)
 }
 
-function slotHolding(step: Turn, release: string): SlotName | null {
+function slotHolding(step: StepBuilder, release: string): SlotName | null {
   const holds = (slot: Slot | null): boolean => slot?.release === release
   return holds(step.state.slots.a) ? 'a' : holds(step.state.slots.b) ? 'b' : null
 }

@@ -1,5 +1,5 @@
 /** State types of the cutover state machine, which installs releases on one node. */
-import type { OpStateName, QuarantineWhy } from '../records/journal-line.ts'
+import type { OpStateName, QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 
@@ -22,7 +22,7 @@ export interface Slot {
 /** The state of an upgrade in progress. */
 export type OpState = Exclude<OpStateName, 'idle'>
 
-export type Insistence = 'off' | 'prefer' | 'require'
+export type CheckRequirement = 'off' | 'prefer' | 'require'
 export type Verdict = 'off' | 'unavailable' | 'pass' | 'fail'
 
 /** Rehearsal results. `unavailable` means that this host could not run the check. */
@@ -50,12 +50,12 @@ export interface HandoverPlan {
   readonly maxPauseMs: number | null
   /** False if the running process is updated in place. */
   readonly restarts: boolean
-  readonly shadow: Insistence
-  readonly phoneHome: Insistence
+  readonly shadow: CheckRequirement
+  readonly phoneHome: CheckRequirement
 }
 
 /** Defaults for an op that is not yet prepared, and for journals that lack these fields. */
-export const plainPlan: Omit<HandoverPlan, 'gen' | 'handover' | 'warmMs' | 'observeMs'> = {
+export const defaultHandoverPlan: Omit<HandoverPlan, 'gen' | 'handover' | 'warmMs' | 'observeMs'> = {
   level: 0,
   split: false,
   back: 'code',
@@ -107,7 +107,7 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
 
 export interface Quarantine {
   readonly release: ReleaseName
-  readonly why: QuarantineWhy
+  readonly why: QuarantineReason
   readonly code: Reason
   readonly tries: number
   readonly nextMs: number | null
@@ -117,7 +117,7 @@ export interface Quarantine {
 }
 
 /** Downtime during an exclusive handover, until the new version is healthy. */
-export interface Gap {
+export interface ServiceGap {
   /** Deadline; null for no limit. */
   readonly endMs: number | null
 }
@@ -130,7 +130,7 @@ export interface Undo {
 }
 
 /** The complete, immutable state; `step` returns a new one. */
-export interface State {
+export interface CutoverState {
   readonly pointer: Pointer | null
   readonly op: Op | null
   readonly lastOp: number
@@ -163,7 +163,7 @@ export interface State {
   readonly pending: Pointer | null
   readonly slots: Readonly<Record<SlotName, Slot | null>>
   /** Not journaled, so its deadline is lost when the daemon restarts. */
-  readonly gap: Gap | null
+  readonly gap: ServiceGap | null
   /** When to restart a process that exited. */
   readonly restartAt: number | null
   /** Set if the journal is unusable: the installed release runs, but no upgrade starts. */

@@ -1,63 +1,63 @@
 import { assert, unreachable } from '../base/assert.ts'
-import { restart } from './edges/again.ts'
-import { advance, dropEarly, fail, halted, retryFetch, sealed, want } from './edges/forward.ts'
-import { proceedBack } from './edges/back.ts'
-import { notCutOver } from './edges/handover.ts'
+import { beginRestart } from './edges/again.ts'
+import { advanceStaging, dropBeforeHandover, onCommandFailed, onHalted, retryFetch, onSealed, beginUpgrade } from './edges/forward.ts'
+import { continueRollback } from './edges/back.ts'
+import { abortHandover } from './edges/handover.ts'
 import * as rehearsal from './edges/rehearse.ts'
-import { slotEvent } from './edges/slots.ts'
-import { tellOld, tellOnTrial } from './edges/told.ts'
-import { beginTrial, committed, flipLater } from './edges/trial.ts'
+import { onSlotEvent } from './edges/slots.ts'
+import { restoreParams, beginParamsTrial } from './edges/told.ts'
+import { beginTrial, finishCommit, scheduleFlipRetry } from './edges/trial.ts'
 import { park } from './edges/park.ts'
-import { keep, resume, rollback, undo } from './edges/undo.ts'
+import { keepInstalled, onResume, onManualRollback, scheduleUndo } from './edges/undo.ts'
 import {
   liftedByCompletion,
-  liftedByHand,
+  liftedByClear,
   liftedByPlan,
-  liftedByRoom,
-  liftedByYes,
-  previousStaysMs
+  liftedByFreeSpace,
+  liftedByApply,
+  previousRetentionMs
 } from './quarantine.ts'
 import type { ReleaseName } from '../records/pointer.ts'
-import type { Event, FromOutside, Rehearsed } from './events.ts'
-import type { State } from './state.ts'
-import { letGo, tick } from './edges/tick.ts'
-import { keptVersions, Turn, type Step } from './edges/turn.ts'
+import type { Event, ExternalEvent, RehearsalEvent } from './events.ts'
+import type { CutoverState } from './state.ts'
+import { dropPrevious, tick } from './edges/tick.ts'
+import { versionsInUse, StepBuilder, type Step } from './edges/turn.ts'
 
 /**
  * The cutover state machine's pure transition function. Returns the new state, the journal lines to
  * persist, and the commands to execute afterwards. An event that matches no edge is ignored.
  * `nowMs` is wall time.
  */
-export function step(state: State, event: Event, nowMs: number): Step {
-  const builder = new Turn(state, nowMs)
+export function step(state: CutoverState, event: Event, nowMs: number): Step {
+  const builder = new StepBuilder(state, nowMs)
   // Era restrictions apply even when the journal is unusable.
   if (event.tag === 'park') return builder.result(!park(builder, event.releases))
   return builder.result(!(event.tag === 'forget' ? forget(builder) : dispatch(builder, event)))
 }
 
 /** Drops the previous version, unless an operation in progress may need it. */
-function forget(builder: Turn): boolean {
+function forget(builder: StepBuilder): boolean {
   const { op, pointer, pending, fault } = builder.state
   const isFree = op === null && pending === null && fault === null
-  return isFree && pointer !== null && pointer.prev !== null && letGo(builder)
+  return isFree && pointer !== null && pointer.prev !== null && dropPrevious(builder)
 }
 
-function dispatch(builder: Turn, event: Exclude<Event, { tag: 'park' | 'forget' }>): boolean {
+function dispatch(builder: StepBuilder, event: Exclude<Event, { tag: 'park' | 'forget' }>): boolean {
   switch (event.tag) {
     case 'want':
-      return want(builder, event.release, event.kind)
+      return beginUpgrade(builder, event.release, event.kind)
     case 'preflighted':
     case 'fetched':
     case 'verified':
     case 'placed':
-      return advance(builder, event.op, event.tag)
+      return advanceStaging(builder, event.op, event.tag)
     case 'prepared':
-      return advance(builder, event.op, event.tag, event.plan)
+      return advanceStaging(builder, event.op, event.tag, event.plan)
     case 'no-source':
     case 'hash-differs':
       return retryFetch(builder, event.op, event.tag === 'hash-differs')
     case 'failed':
-      return fail(builder, event.op, event.reason)
+      return onCommandFailed(builder, event.op, event.reason)
     case 'withhold':
       return rehearsal.withhold(builder, event.release) || stopCutover(builder, event.release)
     case 'healthy':
@@ -75,7 +75,7 @@ function dispatch(builder: Turn, event: Exclude<Event, { tag: 'park' | 'forget' 
     case 'primary':
     case 'takeover-timeout':
     case 'refused':
-      return slotEvent(builder, event.slot, event)
+      return onSlotEvent(builder, event.slot, event)
     case 'flipped':
       return onFlipped(builder, event.seq)
     case 'flip-failed':
@@ -94,7 +94,7 @@ function dispatch(builder: Turn, event: Exclude<Event, { tag: 'park' | 'forget' 
     case 'confirmed':
       return dispatchRehearsal(builder, event)
     case 'sealed':
-      return sealed(builder, event.op, event.gen)
+      return onSealed(builder, event.op, event.gen)
     case 'halted':
     case 'undo':
     case 'resume':
@@ -113,46 +113,46 @@ function dispatch(builder: Turn, event: Exclude<Event, { tag: 'park' | 'forget' 
   }
 }
 
-function dispatchRehearsal(builder: Turn, event: Rehearsed): boolean {
+function dispatchRehearsal(builder: StepBuilder, event: RehearsalEvent): boolean {
   switch (event.tag) {
     case 'go':
     case 'shadow':
-      return rehearsal.go(builder, event.release, event.tag)
+      return rehearsal.beginTurn(builder, event.release, event.tag)
     case 'restart':
-      return restart(builder)
+      return beginRestart(builder)
     case 'confirmed':
-      return rehearsal.confirmed(builder, event)
+      return rehearsal.onConfirmed(builder, event)
     case 'snapped':
-      return rehearsal.snapped(builder, event.op)
+      return rehearsal.onSnapshotTaken(builder, event.op)
     case 'rehearsed':
-      return rehearsal.rehearsed(builder, event.op, event.pauseMs)
+      return rehearsal.onRehearsed(builder, event.op, event.pauseMs)
     case 'retry-later':
       return rehearsal.retryLater(builder, event.op)
     case 'unavailable':
-      return rehearsal.unavailable(builder, event.op, event.what)
+      return rehearsal.onUnavailable(builder, event.op, event.what)
     case 'shadow-ready':
-      return rehearsal.shadowReady(builder, event.op)
+      return rehearsal.onShadowReady(builder, event.op)
     case 'shadowed':
-      return rehearsal.shadowed(builder, event)
+      return rehearsal.onShadowed(builder, event)
     default:
       return unreachable(event)
   }
 }
 
-function dispatchExternal(builder: Turn, event: FromOutside): boolean {
+function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
   // Never append to an unusable journal. `floor` is allowed because it is not journaled.
   if (builder.state.fault !== null && event.tag !== 'floor') return false
   switch (event.tag) {
     case 'halted':
-      return halted(builder, event.release, event.why)
+      return onHalted(builder, event.release, event.why)
     case 'undo':
-      return undo(builder, event)
+      return scheduleUndo(builder, event)
     case 'resume':
-      return resume(builder, event.release, event.by)
+      return onResume(builder, event.release, event.by)
     case 'completed':
       return onCompleted(builder, event.release)
     case 'superseded':
-      return dropEarly(builder, event.release, 'superseded') || onInstalledSuperseded(builder, event.release)
+      return dropBeforeHandover(builder, event.release, 'superseded') || onInstalledSuperseded(builder, event.release)
     case 'hold': {
       if (builder.state.held === event.on) return false
       builder.line({ tag: 'hold', on: event.on })
@@ -163,9 +163,9 @@ function dispatchExternal(builder: Turn, event: FromOutside): boolean {
       builder.set({ barred: event.barred, dead: event.dead ?? [] })
       return true
     case 'rollback':
-      return rollback(builder, event.acceptLoss === true)
+      return onManualRollback(builder, event.acceptLoss === true)
     case 'keep':
-      return keep(builder)
+      return keepInstalled(builder)
     case 'clear':
     case 'apply':
     case 'retry': {
@@ -181,52 +181,52 @@ function dispatchExternal(builder: Turn, event: FromOutside): boolean {
 }
 
 const lifts = {
-  clear: liftedByHand,
-  apply: liftedByYes,
+  clear: liftedByClear,
+  apply: liftedByApply,
   retry: liftedByPlan,
-  room: liftedByRoom
+  room: liftedByFreeSpace
 }
 
-function onFlipped(builder: Turn, seq: number): boolean {
+function onFlipped(builder: StepBuilder, seq: number): boolean {
   const { op, pending } = builder.state
   if (pending?.seq === seq) {
     builder.set({ pointer: pending, pending: null })
-    builder.command({ tag: 'gc', keep: keptVersions(builder.state) })
+    builder.command({ tag: 'gc', keep: versionsInUse(builder.state) })
     return true
   }
   if (op?.next?.seq !== seq) return false
-  if (op.state === 'cutover') (op.restarts ? beginTrial : tellOnTrial)(builder)
-  else if (op.state === 'committed') committed(builder)
+  if (op.state === 'cutover') (op.restarts ? beginTrial : beginParamsTrial)(builder)
+  else if (op.state === 'committed') finishCommit(builder)
   else {
     assert(op.state === 'back', 'only a handover, commit or rollback writes a pointer')
     builder.set({ pointer: op.next, op: { ...op, next: null, deadline: null } })
-    if (!tellOld(builder)) proceedBack(builder)
+    if (!restoreParams(builder)) continueRollback(builder)
   }
   return true
 }
 
-function onFlipFailed(builder: Turn, event: Extract<Event, { tag: 'flip-failed' }>): boolean {
+function onFlipFailed(builder: StepBuilder, event: Extract<Event, { tag: 'flip-failed' }>): boolean {
   const { op, pending } = builder.state
   if (pending?.seq === event.seq) {
     builder.set({ pending: null })
     return true
   }
   if (op?.next?.seq !== event.seq) return false
-  if (op.state === 'cutover') notCutOver(builder, event.reason)
-  else flipLater(builder)
+  if (op.state === 'cutover') abortHandover(builder, event.reason)
+  else scheduleFlipRetry(builder)
   return true
 }
 
 /** Edge 30: aborts a handover that has not yet proposed a pointer. */
-function stopCutover(builder: Turn, release: ReleaseName | null): boolean {
+function stopCutover(builder: StepBuilder, release: ReleaseName | null): boolean {
   const { op } = builder.state
   if (op?.state !== 'cutover' || op.next !== null) return false
   if (release !== null && op.release !== release) return false
-  notCutOver(builder, 'held')
+  abortHandover(builder, 'held')
   return true
 }
 
-function onCompleted(builder: Turn, release: ReleaseName): boolean {
+function onCompleted(builder: StepBuilder, release: ReleaseName): boolean {
   const lifted = liftedByCompletion(builder.state, release)
   builder.lines(lifted)
   const { pointer, lastGood } = builder.state
@@ -235,7 +235,7 @@ function onCompleted(builder: Turn, release: ReleaseName): boolean {
   return true
 }
 
-function onInstalledSuperseded(builder: Turn, release: ReleaseName): boolean {
+function onInstalledSuperseded(builder: StepBuilder, release: ReleaseName): boolean {
   const { pointer, gcAt } = builder.state
   if (pointer?.release !== release || pointer.prev === null || gcAt !== null) return false
   recordRolloutEnd(builder, release, 'superseded')
@@ -243,8 +243,8 @@ function onInstalledSuperseded(builder: Turn, release: ReleaseName): boolean {
 }
 
 /** Starts the previous version's retention period, regardless of when the local trial ended. */
-function recordRolloutEnd(builder: Turn, release: ReleaseName, how: 'completed' | 'superseded'): void {
+function recordRolloutEnd(builder: StepBuilder, release: ReleaseName, how: 'completed' | 'superseded'): void {
   const prev = builder.state.pointer?.prev ?? null
-  const gcAt = prev === null ? null : (builder.state.gcAt ?? builder.nowMs + previousStaysMs)
+  const gcAt = prev === null ? null : (builder.state.gcAt ?? builder.nowMs + previousRetentionMs)
   builder.line({ tag: 'completed', release, how, gcAt })
 }

@@ -4,20 +4,20 @@ import { assert } from '../base/assert.ts'
 import { alloc, equal, fromHex, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { MIB } from '../base/units.ts'
-import type { Dice, Disk } from '../base/ports.ts'
+import type { Random, Disk } from '../base/ports.ts'
 import { CoreHasher } from '../artifact/corekey.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { keyPairFromSeed } from '../trust/keys.ts'
-import type { Cores } from './cores.ts'
-import { atDoor } from './failure.ts'
+import type { CoreManager } from './cores.ts'
+import { withStoreErrors } from './failure.ts'
 
 /** Larger cores are appended in batches to bound memory use. */
 const maxSingleAppendBytes = 16 * MIB
 const batchBytes = 2 * MIB
 
-export interface BuildTools {
-  readonly cores: Cores
-  readonly dice: Dice
+export interface CoreBuilderDeps {
+  readonly cores: CoreManager
+  readonly random: Random
   readonly disk: Disk
   /** File that records the temporary core while one exists. */
   readonly journal: string
@@ -28,15 +28,15 @@ export interface BuildTools {
  * stores nothing if the blocks do not match the key.
  */
 export async function buildCore(
-  deps: BuildTools,
+  deps: CoreBuilderDeps,
   ref: CoreRef,
   blocks: AsyncIterable<Bytes>
 ): Promise<void> {
-  await atDoor('build core', async () => {
+  await withStoreErrors('build core', async () => {
     if (ref.bytes <= maxSingleAppendBytes) await buildAtOnce(deps, ref, blocks)
     else await buildInBatches(deps, ref, blocks)
   })
-  if (await deps.cores.isWhole(ref.key, ref.blocks)) return
+  if (await deps.cores.isComplete(ref.key, ref.blocks)) return
   await deps.cores.erase(ref.key)
   throw keyMismatchError(ref)
 }
@@ -48,7 +48,7 @@ function keyMismatchError(ref: CoreRef): OtaError {
 
 /** A static core accepts only a single append of all its blocks, with an empty signature. */
 async function buildAtOnce(
-  { cores }: BuildTools,
+  { cores }: CoreBuilderDeps,
   ref: CoreRef,
   blocks: AsyncIterable<Bytes>
 ): Promise<void> {
@@ -75,7 +75,7 @@ async function buildAtOnce(
  * record, so the temporary core is never reopened. Its key is journaled for crash recovery.
  */
 async function buildInBatches(
-  { cores, dice: random, disk, journal }: BuildTools,
+  { cores, random, disk, journal }: CoreBuilderDeps,
   ref: CoreRef,
   blocks: AsyncIterable<Bytes>
 ): Promise<void> {
@@ -122,7 +122,7 @@ async function appendBatches(core: Hypercore, blocks: AsyncIterable<Bytes>): Pro
 }
 
 /** Runs at startup. Deletes the temporary core of a build that a crash interrupted. */
-export async function clearHalfBuilt({ cores, disk, journal }: BuildTools): Promise<void> {
+export async function cleanUpInterruptedBuild({ cores, disk, journal }: CoreBuilderDeps): Promise<void> {
   const line = await disk.read(journal)
   if (line === null) return
   const [source = '', target = ''] = toText(line).trim().split(' ')

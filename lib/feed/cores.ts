@@ -2,7 +2,7 @@ import Hypercore from 'hypercore'
 import type Corestore from 'corestore'
 import { assert } from '../base/assert.ts'
 import { toHex, type Bytes } from '../base/bytes.ts'
-import { atDoor } from './failure.ts'
+import { withStoreErrors } from './failure.ts'
 
 /** The key of the feed written by the signer with this public key. */
 export function feedKey(publicKey: Bytes): Bytes {
@@ -13,7 +13,7 @@ export function feedKey(publicKey: Bytes): Bytes {
  * Opens, inspects and deletes the cores of a corestore. Sessions are passive by default and open no
  * replication channels. Serving needs no session: the store opens a core when a peer asks.
  */
-export class Cores {
+export class CoreManager {
   readonly store: Corestore
   readonly #passiveStore: Corestore
   readonly #deletionGuard: DeletionGuard
@@ -34,14 +34,14 @@ export class Cores {
   /** Opens a passive session. The caller must close it. */
   async open(key: Bytes): Promise<Hypercore> {
     const core = this.#passiveStore.get({ key, active: false })
-    await atDoor('open core', async () => await core.ready())
+    await withStoreErrors('open core', async () => await core.ready())
     return core
   }
 
   /** Opens a downloading session. It attaches to future connections automatically. */
   async openActive(key: Bytes): Promise<Hypercore> {
     const core = this.#passiveStore.get({ key })
-    await atDoor('open core', async () => await core.ready())
+    await withStoreErrors('open core', async () => await core.ready())
     return core
   }
 
@@ -49,7 +49,7 @@ export class Cores {
     return await this.store.storage.hasCore(Hypercore.discoveryKey(key))
   }
 
-  async isWhole(key: Bytes, blocks: number): Promise<boolean> {
+  async isComplete(key: Bytes, blocks: number): Promise<boolean> {
     if (!(await this.isStored(key))) return false
     const core = await this.open(key)
     try {
@@ -64,7 +64,7 @@ export class Cores {
     let bytes = 0
     for await (const discoveryKey of this.store.list()) {
       const core = this.#passiveStore.get({ discoveryKey, active: false })
-      await atDoor('open core', async () => await core.ready())
+      await withStoreErrors('open core', async () => await core.ready())
       try {
         if ((core.core.header?.manifest?.prologue ?? null) !== null) bytes += await estimateStoredBytes(core)
       } finally {
@@ -84,7 +84,7 @@ export class Cores {
    * leftover sparse copy would silently make a rebuilt core sparse again.
    */
   async erase(key: Bytes): Promise<void> {
-    await this.#deletionGuard.shut(Hypercore.discoveryKey(key), async () => {
+    await this.#deletionGuard.whileBlocked(Hypercore.discoveryKey(key), async () => {
       if (await this.isStored(key)) {
         const core = await this.open(key)
         const record = core.state.storage.core
@@ -154,7 +154,7 @@ class DeletionGuard {
   }
   /* oxlint-enable no-underscore-dangle */
 
-  async shut(discoveryKey: Bytes, action: () => Promise<void>): Promise<void> {
+  async whileBlocked(discoveryKey: Bytes, action: () => Promise<void>): Promise<void> {
     const name = toHex(discoveryKey)
     this.#blocked.add(name)
     try {

@@ -1,24 +1,24 @@
 import { fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
 
-export type Reason = 'fork' | 'junk'
+export type DenyReason = 'fork' | 'junk'
 
 /**
  * Feeds that must never be reopened, each stored as a file with its proof. Needed because hypercore
  * forgets on restart that it froze a core (S26, S29).
  */
-export class Denied {
+export class FeedDenylist {
   readonly #disk: Disk
   readonly #folder: string
-  readonly #feeds = new Map<string, Reason>()
+  readonly #feeds = new Map<string, DenyReason>()
 
   private constructor(disk: Disk, folder: string) {
     this.#disk = disk
     this.#folder = folder
   }
 
-  static async open(disk: Disk, folder: string): Promise<Denied> {
-    const denylist = new Denied(disk, folder)
+  static async open(disk: Disk, folder: string): Promise<FeedDenylist> {
+    const denylist = new FeedDenylist(disk, folder)
     for (const name of await disk.list(folder)) {
       const match = /^([0-9a-f]{64})\.(fork|junk)$/.exec(name)
       const [, feed, reason] = match ?? []
@@ -27,12 +27,12 @@ export class Denied {
     return denylist
   }
 
-  reason(feed: Bytes): Reason | null {
+  reason(feed: Bytes): DenyReason | null {
     return this.#feeds.get(toHex(feed)) ?? null
   }
 
   /** Persists the entry before returning. Does nothing if the feed is already listed. */
-  async add(feed: Bytes, reason: Reason, proof: unknown): Promise<void> {
+  async add(feed: Bytes, reason: DenyReason, proof: unknown): Promise<void> {
     const hex = toHex(feed)
     if (this.#feeds.has(hex)) return
     this.#feeds.set(hex, reason)

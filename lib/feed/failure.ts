@@ -21,7 +21,7 @@ const hints: Readonly<Partial<Record<Code, string>>> = {
 }
 
 /** An `OtaError` is returned unchanged. `operation` prefixes the message. */
-export function translated(error: unknown, operation: string): unknown {
+export function translateStoreError(error: unknown, operation: string): unknown {
   if (isOtaError(error) || !(error instanceof Error)) return error
   const code = errorCode(error)
   if (code === 'REQUEST_TIMEOUT') {
@@ -40,10 +40,10 @@ export function isStoreFull(error: unknown): boolean {
 }
 
 /** Runs `action` and translates any error it throws. */
-export async function atDoor<T>(operation: string, action: () => Promise<T>): Promise<T> {
+export async function withStoreErrors<T>(operation: string, action: () => Promise<T>): Promise<T> {
   try {
     return await action()
   } catch (error) {
-    throw translated(error, operation)
+    throw translateStoreError(error, operation)
   }
 }

@@ -4,11 +4,11 @@ import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { noop } from '../base/noop.ts'
 import { SECOND } from '../base/units.ts'
-import { translated } from './failure.ts'
-import type { MakeRelief, Relief } from './mirror/relief.ts'
-import { Asking } from './peers/asking.ts'
-import { Shelf } from './peers/shelf.ts'
-import { Sources, type SourcePorts } from './peers/sources.ts'
+import { translateStoreError } from './failure.ts'
+import type { MirrorFallbackFactory, MirrorFallback } from './mirror/relief.ts'
+import { BlockScheduler } from './peers/asking.ts'
+import { BlockCache } from './peers/shelf.ts'
+import { PeerSelector, type PeerSelectorDeps } from './peers/sources.ts'
 
 const pollIntervalMs = 250
 /** Stall timeout when another route is available. */
@@ -16,18 +16,18 @@ const routeStallMs = 15 * SECOND
 /** Shorter stall timeout once all peers were tried and none advertises a missing block. */
 const unavailableStallMs = 2 * SECOND
 
-export interface FetchOptions {
+export interface CoreDownloadOptions {
   /** The download fails if no block arrives for this long. Received blocks are kept. */
   readonly stallMs: number
   readonly signal: AbortSignal | undefined
   /** Called with the size of each received block, and with 0 on each poll. */
   readonly onBytes: (bytes: number) => void
   /** Optional fallback for when no peer delivers. */
-  readonly relief?: MakeRelief | undefined
+  readonly mirrorFallback?: MirrorFallbackFactory | undefined
 }
 
 /** Progress on the currently requested blocks. */
-export interface Need {
+export interface DownloadStatus {
   readonly blocks: number
   readonly blocksNeeded: number
   /** Bytes still to download, estimated from the average block size. */
@@ -40,21 +40,21 @@ interface Wait {
   readonly sinceMs: number
   /** Timeout for this wait, even if other blocks keep arriving. */
   readonly withinMs: number
-  readonly came: Promise<Bytes>
+  readonly promise: Promise<Bytes>
   readonly fail: (error: unknown) => void
   readonly give: (block: Bytes) => void
 }
 
 /** A sparse download of one core: only the requested blocks are fetched. */
-export class Fetch {
-  readonly #deps: Omit<SourcePorts, 'onBroken'>
+export class CoreDownload {
+  readonly #deps: Omit<PeerSelectorDeps, 'onBroken'>
   readonly #core: Hypercore
-  readonly #options: FetchOptions
-  readonly #peerSelector: Sources
-  readonly #scheduler: Asking
-  readonly #cache = new Shelf()
+  readonly #options: CoreDownloadOptions
+  readonly #peerSelector: PeerSelector
+  readonly #scheduler: BlockScheduler
+  readonly #cache = new BlockCache()
   readonly #waiters = new Set<Wait>()
-  readonly #mirrorFallback: Relief | null
+  readonly #mirrorFallback: MirrorFallback | null
   /** Arrival time of the last block from any source, and of the last from a peer. */
   #lastBlockMs: number
   #lastPeerBlockMs: number
@@ -68,45 +68,45 @@ export class Fetch {
   #closed = false
 
   /** `core` must be ready. `close` closes it. */
-  constructor(deps: Omit<SourcePorts, 'onBroken'>, core: Hypercore, options: FetchOptions) {
+  constructor(deps: Omit<PeerSelectorDeps, 'onBroken'>, core: Hypercore, options: CoreDownloadOptions) {
     this.#deps = deps
     this.#core = core
     this.#options = options
     this.#lastBlockMs = this.#lastPeerBlockMs = deps.clock.steadyMs()
     const onStoreError = (error: unknown): void => this.stop(error)
-    this.#peerSelector = new Sources({ ...deps, onBroken: onStoreError }, core)
+    this.#peerSelector = new PeerSelector({ ...deps, onBroken: onStoreError }, core)
     const onBlock = (index: number, block: Bytes): void => {
-      this.#scheduler.forget(index)
+      this.#scheduler.markStored(index)
       this.#onBlock(index, block)
     }
-    this.#scheduler = new Asking(
+    this.#scheduler = new BlockScheduler(
       {
         clock: deps.clock,
-        isLeft: (peer) => this.#peerSelector.isLeft(peer),
-        came: (index, block, from) => {
+        isMigrated: (peer) => this.#peerSelector.isMigrated(peer),
+        onBlock: (index, block, from) => {
           this.#lastPeerBlockMs = deps.clock.steadyMs()
-          this.#peerSelector.noteBlock(from, block.byteLength)
+          this.#peerSelector.recordBlock(from, block.byteLength)
           this.#onBlock(index, block)
         }
       },
       core
     )
-    this.#mirrorFallback = options.relief?.(core, { came: onBlock, broken: onStoreError, onAlarm: deps.onAlarm }) ?? null
+    this.#mirrorFallback = options.mirrorFallback?.(core, { onBlock, onStoreError, onAlarm: deps.onAlarm }) ?? null
     core.on('close', () => this.stop(closedError()))
     options.signal?.addEventListener('abort', this.#onAbort, { once: true })
   }
 
-  get need(): Need {
+  get status(): DownloadStatus {
     return {
       blocks: this.#needed - this.#scheduler.missing.size,
       blocksNeeded: this.#needed,
       bytesLeft: Math.round(this.#scheduler.missing.size * this.#averageBlockBytes),
-      peers: this.#peerSelector.answering.length
+      peers: this.#peerSelector.activePeers.length
     }
   }
 
   /** Set to false if another route to the tree remains, so that this one times out sooner. */
-  set isLastWay(isLast: boolean) {
+  set isLastRoute(isLast: boolean) {
     this.#isLastRoute = isLast
   }
 
@@ -116,33 +116,33 @@ export class Fetch {
    */
   async block(index: number, withinMs = Infinity): Promise<Bytes> {
     try {
-      const inMemory = this.#cache.read(index) ?? (await this.here(index, withinMs))
+      const inMemory = this.#cache.read(index) ?? (await this.waitForBlock(index, withinMs))
       if (inMemory !== null) return inMemory
       const block = await this.#core.get(index, { wait: false })
       assert(block !== null, 'a stored block can be read')
-      this.#cache.wasRead(index, block)
+      this.#cache.setLastRead(index, block)
       return block
     } catch (error) {
       this.#options.signal?.throwIfAborted()
-      throw translated(error, `fetch block ${index}`)
+      throw translateStoreError(error, `fetch block ${index}`)
     }
   }
 
   /** Waits until a block is stored. Returns it only if it was downloaded. Throws like `block`. */
-  async here(index: number, withinMs = Infinity): Promise<Bytes | null> {
+  async waitForBlock(index: number, withinMs = Infinity): Promise<Bytes | null> {
     if (this.#stopError !== null) throw this.#stopError
     if (await this.#core.has(index)) return null
     const waiter = this.#addWaiter(index, withinMs)
     try {
       // The block may have arrived before the waiter was registered.
-      return (await this.#core.has(index)) ? null : await waiter.came
+      return (await this.#core.has(index)) ? null : await waiter.promise
     } finally {
       this.#waiters.delete(waiter)
     }
   }
 
   /** Requests these blocks, given in ascending order. Use `block` to wait for each. */
-  async ask(blocks: readonly number[], average: number): Promise<void> {
+  async request(blocks: readonly number[], average: number): Promise<void> {
     const missing = await this.missing(blocks)
     if (this.#closed || this.#stopError !== null) return
     this.#needed = blocks.length
@@ -191,7 +191,7 @@ export class Fetch {
     })
     // The promise is never awaited if the block turns out to be on disk.
     promise.catch(noop)
-    const waiter: Wait = { index, sinceMs: this.#deps.clock.steadyMs(), withinMs, came: promise, give, fail }
+    const waiter: Wait = { index, sinceMs: this.#deps.clock.steadyMs(), withinMs, promise, give, fail }
     this.#waiters.add(waiter)
     this.#start()
     this.#scheduler.wantFirst(index)
@@ -201,8 +201,8 @@ export class Fetch {
   #poll(): void {
     if (this.#closed) return
     this.#cancelPoll = this.#deps.clock.after(pollIntervalMs, () => this.#poll())
-    this.#peerSelector.look(this.#scheduler.missing, this.need.bytesLeft, this.#waiters.size > 0)
-    this.#scheduler.look()
+    this.#peerSelector.poll(this.#scheduler.missing, this.status.bytesLeft, this.#waiters.size > 0)
+    this.#scheduler.poll()
     this.#pollMirrors()
     this.#expireWaiters(this.#deps.clock.steadyMs())
     this.#options.onBytes(0)
@@ -215,7 +215,7 @@ export class Fetch {
       ...[...this.#waiters].map(({ index }) => index)
     ])
     const idleMs = this.#deps.clock.steadyMs() - this.#lastPeerBlockMs
-    this.#mirrorFallback.look(missing, { idleMs, hasPeers: this.#peerSelector.answering.length > 0 })
+    this.#mirrorFallback.poll(missing, { idleMs, hasPeers: this.#peerSelector.activePeers.length > 0 })
   }
 
   /** Called once a block is stored. */
@@ -239,11 +239,11 @@ export class Fetch {
   /** Without any peers another route would do no better, so the full timeout applies. */
   #stallTimeoutMs(): number {
     const { stallMs } = this.#options
-    if (this.#isLastRoute || this.#peerSelector.answering.length === 0) return stallMs
+    if (this.#isLastRoute || this.#peerSelector.activePeers.length === 0) return stallMs
     if (this.#mirrorFallback?.isBusy === true) return stallMs
     return Math.min(
       stallMs,
-      this.#peerSelector.isHopeless(this.#scheduler.missing) ? unavailableStallMs : routeStallMs
+      this.#peerSelector.isUnavailable(this.#scheduler.missing) ? unavailableStallMs : routeStallMs
     )
   }
 

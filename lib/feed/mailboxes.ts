@@ -4,13 +4,13 @@ import { feedsMax } from '../base/limits.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import { inBackground } from '../base/life.ts'
 import type { KeyPair } from '../trust/keys.ts'
-import { toName } from '../trust/names.ts'
-import type { Cores } from './cores.ts'
-import { Denied } from './denied.ts'
-import { atDoor } from './failure.ts'
+import { toZ32 } from '../trust/names.ts'
+import type { CoreManager } from './cores.ts'
+import { FeedDenylist } from './denied.ts'
+import { withStoreErrors } from './failure.ts'
 import { OwnFeed } from './own.ts'
-import { Pulses } from './pulses.ts'
-import { FeedReader, type FeedAlarm, type ReaderEvents } from './reader.ts'
+import { FeedLivenessStore } from './pulses.ts'
+import { FeedReader, type FeedAlarm, type FeedReaderEvents } from './reader.ts'
 
 /**
  * Called in order for each block of a feed: a statement, or an attestation (first byte 0x01).
@@ -30,7 +30,7 @@ export interface FeedView {
   readonly peers: number
 }
 
-export interface MailboxOptions {
+export interface FeedSetOptions {
   readonly disk: Disk
   /** Holds the denylist, high-water marks and liveness records. */
   readonly folder: string
@@ -40,11 +40,11 @@ export interface MailboxOptions {
 }
 
 /** Reads the feeds listed in the trust as one combined source, and opens a signer's own feed. */
-export class Mailboxes {
+export class FeedSet {
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #cores: Cores
+  readonly #cores: CoreManager
   readonly #folder: string
   readonly #withinMs: number
   readonly #hasPeers: () => boolean
@@ -57,10 +57,10 @@ export class Mailboxes {
   /** Feeds that have raised an alarm since startup, so a new trust does not repeat it. */
   readonly #alarmed = new Set<string>()
   readonly #lastPollMs = new Map<string, number>()
-  #denylist: Denied | null = null
-  #liveness: Pulses | null = null
+  #denylist: FeedDenylist | null = null
+  #liveness: FeedLivenessStore | null = null
 
-  constructor(clock: Clock, log: Log, cores: Cores, options: MailboxOptions) {
+  constructor(clock: Clock, log: Log, cores: CoreManager, options: FeedSetOptions) {
     this.#clock = clock
     this.#log = log
     this.#cores = cores
@@ -71,8 +71,8 @@ export class Mailboxes {
   }
 
   async open(): Promise<void> {
-    this.#denylist = await Denied.open(this.#disk, this.#folder)
-    this.#liveness = await Pulses.open(this.#disk, this.#folder)
+    this.#denylist = await FeedDenylist.open(this.#disk, this.#folder)
+    this.#liveness = await FeedLivenessStore.open(this.#disk, this.#folder)
   }
 
   async close(): Promise<void> {
@@ -132,8 +132,8 @@ export class Mailboxes {
   }
 
   /** Checks for truncated feeds now instead of at the next poll. */
-  lookForForks(): void {
-    for (const reader of this.#readers.values()) reader.lookForFork()
+  checkForForks(): void {
+    for (const reader of this.#readers.values()) reader.checkForFork()
   }
 
   /** The proof stored when the feed was denylisted, or null. */
@@ -165,7 +165,7 @@ export class Mailboxes {
   }
 
   #isDead(key: Bytes): boolean {
-    return this.#liveness?.of(key).isDead === true && !this.#isOwn(key)
+    return this.#liveness?.get(key).isDead === true && !this.#isOwn(key)
   }
 
   /** The denylist survives a restart, so the alarm is raised again (S26). */
@@ -187,12 +187,12 @@ export class Mailboxes {
       withinMs: this.#withinMs
     })
     this.#readers.set(name, reader)
-    await atDoor('open feed', async () => await reader.open())
+    await withStoreErrors('open feed', async () => await reader.open())
   }
 
   /** Includes the feed's name, so the operator knows which one needs attention. */
   #raiseAlarm({ code, feed, text }: FeedAlarm): void {
-    const alarm = { code, feed, text: `feed ${toName(feed)}: ${text}` }
+    const alarm = { code, feed, text: `feed ${toZ32(feed)}: ${text}` }
     this.#log(code, { feed: toHex(feed), text: alarm.text })
     for (const listener of this.#alarmListeners) listener(alarm)
   }
@@ -204,7 +204,7 @@ export class Mailboxes {
     this.#lastPollMs.set(name, nowMs)
     if (this.#liveness === null || this.#isOwn(feed)) return
     const observation = { elapsedMs, hasPeers: this.#hasPeers(), isHeard }
-    const { before, after } = await this.#liveness.look(feed, observation)
+    const { before, after } = await this.#liveness.observe(feed, observation)
     if (before.isDead && !after.isDead) {
       this.#log('feed-back', { feed: name })
       this.#alarmed.delete(name)
@@ -216,7 +216,7 @@ export class Mailboxes {
     }
   }
 
-  #readerEvents(): ReaderEvents {
+  #readerEvents(): FeedReaderEvents {
     return {
       block: async (feed, index, bytes) => {
         let useful = this.#blockListeners.size === 0
@@ -233,7 +233,7 @@ export class Mailboxes {
         // Delete the local copy so that this node does not serve a forked branch.
         if (!this.#isOwn(alarm.feed)) this.#cores.erase(alarm.feed).catch(inBackground)
       },
-      looked: async (feed, isHeard) => await this.#updateLiveness(feed, isHeard)
+      polled: async (feed, isHeard) => await this.#updateLiveness(feed, isHeard)
     }
   }
 

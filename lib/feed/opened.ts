@@ -3,16 +3,16 @@ import Hypercore from 'hypercore'
 import { isOtaError } from '../base/errors.ts'
 import { MIB, SECOND } from '../base/units.ts'
 import type { Bytes } from '../base/bytes.ts'
-import type { Clock, Dice, Disk, Log } from '../base/ports.ts'
-import { workHere, type TreeWork } from '../artifact/work.ts'
+import type { Clock, Random, Disk, Log } from '../base/ports.ts'
+import { inlineTreeWorker, type TreeWorker } from '../artifact/work.ts'
 import { inBackground, type Closable } from '../base/life.ts'
-import { closeStore, Cores } from './cores.ts'
-import { translated } from './failure.ts'
-import { Mailboxes } from './mailboxes.ts'
-import type { Mirrors } from './mirror/mirrors.ts'
-import type { Seed } from './seeding.ts'
-import { TreeCores } from './trees.ts'
-import { Uploads } from './uploads.ts'
+import { closeStore, CoreManager } from './cores.ts'
+import { translateStoreError } from './failure.ts'
+import { FeedSet } from './mailboxes.ts'
+import type { MirrorSet } from './mirror/mirrors.ts'
+import type { SeedingPolicy } from './seeding.ts'
+import { StaticCores } from './trees.ts'
+import { UploadThrottle } from './uploads.ts'
 
 export interface StoreOptions {
   readonly disk: Disk
@@ -29,7 +29,7 @@ export interface StoreOptions {
   /** Download stall timeout, one minute by default. Feed blocks wait at most 30 seconds. */
   readonly stallMs?: number
   /** Seeding policy. Defaults to `full`. */
-  readonly seed?: Seed
+  readonly seed?: SeedingPolicy
   /** This node's public key. Selects the trees it seeds when only some nodes seed each. */
   readonly ticket?: Bytes
   /** Total upload limit for static cores. Unlimited by default. */
@@ -37,18 +37,18 @@ export interface StoreOptions {
   /** Storage quota above which no more tree cores are rebuilt for seeding. Unlimited by default. */
   readonly seedBytesMax?: number
   /** Fallback source of blocks. The caller closes it. */
-  readonly mirrors?: Mirrors
+  readonly mirrors?: MirrorSet
   /** Runs CPU-heavy tree operations. Defaults to the current thread. */
-  readonly work?: TreeWork
+  readonly work?: TreeWorker
   /** Largest decoder window allowed, in bits. Defaults to 24. */
   readonly lgwinMax?: 24 | 27
   /** A corestore shared with the embedding app. It is left open. */
   readonly corestore?: object
 }
 
-export interface StorePorts {
+export interface StoreSessionDeps {
   readonly clock: Clock
-  readonly dice: Dice
+  readonly random: Random
   readonly log: Log
   /** The swarm stream of each peer. */
   readonly streams: () => readonly object[]
@@ -59,31 +59,31 @@ export interface StorePorts {
 }
 
 /** An open corestore and the components built on it. Replaced when the store is reopened. */
-export class Opened {
+export class StoreSession {
   readonly corestore: Corestore
-  readonly mailboxes: Mailboxes
-  readonly trees: TreeCores
-  readonly #cores: Cores
+  readonly feedSet: FeedSet
+  readonly trees: StaticCores
+  readonly #cores: CoreManager
   readonly #resources: readonly Closable[]
 
-  private constructor(deps: StorePorts, options: StoreOptions, handle: CorestoreHandle) {
-    const { clock, dice: random, log, streams, dataOf } = deps
+  private constructor(deps: StoreSessionDeps, options: StoreOptions, handle: CorestoreHandle) {
+    const { clock, random, log, streams, dataOf } = deps
     const { disk, folder, seed = 'full', ticket = null, seedBytesMax = Infinity, mirrors } = options
     this.corestore = handle.corestore
-    const cores = new Cores(handle.corestore, { servesAll: seed !== 'off' })
+    const cores = new CoreManager(handle.corestore, { servesAll: seed !== 'off' })
     this.#cores = cores
     const bytesPerSecond = options.uploadBytesPerSecond ?? Infinity
     const { isLast } = deps
-    this.#resources = [new Uploads(clock, handle.corestore, { bytesPerSecond, isLast }), handle]
+    this.#resources = [new UploadThrottle(clock, handle.corestore, { bytesPerSecond, isLast }), handle]
     const stallMs = options.stallMs ?? 60 * SECOND
-    this.mailboxes = new Mailboxes(clock, log, cores, {
+    this.feedSet = new FeedSet(clock, log, cores, {
       disk,
       folder: `${folder}/feeds`,
       withinMs: Math.min(stallMs, 30 * SECOND),
       hasPeers: () => streams().length > 0
     })
-    const { work = workHere(disk), lgwinMax = 24 } = options
-    this.trees = new TreeCores({ clock, dice: random, log, disk, mirrors, work, lgwinMax }, cores, {
+    const { work = inlineTreeWorker(disk), lgwinMax = 24 } = options
+    this.trees = new StaticCores({ clock, random, log, disk, mirrors, work, lgwinMax }, cores, {
       folder,
       seeding: { seed, ticket, bytesMax: seedBytesMax },
       journal: `${folder}/feeds/building`,
@@ -94,10 +94,10 @@ export class Opened {
   }
 
   /** Throws the errors of `ReleaseStore.start`, leaving nothing open. */
-  static async open(deps: StorePorts, options: StoreOptions): Promise<Opened> {
-    const session = new Opened(deps, options, await openCorestore(deps.log, options))
+  static async open(deps: StoreSessionDeps, options: StoreOptions): Promise<StoreSession> {
+    const session = new StoreSession(deps, options, await openCorestore(deps.log, options))
     try {
-      await session.mailboxes.open()
+      await session.feedSet.open()
       await session.trees.open()
     } catch (error) {
       await session.close().catch(inBackground)
@@ -115,7 +115,7 @@ export class Opened {
   /** Closes every component, then throws the first failure, if any. */
   async close(): Promise<void> {
     let firstError: unknown = null
-    for (const resource of [this.trees, this.mailboxes, ...this.#resources]) {
+    for (const resource of [this.trees, this.feedSet, ...this.#resources]) {
       try {
         await resource.close()
       } catch (error) {
@@ -140,7 +140,7 @@ async function openCorestore(log: Log, options: StoreOptions): Promise<Corestore
   try {
     return await tryOpen(options)
   } catch (cause) {
-    const error = translated(cause, 'open the core store')
+    const error = translateStoreError(cause, 'open the core store')
     const isBroken = isOtaError(error, 'INTERNAL') || isOtaError(error, 'STORE_MOVED')
     if (cache !== true || !isBroken) throw error
     log('store-reset', { text: error.message })

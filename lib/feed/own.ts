@@ -7,7 +7,7 @@ import type { Clock, Disk } from '../base/ports.ts'
 import { SerialQueue } from '../base/queue.ts'
 import { sleep } from '../base/sleep.ts'
 import type { KeyPair } from '../trust/keys.ts'
-import { atDoor } from './failure.ts'
+import { withStoreErrors } from './failure.ts'
 import * as json from '../records/json-format.ts'
 
 /** Poll interval while waiting for peers to report their lengths. */
@@ -54,7 +54,7 @@ export class OwnFeed {
   }
 
   async open(): Promise<void> {
-    await atDoor('open own feed', async () => await this.#core.ready())
+    await withStoreErrors('open own feed', async () => await this.#core.ready())
     this.#mark = decodeMark(await this.#disk.read(this.#markFile))
   }
 
@@ -101,7 +101,7 @@ export class OwnFeed {
       throw new OtaError('OVER_LIMIT', 'a feed block has more than 64 KiB', { facts })
     }
     await this.#checkMark()
-    const { length } = await atDoor('append', async () => await this.#core.append(block))
+    const { length } = await withStoreErrors('append', async () => await this.#core.append(block))
     const treeHash = await this.#core.treeHash(length)
     const text = `${json.stringify(markFormat, { length, treeHash })}\n`
     await this.#disk.writeDurable(this.#markFile, fromText(text))

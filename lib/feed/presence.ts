@@ -4,14 +4,14 @@ import type { Clock } from '../base/ports.ts'
 import { SECOND } from '../base/units.ts'
 import { inBackground } from '../base/life.ts'
 import type { CoreRef } from '../records/authority/release.ts'
-import type { Cores } from './cores.ts'
+import type { CoreManager } from './cores.ts'
 
 /** How long a newly completed core is advertised on every connection. */
 const announceMs = 20 * SECOND
 
-export interface PresencePorts {
+export interface CorePresenceDeps {
   readonly clock: Clock
-  readonly cores: Pick<Cores, 'store'>
+  readonly cores: Pick<CoreManager, 'store'>
   readonly streams: () => readonly object[]
 }
 
@@ -19,12 +19,12 @@ export interface PresencePorts {
  * Keeps channels open on all connections for cores that are not being downloaded, either to
  * advertise a complete copy or to count the peers that have one. Serving does not depend on this.
  */
-export class Presence {
-  readonly #deps: PresencePorts
+export class CorePresence {
+  readonly #deps: CorePresenceDeps
   readonly #watched = new Map<string, Hypercore>()
   readonly #announced = new Map<string, { core: Hypercore; cancel: () => void }>()
 
-  constructor(deps: PresencePorts) {
+  constructor(deps: CorePresenceDeps) {
     this.#deps = deps
   }
 

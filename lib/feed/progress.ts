@@ -1,16 +1,16 @@
 import type { Clock } from '../base/ports.ts'
 import { SECOND } from '../base/units.ts'
-import type { Route } from '../artifact/route.ts'
+import type { DownloadRoute } from '../artifact/route.ts'
 import { noop } from '../base/noop.ts'
-import type { Fetch, Need } from './fetch.ts'
-import { Pace } from './peers/pace.ts'
+import type { CoreDownload, DownloadStatus } from './fetch.ts'
+import { RateMeter } from './peers/pace.ts'
 
 /** Reporting interval while no blocks arrive. */
 const reportIntervalMs = SECOND
 
-export interface Progress {
+export interface DownloadProgress {
   /** The current route. `index` while routes are looked up; `core` when copying a whole core. */
-  readonly route: Route['tag'] | 'index' | 'core'
+  readonly route: DownloadRoute['tag'] | 'index' | 'core'
   /** Blocks stored, out of the `blocksNeeded` for this route. */
   readonly blocks: number
   readonly blocksNeeded: number
@@ -26,23 +26,23 @@ export interface Progress {
   readonly msLeft: number | null
 }
 
-const emptyStatus: Need = { blocks: 0, blocksNeeded: 0, bytesLeft: 0, peers: 0 }
+const emptyStatus: DownloadStatus = { blocks: 0, blocksNeeded: 0, bytesLeft: 0, peers: 0 }
 
 /** Reports the progress of one download across all the cores it reads. */
-export class Gauge {
+export class ProgressTracker {
   readonly #clock: Clock
-  readonly #onProgress: (progress: Progress) => void
-  readonly #rateMeter: Pace
-  #route: Progress['route'] = 'index'
-  #download: Fetch | null = null
+  readonly #onProgress: (progress: DownloadProgress) => void
+  readonly #rateMeter: RateMeter
+  #route: DownloadProgress['route'] = 'index'
+  #download: CoreDownload | null = null
   #bytes = 0
   #reportedMs: number
 
-  constructor(clock: Clock, onProgress: ((progress: Progress) => void) | undefined) {
+  constructor(clock: Clock, onProgress: ((progress: DownloadProgress) => void) | undefined) {
     this.#clock = clock
     this.#onProgress = onProgress ?? noop
     this.#reportedMs = clock.steadyMs()
-    this.#rateMeter = new Pace(this.#reportedMs)
+    this.#rateMeter = new RateMeter(this.#reportedMs)
   }
 
   get bytes(): number {
@@ -50,7 +50,7 @@ export class Gauge {
   }
 
   /** Switches to another route and core. */
-  onto(route: Progress['route'], download: Fetch): void {
+  setRoute(route: DownloadProgress['route'], download: CoreDownload): void {
     this.#route = route
     this.#download = download
   }
@@ -60,16 +60,16 @@ export class Gauge {
     const nowMs = this.#clock.steadyMs()
     this.#bytes += bytes
     if (bytes > 0) this.#rateMeter.add(bytes, nowMs)
-    if (bytes > 0 || nowMs - this.#reportedMs >= reportIntervalMs) this.tell()
+    if (bytes > 0 || nowMs - this.#reportedMs >= reportIntervalMs) this.report()
   }
 
-  tell(): void {
+  report(): void {
     this.#reportedMs = this.#clock.steadyMs()
     this.#onProgress(this.#snapshot(this.#reportedMs))
   }
 
-  #snapshot(nowMs: number): Progress {
-    const { blocks, blocksNeeded, bytesLeft, peers } = this.#download?.need ?? emptyStatus
+  #snapshot(nowMs: number): DownloadProgress {
+    const { blocks, blocksNeeded, bytesLeft, peers } = this.#download?.status ?? emptyStatus
     const rate = this.#rateMeter.rate(nowMs)
     return {
       route: this.#route,

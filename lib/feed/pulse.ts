@@ -6,15 +6,15 @@ const deadAfterMs = 7 * DAY
 /** Caps each interval, so that time spent suspended is not counted. */
 const maxIntervalMs = MINUTE
 
-export interface Pulse {
+export interface FeedLiveness {
   /** Connected time since the feed was last available, accumulated across restarts. */
   readonly silentMs: number
   readonly isDead: boolean
 }
 
-export const alive: Pulse = { silentMs: 0, isDead: false }
+export const initialLiveness: FeedLiveness = { silentMs: 0, isDead: false }
 
-export interface Look {
+export interface FeedObservation {
   /** Time since the previous observation. */
   readonly elapsedMs: number
   /** Without peers, silence says nothing about the feed. */
@@ -24,8 +24,8 @@ export interface Look {
 }
 
 /** Applies one observation. A dead feed recovers as soon as it is available again. */
-export function beat(liveness: Pulse, { elapsedMs, hasPeers, isHeard }: Look): Pulse {
-  if (isHeard) return alive
+export function updateLiveness(liveness: FeedLiveness, { elapsedMs, hasPeers, isHeard }: FeedObservation): FeedLiveness {
+  if (isHeard) return initialLiveness
   if (!hasPeers) return liveness
   const silentMs = Math.min(deadAfterMs, liveness.silentMs + Math.min(elapsedMs, maxIntervalMs))
   return { silentMs, isDead: silentMs >= deadAfterMs }

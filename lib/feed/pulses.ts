@@ -2,13 +2,13 @@ import { fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
 import { SerialQueue } from '../base/queue.ts'
 import { HOUR } from '../base/units.ts'
-import { alive, beat, type Look, type Pulse } from './pulse.ts'
+import { initialLiveness, updateLiveness, type FeedObservation, type FeedLiveness } from './pulse.ts'
 import * as json from '../records/json-format.ts'
 
 /** A crash loses at most this much accumulated silence. */
 const saveIntervalMs = HOUR
 
-const fileFormat = json.object<Pulse>({
+const fileFormat = json.object<FeedLiveness>({
   silentMs: ['silentMs', json.count],
   isDead: ['isDead', json.boolean]
 })
@@ -17,23 +17,23 @@ const fileFormat = json.object<Pulse>({
  * Persists the liveness of each feed, so that a node that restarts daily still detects a dead feed
  * after seven days (S35).
  */
-export class Pulses {
+export class FeedLivenessStore {
   readonly #disk: Disk
   readonly #folder: string
-  readonly #states = new Map<string, Pulse>()
+  readonly #states = new Map<string, FeedLiveness>()
   /** The `silentMs` last saved for each feed. */
   readonly #savedMs: Map<string, number>
   readonly #queue = new SerialQueue()
 
-  private constructor(disk: Disk, folder: string, saved: ReadonlyMap<string, Pulse>) {
+  private constructor(disk: Disk, folder: string, saved: ReadonlyMap<string, FeedLiveness>) {
     this.#disk = disk
     this.#folder = folder
     for (const [name, liveness] of saved) this.#states.set(name, liveness)
     this.#savedMs = new Map([...saved].map(([name, { silentMs }]) => [name, silentMs]))
   }
 
-  static async open(disk: Disk, folder: string): Promise<Pulses> {
-    const saved = new Map<string, Pulse>()
+  static async open(disk: Disk, folder: string): Promise<FeedLivenessStore> {
+    const saved = new Map<string, FeedLiveness>()
     for (const file of await disk.list(folder)) {
       const [, name] = /^([0-9a-f]{64})\.silent$/.exec(file) ?? []
       const bytes = name === undefined ? null : await disk.read(`${folder}/${file}`)
@@ -41,18 +41,18 @@ export class Pulses {
       const liveness = bytes === null ? null : json.parseOr(fileFormat, toText(bytes), () => null)
       if (name !== undefined && liveness !== null) saved.set(name, liveness)
     }
-    return new Pulses(disk, folder, saved)
+    return new FeedLivenessStore(disk, folder, saved)
   }
 
-  of(feed: Bytes): Pulse {
-    return this.#states.get(toHex(feed)) ?? alive
+  get(feed: Bytes): FeedLiveness {
+    return this.#states.get(toHex(feed)) ?? initialLiveness
   }
 
   /** Applies an observation. A change of state is saved before this returns. */
-  async look(feed: Bytes, observation: Look): Promise<{ readonly before: Pulse; readonly after: Pulse }> {
+  async observe(feed: Bytes, observation: FeedObservation): Promise<{ readonly before: FeedLiveness; readonly after: FeedLiveness }> {
     const name = toHex(feed)
-    const before = this.of(feed)
-    const after = beat(before, observation)
+    const before = this.get(feed)
+    const after = updateLiveness(before, observation)
     this.#states.set(name, after)
     const saved = this.#savedMs.get(name) ?? 0
     const isDue = after.silentMs >= saved + saveIntervalMs || after.isDead !== before.isDead
@@ -75,7 +75,7 @@ export class Pulses {
   }
 
   async #writeFile(name: string): Promise<void> {
-    const liveness = this.#states.get(name) ?? alive
+    const liveness = this.#states.get(name) ?? initialLiveness
     const file = `${this.#folder}/${name}.silent`
     if (liveness.silentMs === 0) return await this.#disk.remove(file)
     await this.#disk.makeFolder(this.#folder)

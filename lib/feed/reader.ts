@@ -6,7 +6,7 @@ import type { Code } from '../base/codes.ts'
 import type { Clock } from '../base/ports.ts'
 import { inBackground } from '../base/life.ts'
 import { noop } from '../base/noop.ts'
-import { translated } from './failure.ts'
+import { translateStoreError } from './failure.ts'
 
 export interface FeedAlarm {
   readonly code: Extract<Code, 'FEED_FORK' | 'FEED_JUNK' | 'FEED_DEAD'>
@@ -17,16 +17,16 @@ export interface FeedAlarm {
 
 type FatalAlarm = FeedAlarm & { readonly code: 'FEED_FORK' | 'FEED_JUNK' }
 
-export interface ReaderEvents {
+export interface FeedReaderEvents {
   /** Returns whether the block was useful. Too many useless blocks end the feed (S27). */
   block(feed: Bytes, index: number, bytes: Bytes): Promise<boolean>
   /** The feed was rejected permanently. `proof` should be stored. */
   ended(alarm: FatalAlarm, proof: unknown): Promise<void>
   /** Called on each poll. `isHeard` is true if the feed is available from peers. */
-  looked(feed: Bytes, isHeard: boolean): Promise<void>
+  polled(feed: Bytes, isHeard: boolean): Promise<void>
 }
 
-export interface FeedOptions {
+export interface FeedReaderOptions {
   readonly key: Bytes
   /** Time after which an unavailable block is skipped (S30). Also the fork check interval. */
   readonly withinMs: number
@@ -43,7 +43,7 @@ export class FeedReader {
   readonly key: Bytes
   readonly #clock: Clock
   readonly #store: Corestore
-  readonly #events: ReaderEvents
+  readonly #events: FeedReaderEvents
   readonly #timeoutMs: number
   #core: Hypercore
   #state: State = 'reading'
@@ -54,7 +54,7 @@ export class FeedReader {
   #cancelPoll: () => void = noop
   #hasRead = false
 
-  constructor(clock: Clock, store: Corestore, events: ReaderEvents, feed: FeedOptions) {
+  constructor(clock: Clock, store: Corestore, events: FeedReaderEvents, feed: FeedReaderOptions) {
     this.key = feed.key
     this.#timeoutMs = feed.withinMs
     this.#clock = clock
@@ -99,15 +99,15 @@ export class FeedReader {
   #poll(): void {
     if (this.#state !== 'reading') return
     this.#cancelPoll = this.#clock.after(this.#timeoutMs, () => this.#poll())
-    this.lookForFork()
+    this.checkForFork()
     this.#pump()
     // An advertised length is not enough: a block must have been readable (S35).
     const isAdvertised = this.#core.peers.some(({ remoteLength }) => remoteLength > 0)
-    this.#events.looked(this.key, isAdvertised && this.#hasRead).catch(inBackground)
+    this.#events.polled(this.key, isAdvertised && this.#hasRead).catch(inBackground)
   }
 
   /** Ends the feed if a peer advertises a later fork. */
-  lookForFork(): void {
+  checkForFork(): void {
     const forkedPeer = this.#core.peers.find((peer) => peer.remoteFork > this.#core.fork)
     if (forkedPeer === undefined || this.#state !== 'reading') return
     const text = `its owner truncated it and continued as fork ${forkedPeer.remoteFork}`
@@ -167,7 +167,7 @@ export class FeedReader {
       return block === null ? null : copy(block)
     } catch (error) {
       if (this.#core.closing !== null) return null
-      throw translated(error, 'read feed')
+      throw translateStoreError(error, 'read feed')
     }
   }
 

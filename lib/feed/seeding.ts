@@ -8,7 +8,7 @@ import { hash } from '../trust/hash.ts'
  * - `sparse`: the blocks it downloaded, plus a share of complete trees.
  * - `off`: only cores it is currently downloading.
  */
-export type Seed = 'full' | 'sparse' | 'off'
+export type SeedingPolicy = 'full' | 'sparse' | 'off'
 
 /** Cores above this size are seeded by only a share of the nodes. */
 const largeBytes = 256_000_000
@@ -20,7 +20,7 @@ const seederRatio = 4
  * key, selects a stable quarter of the nodes per core. Without a ticket, `full` always seeds and
  * `sparse` never does.
  */
-export function makesWhole(policy: Seed, ticket: Bytes | null, core: CoreRef): boolean {
+export function shouldSeedFully(policy: SeedingPolicy, ticket: Bytes | null, core: CoreRef): boolean {
   if (policy === 'off') return false
   if (policy === 'full' && (core.bytes <= largeBytes || ticket === null)) return true
   if (ticket === null) return false

@@ -11,7 +11,7 @@ let original: typeof console.log | null = null
 const logs = new Set<Log>()
 
 /** Returns a function that ends the redirection. The last one to end restores the console. */
-export function silenceHypercore(log: Log): () => void {
+export function redirectHypercoreLogs(log: Log): () => void {
   /* oxlint-disable no-console -- this file exists to keep others from it */
   if (activeCount === 0) {
     const print = console.log

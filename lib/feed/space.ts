@@ -9,7 +9,7 @@ const pollIntervalMs = 2 * SECOND
 const reserveBytes = 16 * MIB
 
 /** Checks that there is space for a tree and its blocks, before and during a download. */
-export class Space {
+export class DiskSpaceGuard {
   readonly #deps: { readonly clock: Clock; readonly disk: Disk }
   readonly #target: { readonly artifact: Artifact; readonly into: string; readonly store: string }
   #cancel: () => void = () => undefined
@@ -30,7 +30,7 @@ export class Space {
     const parent = into.slice(0, Math.max(1, into.lastIndexOf('/')))
     await disk.makeFolder(parent)
     await requireFreeSpace(disk, parent, 2 * artifact.bytes)
-    await checkRoom(disk, store, Math.min(artifact.tree.bytes, artifact.bytes))
+    await checkStoreSpace(disk, store, Math.min(artifact.tree.bytes, artifact.bytes))
   }
 
   /** Polls the store's disk and calls `onFull` whenever it is nearly full. */
@@ -58,7 +58,7 @@ export class Space {
 }
 
 /** Throws `NO_SPACE` unless the store has space for a core of this size. */
-export async function checkRoom(disk: Disk, store: string, bytes: number): Promise<void> {
+export async function checkStoreSpace(disk: Disk, store: string, bytes: number): Promise<void> {
   await requireFreeSpace(disk, store, bytes + reserveBytes)
 }
 

@@ -2,20 +2,20 @@ import { assert } from '../base/assert.ts'
 import { OtaError } from '../base/errors.ts'
 import { MIB, SECOND } from '../base/units.ts'
 import type { Bytes } from '../base/bytes.ts'
-import type { Clock, Dice, Log } from '../base/ports.ts'
-import { inBackground, Life } from '../base/life.ts'
+import type { Clock, Random, Log } from '../base/ports.ts'
+import { inBackground, Resource } from '../base/life.ts'
 import type { Pack } from '../artifact/pack.ts'
 import type { PatchPack } from '../artifact/patch/core.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import { isStoreFull } from './failure.ts'
 import type { BlockListener, FeedView } from './mailboxes.ts'
-import { Opened, type StoreOptions, type StorePorts } from './opened.ts'
+import { StoreSession, type StoreOptions, type StoreSessionDeps } from './opened.ts'
 import type { OwnFeed } from './own.ts'
 import type { FeedAlarm } from './reader.ts'
-import { silenceHypercore } from './silence.ts'
+import { redirectHypercoreLogs } from './silence.ts'
 import type { FetchCoreOptions } from './fetches.ts'
-import type { FetchTreeOptions, Rebuilt, TreeCores } from './trees.ts'
+import type { FetchTreeOptions, RebuildResult, StaticCores } from './trees.ts'
 
 const diskCheckIntervalMs = 30 * SECOND
 /** Below this much free space a write may have failed, after which the storage rejects all. */
@@ -49,23 +49,23 @@ interface ClosingStream {
  * The facade over hypercore: signer feeds carry statements, and static cores carry release files.
  * It opens no connections; the owner of the swarm passes each one to `replicate`.
  */
-export class Store extends Life {
+export class ReleaseStore extends Resource {
   readonly #clock: Clock
-  readonly #random: Dice
+  readonly #random: Random
   readonly #log: Log
   readonly #options: StoreOptions
   readonly #streams = new Set<object>()
   readonly #peers = new WeakMap<object, StreamPeer>()
   readonly #blockListeners = new Map<BlockListener, () => void>()
   readonly #alarmListeners = new Map<AlarmListener, () => void>()
-  #session: Opened | null = null
+  #session: StoreSession | null = null
   #feedKeys: readonly Bytes[] = []
   /** A write failed, or may have failed, because the disk was full. */
   #wasFull = false
   #reopening: Promise<void> | null = null
   #cancelDiskCheck: () => void = () => undefined
 
-  constructor(clock: Clock, random: Dice, log: Log, options: StoreOptions) {
+  constructor(clock: Clock, random: Random, log: Log, options: StoreOptions) {
     super()
     this.#clock = clock
     this.#random = random
@@ -79,10 +79,10 @@ export class Store extends Life {
    */
   protected override async start(): Promise<void> {
     const { disk, folder } = this.#options
-    const restore = silenceHypercore(this.#log)
+    const restore = redirectHypercoreLogs(this.#log)
     this.own({ close: restore })
     await disk.makeFolder(`${folder}/feeds`)
-    this.#session = await Opened.open(this.#sessionDeps(), this.#options)
+    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
     this.own({
       close: async () => {
         this.#cancelDiskCheck()
@@ -93,10 +93,10 @@ export class Store extends Life {
     if (this.#options.cache === true && this.#options.corestore === undefined) this.#scheduleDiskCheck()
   }
 
-  #sessionDeps(): StorePorts {
+  #sessionDeps(): StoreSessionDeps {
     return {
       clock: this.#clock,
-      dice: this.#random,
+      random: this.#random,
       log: this.#log,
       streams: () => [...this.#streams].filter((stream) => !this.#isData(stream)),
       dataOf: (stream) => this.#peers.get(unwrapNoise(stream))?.data?.() ?? null,
@@ -141,8 +141,8 @@ export class Store extends Life {
     await previous.trees.stop(new OtaError('NO_SPACE', 'the disk was full; reopening the store'))
     // Closing may fail to flush. The lost data can be fetched from peers.
     await previous.close().catch(inBackground)
-    this.#session = await Opened.open(this.#sessionDeps(), this.#options)
-    const { mailboxes: feedSet } = this.#session
+    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
+    const { feedSet } = this.#session
     this.#wasFull = false
     for (const fn of this.#blockListeners.keys()) {
       this.#blockListeners.set(fn, feedSet.onBlock(fn))
@@ -156,7 +156,7 @@ export class Store extends Life {
   }
 
   /** Runs `action` after any pending recovery, and records a full disk. */
-  async #withTrees<T>(action: (trees: TreeCores) => Promise<T>): Promise<T> {
+  async #withTrees<T>(action: (trees: StaticCores) => Promise<T>): Promise<T> {
     if (this.#wasFull && this.#options.cache === true) await this.#checkDisk()
     await this.#reopening
     try {
@@ -188,13 +188,13 @@ export class Store extends Life {
    */
   async openFeeds(keys: readonly Bytes[]): Promise<void> {
     await this.#reopening
-    await this.#requireSession().mailboxes.openFeeds(keys)
+    await this.#requireSession().feedSet.openFeeds(keys)
     this.#feedKeys = keys
   }
 
   /** Subscribes to the blocks of all feeds. Each feed is replayed in order at every start. */
   onBlock(listener: BlockListener): () => void {
-    this.#blockListeners.set(listener, this.#requireSession().mailboxes.onBlock(listener))
+    this.#blockListeners.set(listener, this.#requireSession().feedSet.onBlock(listener))
     return () => {
       this.#blockListeners.get(listener)?.()
       this.#blockListeners.delete(listener)
@@ -202,7 +202,7 @@ export class Store extends Life {
   }
 
   onAlarm(listener: AlarmListener): () => void {
-    this.#alarmListeners.set(listener, this.#requireSession().mailboxes.onAlarm(listener))
+    this.#alarmListeners.set(listener, this.#requireSession().feedSet.onAlarm(listener))
     return () => {
       this.#alarmListeners.get(listener)?.()
       this.#alarmListeners.delete(listener)
@@ -210,22 +210,22 @@ export class Store extends Life {
   }
 
   feeds(): readonly FeedView[] {
-    return this.#requireSession().mailboxes.feeds()
+    return this.#requireSession().feedSet.feeds()
   }
 
   /** Checks for truncated feeds now. This also runs every 30 seconds. */
-  lookForForks(): void {
-    this.#requireSession().mailboxes.lookForForks()
+  checkForForks(): void {
+    this.#requireSession().feedSet.checkForForks()
   }
 
   /** The JSON proof stored for a denylisted feed, or null. */
   async proofAgainst(feed: Bytes): Promise<string | null> {
-    return await this.#requireSession().mailboxes.proofAgainst(feed)
+    return await this.#requireSession().feedSet.proofAgainst(feed)
   }
 
   /** Opens the feed that this key pair writes. Repeated calls return the same object. */
   async ownFeed(pair: KeyPair): Promise<OwnFeed> {
-    return await this.#requireSession().mailboxes.ownFeed(pair)
+    return await this.#requireSession().feedSet.ownFeed(pair)
   }
 
   /** Stores the tree core of a packed folder for seeding. */
@@ -262,12 +262,12 @@ export class Store extends Life {
    * excludes the core; both leave the store unchanged. Throws `HASH_MISMATCH` if the folder is not
    * the signed tree.
    */
-  async rebuild(artifact: Artifact, folder: string): Promise<Rebuilt> {
+  async rebuild(artifact: Artifact, folder: string): Promise<RebuildResult> {
     return await this.#withTrees(async (trees) => await trees.rebuild(artifact, folder))
   }
 
   async hasWhole(core: CoreRef): Promise<boolean> {
-    return await this.#withTrees(async (trees) => await trees.isWhole(core))
+    return await this.#withTrees(async (trees) => await trees.isComplete(core))
   }
 
   /**
@@ -288,7 +288,7 @@ export class Store extends Life {
     await this.#withTrees(async (trees) => await trees.drop(core))
   }
 
-  #requireSession(): Opened {
+  #requireSession(): StoreSession {
     assert(this.#session !== null, 'the store is open')
     return this.#session
   }

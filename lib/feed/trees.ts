@@ -2,23 +2,23 @@ import pLimit from 'p-limit'
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { openCoresMax } from '../base/limits.ts'
-import type { Clock, Dice, Disk, Log } from '../base/ports.ts'
+import type { Clock, Random, Disk, Log } from '../base/ports.ts'
 import type { Pack } from '../artifact/pack.ts'
-import type { TreeWork } from '../artifact/work.ts'
+import type { TreeWorker } from '../artifact/work.ts'
 import { KeyedMutex } from '../base/queue.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { storedBlocks } from './bundle/stored.ts'
-import { buildCore, clearHalfBuilt, type BuildTools } from './build.ts'
-import type { Cores } from './cores.ts'
-import { atDoor } from './failure.ts'
-import type { Fetch } from './fetch.ts'
-import { Fetches, type FetchCoreOptions } from './fetches.ts'
-import type { Mirrors } from './mirror/mirrors.ts'
-import { Presence } from './presence.ts'
-import { Gauge } from './progress.ts'
-import { makesWhole, type Seed } from './seeding.ts'
-import { checkRoom, Space } from './space.ts'
-import { Ways, type Failures, type LocalTree } from './ways/ways.ts'
+import { buildCore, cleanUpInterruptedBuild, type CoreBuilderDeps } from './build.ts'
+import type { CoreManager } from './cores.ts'
+import { withStoreErrors } from './failure.ts'
+import type { CoreDownload } from './fetch.ts'
+import { ActiveDownloads, type FetchCoreOptions } from './fetches.ts'
+import type { MirrorSet } from './mirror/mirrors.ts'
+import { CorePresence } from './presence.ts'
+import { ProgressTracker } from './progress.ts'
+import { shouldSeedFully, type SeedingPolicy } from './seeding.ts'
+import { checkStoreSpace, DiskSpaceGuard } from './space.ts'
+import { TreeDownloader, type RouteFailures, type LocalTree } from './ways/ways.ts'
 
 export interface FetchTreeOptions extends FetchCoreOptions {
   /** Destination folder. Must not exist yet, and is removed on error. */
@@ -34,42 +34,42 @@ export interface FetchTreeOptions extends FetchCoreOptions {
 }
 
 /** See `ReleaseStore.rebuild`. */
-export type Rebuilt = 'whole' | 'rebuilt' | 'differs' | 'sparse'
+export type RebuildResult = 'whole' | 'rebuilt' | 'differs' | 'sparse'
 
 interface Seeding {
-  readonly seed: Seed
+  readonly seed: SeedingPolicy
   readonly ticket: Bytes | null
   readonly bytesMax: number
 }
 
-export interface TreePorts {
-  readonly mirrors?: Mirrors | undefined
+export interface StaticCoresDeps {
+  readonly mirrors?: MirrorSet | undefined
   readonly clock: Clock
-  readonly dice: Dice
+  readonly random: Random
   readonly log: Log
   readonly disk: Disk
-  readonly work: TreeWork
+  readonly work: TreeWorker
   readonly lgwinMax: number
 }
 
 /** Builds, downloads, rebuilds and deletes the tree and patch cores of a store. */
-export class TreeCores {
-  readonly #deps: TreePorts
-  readonly #cores: Cores
-  readonly #builderDeps: BuildTools
+export class StaticCores {
+  readonly #deps: StaticCoresDeps
+  readonly #cores: CoreManager
+  readonly #builderDeps: CoreBuilderDeps
   readonly #streams: () => readonly object[]
   readonly #folder: string
   readonly #seeding: Seeding
-  readonly #presence: Presence
-  readonly #downloads: Fetches
+  readonly #presence: CorePresence
+  readonly #downloads: ActiveDownloads
   /** Failed routes by tree core key. Cleared when the core is dropped. */
-  readonly #failures = new Map<string, Failures>()
+  readonly #failures = new Map<string, RouteFailures>()
   readonly #mutex = new KeyedMutex()
   readonly #limit = pLimit(openCoresMax)
 
   constructor(
-    deps: TreePorts,
-    cores: Cores,
+    deps: StaticCoresDeps,
+    cores: CoreManager,
     options: {
       folder: string
       seeding: Seeding
@@ -81,19 +81,19 @@ export class TreeCores {
   ) {
     this.#deps = deps
     this.#cores = cores
-    this.#builderDeps = { cores, dice: deps.dice, disk: deps.disk, journal: options.journal }
+    this.#builderDeps = { cores, random: deps.random, disk: deps.disk, journal: options.journal }
     this.#folder = options.folder
     this.#seeding = options.seeding
     const { streams, dataOf, stallMs } = options
-    const { clock, dice: random, log, mirrors } = deps
+    const { clock, random, log, mirrors } = deps
     this.#streams = streams
-    this.#presence = new Presence({ clock, cores, streams })
-    const downloadDeps = { clock, dice: random, log, cores, mirrors, streams, dataOf, stallMs }
-    this.#downloads = new Fetches(downloadDeps)
+    this.#presence = new CorePresence({ clock, cores, streams })
+    const downloadDeps = { clock, random, log, cores, mirrors, streams, dataOf, stallMs }
+    this.#downloads = new ActiveDownloads(downloadDeps)
   }
 
   async open(): Promise<void> {
-    await atDoor('clear a half-built core', async () => await clearHalfBuilt(this.#builderDeps))
+    await withStoreErrors('clear a half-built core', async () => await cleanUpInterruptedBuild(this.#builderDeps))
   }
 
   async close(): Promise<void> {
@@ -106,9 +106,9 @@ export class TreeCores {
     await this.#mutex.idle()
   }
 
-  async isWhole(ref: CoreRef): Promise<boolean> {
-    return await atDoor('inspect a core', async () => {
-      return await this.#cores.isWhole(ref.key, ref.blocks)
+  async isComplete(ref: CoreRef): Promise<boolean> {
+    return await withStoreErrors('inspect a core', async () => {
+      return await this.#cores.isComplete(ref.key, ref.blocks)
     })
   }
 
@@ -134,17 +134,17 @@ export class TreeCores {
   async #downloadCore(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
     await this.#limit(async () => {
       await this.#mutex.run(toHex(ref.key), async () => {
-        if (await this.isWhole(ref)) return
-        await checkRoom(this.#deps.disk, this.#folder, ref.bytes)
-        const progress = new Gauge(this.#deps.clock, options.onProgress)
+        if (await this.isComplete(ref)) return
+        await checkStoreSpace(this.#deps.disk, this.#folder, ref.bytes)
+        const progress = new ProgressTracker(this.#deps.clock, options.onProgress)
         const opening = this.#downloads.open(ref, progress, options)
         let route: string | null = null
         try {
           const fetch = await opening
-          progress.onto('core', fetch)
+          progress.setRoute('core', fetch)
           const all = Array.from({ length: ref.blocks }, (_, index) => index)
-          await fetch.ask(all, ref.bytes / ref.blocks)
-          for (const index of all) await fetch.here(index)
+          await fetch.request(all, ref.bytes / ref.blocks)
+          for (const index of all) await fetch.waitForBlock(index)
           route = 'core'
         } finally {
           await this.#finishDownload(ref, opening, route)
@@ -153,9 +153,9 @@ export class TreeCores {
     })
   }
 
-  async rebuild(artifact: Artifact, folder: string): Promise<Rebuilt> {
+  async rebuild(artifact: Artifact, folder: string): Promise<RebuildResult> {
     return await this.#mutex.run(toHex(artifact.tree.key), async () => {
-      if (await this.isWhole(artifact.tree)) return 'whole'
+      if (await this.isComplete(artifact.tree)) return 'whole'
       if (!(await this.#shouldSeed(artifact.tree))) return 'sparse'
       const { platform, bytes } = artifact
       return await this.#deps.work.packed({ folder, platform, bytes }, async (pack) => {
@@ -164,7 +164,7 @@ export class TreeCores {
     })
   }
 
-  async #rebuildFromPack(artifact: Artifact, folder: string, pack: Pack): Promise<Rebuilt> {
+  async #rebuildFromPack(artifact: Artifact, folder: string, pack: Pack): Promise<RebuildResult> {
     if (!equal(pack.treeDigest, artifact.treeDigest)) {
       const message = `cannot rebuild the core: "${folder}" is not the signed tree`
       throw new OtaError('HASH_MISMATCH', message, { facts: { folder } })
@@ -191,7 +191,7 @@ export class TreeCores {
     await this.#mutex.run(toHex(ref.key), async () => {
       this.#failures.delete(toHex(ref.key))
       await this.#presence.leave(ref.key)
-      await atDoor('drop a core', async () => {
+      await withStoreErrors('drop a core', async () => {
         await this.#cores.clear(ref.key)
         await this.#cores.erase(ref.key)
       })
@@ -200,7 +200,7 @@ export class TreeCores {
 
   async #shouldSeed(core: CoreRef): Promise<boolean> {
     const { seed, ticket, bytesMax } = this.#seeding
-    if (!makesWhole(seed, ticket, core)) return false
+    if (!shouldSeedFully(seed, ticket, core)) return false
     if (bytesMax === Infinity) return true
     const stored = await this.#cores.storedBytes()
     if (stored + core.bytes <= bytesMax) return true
@@ -209,11 +209,11 @@ export class TreeCores {
   }
 
   async #storeComplete(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
-    if (await this.isWhole(pack.core)) return
-    await checkRoom(this.#deps.disk, this.#folder, pack.core.bytes)
+    if (await this.isComplete(pack.core)) return
+    await checkStoreSpace(this.#deps.disk, this.#folder, pack.core.bytes)
     const wasWatched = this.#presence.isWatched(pack.core.key)
     await this.#presence.leave(pack.core.key)
-    await atDoor('delete a sparse core', async () => await this.#cores.erase(pack.core.key))
+    await withStoreErrors('delete a sparse core', async () => await this.#cores.erase(pack.core.key))
     await buildCore(this.#builderDeps, pack.core, pack.blocks())
     if (wasWatched) this.#presence.watch(pack.core.key)
     await this.#announce(pack.core.key)
@@ -221,20 +221,20 @@ export class TreeCores {
 
   async #downloadTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
     const { clock, disk, log, work, lgwinMax } = this.#deps
-    const progress = new Gauge(clock, options.onProgress)
-    const sessions = new Map<string, { readonly ref: CoreRef; readonly fetch: Promise<Fetch> }>()
-    const open = async (ref: CoreRef): Promise<Fetch> => {
+    const progress = new ProgressTracker(clock, options.onProgress)
+    const sessions = new Map<string, { readonly ref: CoreRef; readonly fetch: Promise<CoreDownload> }>()
+    const open = async (ref: CoreRef): Promise<CoreDownload> => {
       const name = toHex(ref.key)
       const entry = sessions.get(name) ?? { ref, fetch: this.#downloads.open(ref, progress, options) }
       sessions.set(name, entry)
       return await entry.fetch
     }
-    const space = new Space({ clock, disk }, { artifact, into: options.into, store: this.#folder })
+    const space = new DiskSpaceGuard({ clock, disk }, { artifact, into: options.into, store: this.#folder })
     await space.check()
     const isAlone = (): boolean => this.#streams().length === 0
     const failures = this.#failuresFor(artifact)
-    const downloader = new Ways(
-      { disk, log, work, gauge: progress, failures, open, isAlone },
+    const downloader = new TreeDownloader(
+      { disk, log, work, progress, failures, open, isAlone },
       {
         artifact,
         into: options.into,
@@ -245,10 +245,10 @@ export class TreeCores {
         signal: options.signal
       }
     )
-    space.watch((error) => this.#downloads.end(error))
+    space.watch((error) => this.#downloads.failRunning(error))
     let route: string | null = null
     try {
-      route = await downloader.go()
+      route = await downloader.download()
       log('fetched', { core: toHex(artifact.tree.key), route, bytes: progress.bytes })
     } finally {
       space.close()
@@ -256,14 +256,14 @@ export class TreeCores {
     }
   }
 
-  async #finishDownload(ref: CoreRef, opening: Promise<Fetch>, route: string | null): Promise<void> {
+  async #finishDownload(ref: CoreRef, opening: Promise<CoreDownload>, route: string | null): Promise<void> {
     await this.#downloads.close(await opening)
-    if (await this.#cores.isWhole(ref.key, ref.blocks)) await this.#announce(ref.key)
+    if (await this.#cores.isComplete(ref.key, ref.blocks)) await this.#announce(ref.key)
     // Unload after a failure: a refused channel is not retried while the core is in memory.
     else if (route === null && !this.#presence.has(ref.key)) await this.#cores.unload(ref.key)
   }
 
-  #failuresFor({ tree }: Artifact): Failures {
+  #failuresFor({ tree }: Artifact): RouteFailures {
     const name = toHex(tree.key)
     const entry = this.#failures.get(name) ?? { wrong: new Set<string>(), lostBytes: 0 }
     this.#failures.set(name, entry)

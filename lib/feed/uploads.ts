@@ -23,7 +23,7 @@ interface Requester {
 
 interface NextRequest {
   readonly peer: HypercorePeer
-  readonly asker: Requester
+  readonly requester: Requester
   readonly message: BlockMessage
 }
 
@@ -39,7 +39,7 @@ export interface UploadOptions {
  * has no rate limit or per-channel pause, so incoming block requests are queued here and served
  * round-robin. The connection is never paused, so gossip and feeds are unaffected.
  */
-export class Uploads {
+export class UploadThrottle {
   readonly #clock: Clock
   readonly #options: UploadOptions
   readonly #isLimited: boolean
@@ -125,7 +125,7 @@ export class Uploads {
     this.#isServing = true
     try {
       const next = this.#next()
-      await next?.asker.serve(next.message).catch((error: unknown) => {
+      await next?.requester.serve(next.message).catch((error: unknown) => {
         // As hypercore would: it throws after too many invalid requests, ending the connection.
         next.peer.stream.destroy(error)
       })
@@ -164,7 +164,7 @@ export class Uploads {
       this.#requesters.delete(peer)
       this.#requesters.set(peer, requester)
     }
-    return { peer, asker: requester, message: request.message }
+    return { peer, requester, message: request.message }
   }
 
   #refill(): void {

@@ -14,7 +14,7 @@ const keysMax = 4_096
  * keys and reporting keys and affect only connections, never relayed statements. Hyperswarm's
  * `firewall` is not used because its bans are permanent.
  */
-export class Bans {
+export class BanList {
   readonly #clock: Clock
   readonly #rejects = new Map<string, readonly number[]>()
   readonly #bannedUntilMs = new Map<string, number>()

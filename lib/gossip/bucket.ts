@@ -1,6 +1,6 @@
 import type { Clock } from '../base/ports.ts'
 
-export interface Rate {
+export interface TokenRate {
   /** Capacity and initial number of tokens. */
   readonly burst: number
   /** Refill rate. A function, because rates scale with the rollout's `settle` time. */
@@ -8,13 +8,13 @@ export interface Rate {
 }
 
 /** A token bucket rate limiter. */
-export class Bucket {
+export class TokenBucket {
   readonly #clock: Clock
-  readonly #rate: Rate
+  readonly #rate: TokenRate
   #tokens: number
   #refilledMs: number
 
-  constructor(clock: Clock, rate: Rate) {
+  constructor(clock: Clock, rate: TokenRate) {
     this.#clock = clock
     this.#rate = rate
     this.#tokens = rate.burst

@@ -46,7 +46,7 @@ export interface ChannelEvents {
 }
 
 /** The gossip protomux channel on one connection. Handles back-pressure and handler errors. */
-export class Channel {
+export class GossipChannel {
   readonly #mux: Protomux
   readonly #channel: MuxChannel
   readonly #messages: readonly Message[]
@@ -76,11 +76,11 @@ export class Channel {
   }
 
   /** Creates the channel, at most once per connection. `sendHello` then opens it. */
-  static open(stream: object, network: Bytes, events: ChannelEvents): Channel {
-    return new Channel(Protomux.from(stream), network, events)
+  static open(stream: object, network: Bytes, events: ChannelEvents): GossipChannel {
+    return new GossipChannel(Protomux.from(stream), network, events)
   }
 
-  greet(hello: Bytes): void {
+  sendHello(hello: Bytes): void {
     this.#channel.open(hello)
   }
 

@@ -5,24 +5,24 @@ import { FRAME, type FrameNumber } from '../records/frames/index.ts'
 import { decodeData, decodeExchange } from '../records/frames/link.ts'
 import { decodeBehind, decodeRuns } from '../records/frames/standing.ts'
 import { decodeBuckets, decodeIds, decodeSums } from '../records/frames/walk.ts'
-import type { Data } from './data/data.ts'
-import type { Exchange } from './exchange.ts'
+import type { DataConnections } from './data/data.ts'
+import type { PeerExchange } from './exchange.ts'
 import type { Peer } from './peer.ts'
-import type { Pull } from './pull/pull.ts'
-import type { Spread } from './spread.ts'
-import type { Advice } from './versions/advice.ts'
-import type { Walk } from './walk/walk.ts'
+import type { StatementSync } from './pull/pull.ts'
+import type { Broadcast } from './spread.ts'
+import type { VersionExchange } from './versions/advice.ts'
+import type { AntiEntropy } from './walk/walk.ts'
 
 /** Ignored from peers whose evidence is not accepted. Statements are exchanged with all peers. */
 const evidenceFrames: ReadonlySet<number> = new Set([FRAME.push, FRAME.have, FRAME.sums, FRAME.ids])
 
-export interface Parts {
-  readonly pull: Pull
-  readonly spread: Spread
-  readonly walk: Walk
-  readonly exchange: Exchange
-  readonly advice: Advice
-  readonly data: Data
+export interface FrameHandlers {
+  readonly statements: StatementSync
+  readonly broadcast: Broadcast
+  readonly antiEntropy: AntiEntropy
+  readonly exchange: PeerExchange
+  readonly versions: VersionExchange
+  readonly data: DataConnections
 }
 
 export interface Frame {
@@ -31,40 +31,40 @@ export interface Frame {
 }
 
 /** Decodes a frame from a ready peer and passes it to its handler. Throws decoding errors. */
-export function dispatch(handlers: Parts, peer: Peer, { number, bytes }: Frame): void {
-  const { pull: statements, spread: broadcast, walk: antiEntropy, exchange, advice: versions, data } = handlers
+export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, bytes }: Frame): void {
+  const { statements, broadcast, antiEntropy, exchange, versions, data } = handlers
   if (!peer.heard && evidenceFrames.has(number)) return
   switch (number) {
     case FRAME.push:
-      return broadcast.push(peer, decodePush(bytes))
+      return broadcast.handlePush(peer, decodePush(bytes))
     case FRAME.have:
-      return broadcast.have(peer, decodeHave(bytes))
+      return broadcast.handleHave(peer, decodeHave(bytes))
     case FRAME.want:
-      return broadcast.want(peer, decodeWant(bytes))
+      return broadcast.handleWant(peer, decodeWant(bytes))
     case FRAME.sums:
-      if (antiEntropy.sums(peer, decodeSums(bytes))) statements.tell(peer)
+      if (antiEntropy.handleSums(peer, decodeSums(bytes))) statements.sendHeads(peer)
       return
     case FRAME.buckets:
-      return antiEntropy.buckets(peer, decodeBuckets(bytes))
+      return antiEntropy.handleBuckets(peer, decodeBuckets(bytes))
     case FRAME.ids:
-      return antiEntropy.ids(peer, decodeIds(bytes))
+      return antiEntropy.handleIds(peer, decodeIds(bytes))
     case FRAME.exchange:
-      return exchange.keys(peer, decodeExchange(bytes))
+      return exchange.handleKeys(peer, decodeExchange(bytes))
     case FRAME.auth:
-      return statements.auth(peer, bytes)
+      return statements.handleStatement(peer, bytes)
     case FRAME.heads:
-      statements.heads(peer, decodeHeads(bytes))
-      return antiEntropy.answered(peer)
+      statements.handleHeads(peer, decodeHeads(bytes))
+      return antiEntropy.completeRound(peer)
     case FRAME.authIds:
-      return statements.ids(peer, decodeAuthIds(bytes))
+      return statements.handleIds(peer, decodeAuthIds(bytes))
     case FRAME.authWant:
-      return statements.wanted(peer, decodeAuthWant(bytes))
+      return statements.handleWant(peer, decodeAuthWant(bytes))
     case FRAME.runs:
-      return versions.runs(peer, decodeRuns(bytes))
+      return versions.handleRuns(peer, decodeRuns(bytes))
     case FRAME.behind:
-      return versions.behind(peer, decodeBehind(bytes))
+      return versions.handleBehind(peer, decodeBehind(bytes))
     case FRAME.data:
-      return data.told(peer, decodeData(bytes))
+      return data.handlePort(peer, decodeData(bytes))
     case FRAME.bye:
     case FRAME.proof:
       // Handled by `ConnectionManager`.

@@ -2,11 +2,11 @@ import { toHex, type Bytes } from '../base/bytes.ts'
 import { SECOND } from '../base/units.ts'
 import { FRAME } from '../records/frames/index.ts'
 import { encodeExchange, exchangeMax } from '../records/frames/link.ts'
-import { Bucket } from './bucket.ts'
-import { Later } from './later.ts'
+import { TokenBucket } from './bucket.ts'
+import { TimerGroup } from './later.ts'
 import type { Peer } from './peer.ts'
-import { pick, shed } from './pick.ts'
-import type { Hub } from './ports.ts'
+import { sampleItems, evictOldest } from './pick.ts'
+import type { GossipContext } from './ports.ts'
 
 /** Below this many outbound connections, the node requests and dials more keys. */
 const minOutbound = 12
@@ -16,32 +16,32 @@ const maxConcurrentDials = 4
 const dialEveryMs = 10 * SECOND
 const dialTimeoutMs = 15 * SECOND
 
-export interface Dials {
+export interface KeyDialler {
   dial(key: Bytes): void
   forget(key: Bytes): void
 }
 
-export interface ExchangeOptions {
+export interface PeerExchangeOptions {
   readonly peers: () => readonly Peer[]
   /** False if peers cannot be dialled by key alone, as when there is no DHT. */
   readonly dials: boolean
 }
 
 /** Exchanges peer keys, so that nodes that start together do not all depend on one peer. */
-export class Exchange {
-  readonly #context: Hub
-  readonly #swarm: Dials
-  readonly #options: ExchangeOptions
+export class PeerExchange {
+  readonly #context: GossipContext
+  readonly #swarm: KeyDialler
+  readonly #options: PeerExchangeOptions
   readonly #knownKeys = new Map<string, Bytes>()
-  readonly #buckets = new Map<Peer, Bucket>()
+  readonly #buckets = new Map<Peer, TokenBucket>()
   readonly #dialling = new Map<string, () => void>()
-  readonly #timers: Later
+  readonly #timers: TimerGroup
 
-  constructor(context: Hub, swarm: Dials, options: ExchangeOptions) {
+  constructor(context: GossipContext, swarm: KeyDialler, options: PeerExchangeOptions) {
     this.#context = context
     this.#swarm = swarm
     this.#options = options
-    this.#timers = new Later(context.clock)
+    this.#timers = new TimerGroup(context.clock)
   }
 
   close(): void {
@@ -51,7 +51,7 @@ export class Exchange {
   }
 
   joined(peer: Peer): void {
-    this.#buckets.set(peer, new Bucket(this.#context.clock, { burst: 2, perSecond: () => 0.1 }))
+    this.#buckets.set(peer, new TokenBucket(this.#context.clock, { burst: 2, perSecond: () => 0.1 }))
     if (this.#needsPeers()) peer.send(FRAME.exchange, encodeExchange([]))
   }
 
@@ -72,20 +72,20 @@ export class Exchange {
   }
 
   /** Handles PX. An empty list is a request for keys. */
-  keys(peer: Peer, keys: readonly Bytes[]): void {
+  handleKeys(peer: Peer, keys: readonly Bytes[]): void {
     if (this.#buckets.get(peer)?.take() !== true) return
     if (keys.length === 0) return this.#sendKeys(peer)
     if (!this.#options.dials) return
     for (const key of keys) {
       this.#knownKeys.set(toHex(key), key)
-      shed(this.#knownKeys, maxKnownKeys)
+      evictOldest(this.#knownKeys, maxKnownKeys)
     }
-    this.#scheduleDial(this.#context.dice.next() * SECOND)
+    this.#scheduleDial(this.#context.random.next() * SECOND)
   }
 
   #sendKeys(peer: Peer): void {
     const others = this.#options.peers().filter((other) => other.ready && other !== peer)
-    const keys = pick(this.#context.dice, others, exchangeMax).map(({ key }) => key)
+    const keys = sampleItems(this.#context.random, others, exchangeMax).map(({ key }) => key)
     if (keys.length > 0) peer.send(FRAME.exchange, encodeExchange(keys))
   }
 
@@ -109,7 +109,7 @@ export class Exchange {
     const candidates = [...this.#knownKeys.keys()].filter(
       (name) => !connected.has(name) && !this.#dialling.has(name)
     )
-    for (const name of pick(this.#context.dice, candidates, count)) {
+    for (const name of sampleItems(this.#context.random, candidates, count)) {
       const key = this.#knownKeys.get(name)
       // Keys change on every boot, so each is tried only once.
       this.#knownKeys.delete(name)

@@ -1,7 +1,7 @@
 import type { Clock } from '../base/ports.ts'
 
 /** A set of timers that are cancelled together on `close`. */
-export class Later {
+export class TimerGroup {
   readonly #clock: Clock
   readonly #cancels = new Map<string, () => void>()
   #nextId = 0

@@ -1,6 +1,6 @@
 import { peersOutMax } from '../base/limits.ts'
-import type { Dice } from '../base/ports.ts'
-import { pick } from './pick.ts'
+import type { Random } from '../base/ports.ts'
+import { sampleItems } from './pick.ts'
 
 /** With this many outbound peers, hyperswarm stops dialling lookup results. */
 const outboundLimit = peersOutMax - 4
@@ -17,8 +17,8 @@ interface Candidate {
  * this node is a member (`hasSlot`), each call drops a non-member until at least half of the
  * outbound peers are members.
  */
-export function leaverOf<P extends Candidate>(
-  random: Dice,
+export function pickPeerToRotate<P extends Candidate>(
+  random: Random,
   peers: readonly P[],
   { isDue, hasSlot }: { readonly isDue: boolean; readonly hasSlot: boolean }
 ): P | null {
@@ -26,6 +26,6 @@ export function leaverOf<P extends Candidate>(
   if (dialled.length < outboundLimit) return null
   const nonMembers = dialled.filter(({ member }) => member === null)
   const hasTooFewMembers = hasSlot && 2 * nonMembers.length > dialled.length
-  const [selected] = pick(random, hasTooFewMembers ? nonMembers : isDue ? dialled : [], 1)
+  const [selected] = sampleItems(random, hasTooFewMembers ? nonMembers : isDue ? dialled : [], 1)
   return selected ?? null
 }

@@ -7,14 +7,14 @@ import { HOUR, SECOND } from '../base/units.ts'
 import { decodeHello, encodeHello, type Hello } from '../records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../records/frames/index.ts'
 import { BYE, decodeBye, encodeExchange, exchangeMax } from '../records/frames/link.ts'
-import { Bans } from './bans.ts'
-import { Channel } from './channel.ts'
-import { Later } from './later.ts'
-import { leaverOf } from './leaver.ts'
+import { BanList } from './bans.ts'
+import { GossipChannel } from './channel.ts'
+import { TimerGroup } from './later.ts'
+import { pickPeerToRotate } from './leaver.ts'
 import { Peer } from './peer.ts'
-import { pick } from './pick.ts'
-import type { Hub } from './ports.ts'
-import { bothCertified, judge, show, type Credential } from './proof.ts'
+import { sampleItems } from './pick.ts'
+import type { GossipContext } from './ports.ts'
+import { bothCertified, verifyMembershipProof, sendMembershipProof, type Credential } from './proof.ts'
 import { subnetOf } from './subnet.ts'
 
 /** Connection limit per public /24 or /48. */
@@ -28,7 +28,7 @@ const backlogCheckIntervalMs = 500
 /** Limit on unpaired channels per peer, which protomux would otherwise queue without bound. */
 const backlogMax = 256
 
-export interface LinkOptions {
+export interface ConnectionOptions {
   /** Range of supported protocol versions. */
   readonly low: number
   readonly high: number
@@ -39,7 +39,7 @@ export interface LinkOptions {
   readonly credential: Credential | null
 }
 
-export interface LinkEvents {
+export interface ConnectionEvents {
   ready(peer: Peer): void
   left(peer: Peer): void
   /** A frame from a ready peer. Throwing an `OtaError` counts as a rejection. */
@@ -51,22 +51,22 @@ export interface LinkEvents {
 }
 
 /** Manages the lifecycle of connections: admission, HELLO, membership proof and disconnection. */
-export class Links {
-  readonly #context: Hub
-  readonly #options: LinkOptions
-  readonly #events: LinkEvents
+export class ConnectionManager {
+  readonly #context: GossipContext
+  readonly #options: ConnectionOptions
+  readonly #events: ConnectionEvents
   readonly #peers = new Map<string, { readonly peer: Peer; readonly stream: Connection }>()
-  readonly #bans: Bans
-  readonly #timers: Later
+  readonly #bans: BanList
+  readonly #timers: TimerGroup
   #refusing = 0
   #closed = false
 
-  constructor(context: Hub, options: LinkOptions, events: LinkEvents) {
+  constructor(context: GossipContext, options: ConnectionOptions, events: ConnectionEvents) {
     this.#context = context
     this.#options = options
     this.#events = events
-    this.#bans = new Bans(context.clock)
-    this.#timers = new Later(context.clock)
+    this.#bans = new BanList(context.clock)
+    this.#timers = new TimerGroup(context.clock)
     this.#scheduleBacklogCheck()
   }
 
@@ -102,7 +102,7 @@ export class Links {
     const refused = !stream.isInitiator && this.#isFull(host)
     const { guest } = this.#options
     if (refused && (guest || this.#refusing >= refusingMax)) return this.#hangUp(stream)
-    const channel = Channel.open(stream, this.#context.network, {
+    const channel = GossipChannel.open(stream, this.#context.network, {
       opened: (hello) => this.#onHello(stream, peer, hello),
       frame: (number, bytes) => this.#onFrame(stream, peer, number, bytes),
       sent: (bytes) => {
@@ -125,7 +125,7 @@ export class Links {
       peer.phase = 'closed'
       if (this.#peers.get(name)?.peer === peer) this.#peers.delete(name)
     })
-    channel.greet(encodeHello(this.#options.hello()))
+    channel.sendHello(encodeHello(this.#options.hello()))
     if (!guest && this.#context.authority.access() === 'any') this.#events.stream(stream, peer)
     this.#timers.after(helloTimeoutMs, () => {
       if (peer.phase === 'greeting') this.#abort(peer, 'no hello')
@@ -138,16 +138,16 @@ export class Links {
    */
   shedInbound(): number {
     const inbound = this.peers.filter(({ outbound, phase }) => !outbound && phase !== 'closed')
-    const dropped = pick(this.#context.dice, inbound, Math.ceil(inbound.length / 2))
+    const dropped = sampleItems(this.#context.random, inbound, Math.ceil(inbound.length / 2))
     for (const peer of dropped) this.#disconnect(peer, BYE.full, 60)
     return dropped.length
   }
 
   /** May disconnect one outbound peer; see `pickPeerToRotate`. Does nothing on an app's swarm. */
-  turnOver(isDue: boolean): void {
+  rotateOutbound(isDue: boolean): void {
     const { guest, credential } = this.#options
     const hasSlot = credential !== null
-    const peer = guest ? null : leaverOf(this.#context.dice, this.peers, { isDue, hasSlot })
+    const peer = guest ? null : pickPeerToRotate(this.#context.random, this.peers, { isDue, hasSlot })
     if (peer === null) return
     this.#context.log('gossip-turn', { peer: peer.label, isMember: peer.member !== null })
     this.#disconnect(peer, BYE.leaving, HOUR / SECOND)
@@ -159,7 +159,7 @@ export class Links {
   }
 
   /** Records a rejection. The third in ten minutes bans the peer for an hour (S114). */
-  fault(peer: Peer, reason: string): void {
+  penalize(peer: Peer, reason: string): void {
     this.#context.log('gossip-reject', { peer: peer.label, why: reason })
     if (!this.#bans.reject(peer.key)) return
     if (peer.member !== null) this.#bans.ban(peer.member)
@@ -195,8 +195,8 @@ export class Links {
       this.#refusing -= 1
     })
     peer.phase = 'closed'
-    peer.channel.greet(encodeHello(this.#options.hello()))
-    const others = pick(this.#context.dice, this.peers, exchangeMax)
+    peer.channel.sendHello(encodeHello(this.#options.hello()))
+    const others = sampleItems(this.#context.random, this.peers, exchangeMax)
     peer.send(FRAME.exchange, encodeExchange(others.map(({ key }) => key)))
     peer.bye(BYE.full, 60, this.#options)
     this.#timers.after(5 * flushDelayMs, () => stream.destroy())
@@ -215,11 +215,11 @@ export class Links {
     if (hello.low > hello.high) return this.#abort(peer, 'hello: lowest version above highest')
     peer.hello = hello
     peer.heads = { trustVersion: hello.trustVersion, digest: hello.digest }
-    peer.tellsTime(hello.clockS * SECOND, this.#context.clock)
+    peer.setRemoteTime(hello.clockS * SECOND, this.#context.clock)
     peer.running = hello.running
     peer.version = Math.min(high, hello.high)
     if (peer.version < Math.max(low, hello.low)) return this.#onVersionMismatch(peer, hello)
-    if (peer.outbound && bothCertified(peer, credential)) show(peer, credential)
+    if (peer.outbound && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
     if (this.#context.authority.access() === 'any') return this.#markReady(stream, peer)
     peer.phase = 'proving'
     this.#timers.after(proofTimeoutMs, () => {
@@ -249,7 +249,7 @@ export class Links {
   #onFrame(stream: Connection, peer: Peer, number: FrameNumber, bytes: Bytes): void {
     this.#context.traffic.framesIn += 1
     this.#context.traffic.bytesIn += bytes.byteLength
-    peer.heardAt(this.#context.clock)
+    peer.updateSkew(this.#context.clock)
     if (bytes.byteLength > frameBytesMax)
       return this.#abort(peer, `frame of ${bytes.byteLength} bytes`)
     try {
@@ -258,21 +258,21 @@ export class Links {
       if (peer.ready) this.#events.frame(peer, number, bytes)
     } catch (error) {
       if (!isOtaError(error)) throw error
-      this.fault(peer, error.message)
+      this.penalize(peer, error.message)
     }
   }
 
   #onProof(stream: Connection, peer: Peer, bytes: Bytes): void {
     if ((peer.phase !== 'ready' && peer.phase !== 'proving') || peer.member !== null) return
     const { credential } = this.#options
-    const result = judge(this.#context, peer, bytes)
-    if (result.tag === 'false') return this.fault(peer, `cert: ${result.why}`)
+    const result = verifyMembershipProof(this.#context, peer, bytes)
+    if (result.tag === 'false') return this.penalize(peer, `cert: ${result.why}`)
     if (result.tag === 'stranger') return
     if (this.#bans.has(result.key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
     peer.member = result.key
     // Reveal our certificate only after the peer has presented one (S113).
-    if (!peer.shown && bothCertified(peer, credential)) show(peer, credential)
-    if (peer.phase === 'proving' && peer.shown) this.#markReady(stream, peer)
+    if (!peer.proofSent && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
+    if (peer.phase === 'proving' && peer.proofSent) this.#markReady(stream, peer)
     this.#events.member(peer, result.membership)
   }
 

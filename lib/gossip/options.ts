@@ -4,17 +4,17 @@ import type { EvidencePool } from '../crowd/ports.ts'
 import type { Running } from '../records/frames/hello.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import type { HostPort } from './door/address.ts'
-import type { PassiveStore } from './door/passive.ts'
-import type { AuthorityRoom } from './source.ts'
-import type { Newest } from './versions/advice.ts'
+import type { PeerCacheStore } from './door/passive.ts'
+import type { GossipAuthority } from './source.ts'
+import type { NewestRelease } from './versions/advice.ts'
 import type { PeerVerdict } from './versions/verdict.ts'
 
-export interface WirePorts {
-  readonly authority: AuthorityRoom
+export interface GossipDeps {
+  readonly authority: GossipAuthority
   readonly pool: EvidencePool
 }
 
-export interface WireOptions {
+export interface GossipOptions {
   readonly network: Bytes
   /** A persistent swarm key, or null for a new one on each boot. */
   readonly keyPair: KeyPair | null
@@ -35,7 +35,7 @@ export interface WireOptions {
   /** The release this node runs. */
   readonly running?: () => Running | null
   /** The newest release the fleet has completed in a channel. Peers behind it are notified. */
-  readonly newest?: (channel: string) => Newest | null
+  readonly newest?: (channel: string) => NewestRelease | null
   /** Fleet size from the census, or 0 if unknown. Above 2,048 the topic is sharded. */
   readonly fleetSize?: () => number
   /** Whether this node serves release data. Defaults to true. */
@@ -44,7 +44,7 @@ export interface WireOptions {
   readonly versions?: { readonly low: number; readonly high: number }
   readonly inboundMax?: number
   /** Storage for the peer cache. Without it, peers are forgotten on restart. */
-  readonly passive?: PassiveStore
+  readonly passive?: PeerCacheStore
   /**
    * TCP port for data connections: a number, `any` (default) or `off`. Unused on an app's swarm.
    */

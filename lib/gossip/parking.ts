@@ -9,7 +9,7 @@ const maxAgeMs = MINUTE
  * Evidence can arrive before the trust, release or membership needed to validate it. Items that the
  * pool ignored are kept here for a minute and retried when any of those changes.
  */
-export class Parking {
+export class RetryBuffer {
   readonly #clock: Clock
   readonly #entries: { readonly item: Bytes; readonly atMs: number }[] = []
 
@@ -17,7 +17,7 @@ export class Parking {
     this.#clock = clock
   }
 
-  park(item: Bytes): void {
+  add(item: Bytes): void {
     this.#entries.push({ item, atMs: this.#clock.steadyMs() })
     if (this.#entries.length > maxItems) this.#entries.shift()
   }

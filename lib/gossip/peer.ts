@@ -6,8 +6,8 @@ import { FRAME, type FrameNumber } from '../records/frames/index.ts'
 import { encodeBye } from '../records/frames/link.ts'
 import { setKey } from '../records/frames/set-ref.ts'
 import { hash, hash128 } from '../trust/hash.ts'
-import { toShortName } from '../trust/names.ts'
-import { linkKeyInput, type Channel } from './channel.ts'
+import { toShortZ32 } from '../trust/names.ts'
+import { linkKeyInput, type GossipChannel } from './channel.ts'
 import type { SetView } from '../crowd/ports.ts'
 import type { PeerVerdict } from './versions/verdict.ts'
 
@@ -19,9 +19,9 @@ import type { PeerVerdict } from './versions/verdict.ts'
  * - `apart`: replication only, for example without a common protocol version.
  * - `closed`: disconnected.
  */
-export type Phase = 'greeting' | 'proving' | 'ready' | 'apart' | 'closed'
+export type PeerPhase = 'greeting' | 'proving' | 'ready' | 'apart' | 'closed'
 
-export interface PeerFacts {
+export interface ConnectionInfo {
   readonly key: Bytes
   readonly outbound: boolean
   readonly host: string
@@ -42,8 +42,8 @@ export class Peer {
   /** Key of short ids and proofs on this connection. */
   readonly linkKey: Bytes
   readonly label: string
-  readonly channel: Channel
-  phase: Phase = 'greeting'
+  readonly channel: GossipChannel
+  phase: PeerPhase = 'greeting'
   hello: Hello | null = null
   /** Negotiated protocol version. 0 before HELLO. */
   version = 0
@@ -61,32 +61,32 @@ export class Peer {
   /** The peer's verified reporting key, or null. */
   member: Bytes | null = null
   /** Whether our certificate has been sent to the peer. */
-  shown = false
+  proofSent = false
   readonly #disconnect: () => void
   readonly #shortIdCache = new Map<string, { readonly of: SetView['members']; sids: Map<string, Bytes> }>()
 
-  constructor(info: PeerFacts, channel: Channel, disconnect: () => void) {
+  constructor(info: ConnectionInfo, channel: GossipChannel, disconnect: () => void) {
     this.key = info.key
     this.outbound = info.outbound
     this.host = info.host
     this.port = info.port
     this.linkKey = hash([linkKeyInput(info.handshakeHash)])
-    this.label = toShortName(info.key)
+    this.label = toShortZ32(info.key)
     this.channel = channel
     this.#disconnect = disconnect
   }
 
   /** Records the Unix time from the peer's HELLO. */
-  tellsTime(atMs: number, clock: Clock): void {
+  setRemoteTime(atMs: number, clock: Clock): void {
     this.#clockOffsetMs = atMs - clock.steadyMs()
-    this.heardAt(clock)
+    this.updateSkew(clock)
   }
 
   /**
    * Recomputes the skew on each frame, since our clock may have been set after HELLO. A suspend
    * does not distort it, because the old connections deliver no more frames (S47).
    */
-  heardAt(clock: Clock): void {
+  updateSkew(clock: Clock): void {
     if (this.#clockOffsetMs !== null) this.skewMs = this.#clockOffsetMs + clock.steadyMs() - clock.wallMs()
   }
 

@@ -1,8 +1,8 @@
 /** Random sampling and size limits for collections. */
-import type { Dice } from '../base/ports.ts'
+import type { Random } from '../base/ports.ts'
 
 /** Samples up to `count` items without replacement. */
-export function pick<T>(random: Dice, items: readonly T[], count: number): T[] {
+export function sampleItems<T>(random: Random, items: readonly T[], count: number): T[] {
   const remaining = [...items]
   const picked: T[] = []
   while (picked.length < count && remaining.length > 0) {
@@ -16,19 +16,19 @@ export function pick<T>(random: Dice, items: readonly T[], count: number): T[] {
  * Samples `count` peers, reserving half for members where available. Non-member identities are free
  * to create and could otherwise absorb most of a broadcast (S37).
  */
-export function pickPeers<P extends { readonly member: unknown }>(
-  random: Dice,
+export function samplePeers<P extends { readonly member: unknown }>(
+  random: Random,
   peers: readonly P[],
   count: number
 ): P[] {
   const members = peers.filter(({ member }) => member !== null)
-  const pickedMembers = pick(random, members, Math.ceil(count / 2))
+  const pickedMembers = sampleItems(random, members, Math.ceil(count / 2))
   const others = peers.filter((peer) => !pickedMembers.includes(peer))
-  return [...pickedMembers, ...pick(random, others, count - pickedMembers.length)]
+  return [...pickedMembers, ...sampleItems(random, others, count - pickedMembers.length)]
 }
 
 /** Evicts the oldest key if there are more than `max`. Bounds data supplied by peers. */
-export function shed<K>(map: Map<K, unknown> | Set<K>, max: number): void {
+export function evictOldest<K>(map: Map<K, unknown> | Set<K>, max: number): void {
   const [oldest] = map.keys()
   if (map.size > max && oldest !== undefined) map.delete(oldest)
 }

@@ -1,10 +1,10 @@
 /** Dependencies shared by the gossip components. */
 import type { Bytes } from '../base/bytes.ts'
-import type { Clock, Dice, Log } from '../base/ports.ts'
+import type { Clock, Random, Log } from '../base/ports.ts'
 import type { EvidencePool, SetRef } from '../crowd/ports.ts'
 import type { AuthId, Heads } from '../records/frames/authority.ts'
-import type { Verdict } from '../trust/intake/admit.ts'
-import type { Traffic } from './traffic.ts'
+import type { AdmissionVerdict } from '../trust/intake/admit.ts'
+import type { TrafficCounters } from './traffic.ts'
 
 /** The view of the authority that gossip needs. */
 export interface AuthoritySource {
@@ -16,7 +16,7 @@ export interface AuthoritySource {
   protoLow(): number
   /** Returns the reporting key of an encoded membership, or null if the trust rejects it. */
   member(wire: Bytes, nowMs: number): Bytes | null
-  intake(bytes: Bytes, from: string): Promise<Verdict>
+  intake(bytes: Bytes, from: string): Promise<AdmissionVerdict>
   /** The statements to offer a peer at trust version `peerTrust` (0 if unknown). */
   list(peerTrust: number): readonly AuthId[]
   read(id: Bytes): Bytes | null
@@ -29,15 +29,15 @@ export interface AuthoritySource {
   onChange(fn: () => void): () => void
 }
 
-export interface Hub {
+export interface GossipContext {
   readonly clock: Clock
-  readonly dice: Dice
+  readonly random: Random
   readonly log: Log
   readonly network: Bytes
   readonly authority: AuthoritySource
   readonly pool: EvidencePool
   /** Totals across all connections. */
-  readonly traffic: Traffic
+  readonly traffic: TrafficCounters
   /** Shortens an interval by the factor `settle` / 60 s, to no less than half a second. */
   scaled(ms: number): number
   /** True until the node has a trust. Statements are then requested from every peer. */

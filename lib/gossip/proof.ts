@@ -7,7 +7,7 @@ import { FRAME } from '../records/frames/index.ts'
 import { decodeProof, encodeProof, type Proof } from '../records/frames/link.ts'
 import { sign, verify, type KeyPair } from '../trust/keys.ts'
 import type { Peer } from './peer.ts'
-import type { Hub } from './ports.ts'
+import type { GossipContext } from './ports.ts'
 
 export interface Credential {
   /** Invite and certificate with their signatures. */
@@ -17,10 +17,10 @@ export interface Credential {
 }
 
 /** Sends our certificate with a signature bound to this connection and direction. */
-export function show(peer: Peer, { membership, pair }: Credential): void {
+export function sendMembershipProof(peer: Peer, { membership, pair }: Credential): void {
   const signature = sign(signingInput(peer.linkKey, peer.outbound ? 0 : 1), pair)
   peer.send(FRAME.proof, encodeProof({ membership, signature }))
-  peer.shown = true
+  peer.proofSent = true
 }
 
 /** Certificates are exchanged only if both sides claim to have one (S113). */
@@ -28,14 +28,14 @@ export function bothCertified(peer: Peer, own: Credential | null): own is Creden
   return own !== null && ((peer.hello?.roles ?? 0) & HELLO_ROLE.certified) !== 0
 }
 
-export type ProofAnswer =
+export type ProofResult =
   | { readonly tag: 'member'; readonly key: Bytes; readonly membership: Bytes }
   /** The signature is valid, but our trust does not recognise the membership. */
   | { readonly tag: 'stranger' }
   | { readonly tag: 'false'; readonly why: string }
 
 /** Verifies a peer's CERT frame. */
-export function judge(context: Hub, peer: Peer, bytes: Bytes): ProofAnswer {
+export function verifyMembershipProof(context: GossipContext, peer: Peer, bytes: Bytes): ProofResult {
   let proof: Proof
   let key: Bytes
   try {

@@ -2,27 +2,27 @@ import { alloc, equal } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeMembership } from '../records/authority/membership.ts'
 import type { Heads } from '../records/frames/authority.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import { verifyMembership } from '../trust/membership.ts'
 import { authorityDigest } from '../trust/views/digest.ts'
 import type { AuthoritySource } from './ports.ts'
 
 /** The members of the authority that gossip uses. */
-export interface AuthorityRoom extends Omit<
+export interface GossipAuthority extends Omit<
   AuthoritySource,
   'heads' | 'access' | 'protoLow' | 'member'
 > {
-  readonly believed: Believed
+  readonly trustState: TrustState
 }
 
 const emptyHeads: Heads = { trustVersion: 0, digest: alloc(32) }
 
 /** Adapts the authority to `AuthoritySource`, computing the digest once per trust state. */
-export function sourceOf(authority: AuthorityRoom): AuthoritySource {
-  let cachedState: Believed | null = null
+export function createAuthoritySource(authority: GossipAuthority): AuthoritySource {
+  let cachedState: TrustState | null = null
   let heads = emptyHeads
   const currentHeads = (): Heads => {
-    const { believed: trustState } = authority
+    const { trustState } = authority
     if (trustState === cachedState) return heads
     cachedState = trustState
     const version = trustState.trust?.body.version ?? 0
@@ -31,11 +31,11 @@ export function sourceOf(authority: AuthorityRoom): AuthoritySource {
   }
   return {
     heads: currentHeads,
-    access: () => authority.believed.trust?.body.access ?? 'any',
-    protoLow: () => authority.believed.trust?.body.protoLow ?? 0,
+    access: () => authority.trustState.trust?.body.access ?? 'any',
+    protoLow: () => authority.trustState.trust?.body.protoLow ?? 0,
     member(wire, nowMs) {
       try {
-        const result = verifyMembership(authority.believed, decodeMembership(wire), nowMs)
+        const result = verifyMembership(authority.trustState, decodeMembership(wire), nowMs)
         return result.tag === 'seat' ? result.certificate.node : null
       } catch (error) {
         if (!isOtaError(error)) throw error

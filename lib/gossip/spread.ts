@@ -7,18 +7,18 @@ import {
   verifyPerSecondMax
 } from '../base/limits.ts'
 import { SECOND } from '../base/units.ts'
-import type { Offer } from '../crowd/ports.ts'
+import type { OfferResult } from '../crowd/ports.ts'
 import { encodeHave, encodePush, haveMax, type Have } from '../records/frames/evidence.ts'
 import { FRAME } from '../records/frames/index.ts'
 import { fromSetKey, setKey } from '../records/frames/set-ref.ts'
-import { Bucket } from './bucket.ts'
+import { TokenBucket } from './bucket.ts'
 import { FANOUT } from './fanout.ts'
-import { Later } from './later.ts'
-import { Parking } from './parking.ts'
+import { TimerGroup } from './later.ts'
+import { RetryBuffer } from './parking.ts'
 import type { Peer } from './peer.ts'
-import { pickPeers, shed } from './pick.ts'
-import type { Hub } from './ports.ts'
-import { Wishes } from './wishes.ts'
+import { samplePeers, evictOldest } from './pick.ts'
+import type { GossipContext } from './ports.ts'
+import { WantList } from './wishes.ts'
 
 const { eagerPush, eagerHave, lazyHave, ownPush, flushMs, gatherMs } = FANOUT
 /** Each id is served at most twice per connection. */
@@ -37,80 +37,80 @@ const membershipPrefix = 0x75
 
 interface State {
   /** Ids announced to the peer, by short id, with the number of times each was served. */
-  readonly advertised: Map<string, { readonly id: Bytes; given: number }>
+  readonly advertised: Map<string, { readonly id: Bytes; sendCount: number }>
   /** Ids waiting to be announced, by set. */
   readonly haves: Map<string, Set<string>>
   readonly out: Bytes[]
   /** Memberships already sent along with their nodes' evidence. */
-  readonly vouched: Set<Bytes>
+  readonly sentMemberships: Set<Bytes>
   readonly inbox: Bytes[]
   /** Number of requested items, which are exempt from the rate limit. */
   credit: number
-  readonly statements: Bucket
-  readonly listed: Bucket
-  readonly served: Bucket
-  readonly verified: Bucket
+  readonly statements: TokenBucket
+  readonly listed: TokenBucket
+  readonly served: TokenBucket
+  readonly verified: TokenBucket
 }
 
 /** Broadcasts evidence by eager push (PUSH) and lazy announcement (IHAVE, IWANT). */
-export class Spread {
-  readonly wishes: Wishes
-  readonly #context: Hub
+export class Broadcast {
+  readonly wantList: WantList
+  readonly #context: GossipContext
   readonly #penalize: (peer: Peer, reason: string) => void
   readonly #states = new Map<Peer, State>()
-  readonly #verifyLimit: Bucket
-  readonly #retryBuffer: Parking
-  readonly #timers: Later
+  readonly #verifyLimit: TokenBucket
+  readonly #retryBuffer: RetryBuffer
+  readonly #timers: TimerGroup
 
   /** Peers forward only items they accepted, so `penalize` is called for each invalid one. */
-  constructor(context: Hub, penalize: (peer: Peer, reason: string) => void) {
+  constructor(context: GossipContext, penalize: (peer: Peer, reason: string) => void) {
     this.#context = context
     this.#penalize = penalize
     this.#verifyLimit = fixedRateBucket(context, verifyPerSecondMax, verifyPerSecondMax)
-    this.#retryBuffer = new Parking(context.clock)
-    this.#timers = new Later(context.clock)
-    this.wishes = new Wishes(context, (peer, count) => this.expect(peer, count))
+    this.#retryBuffer = new RetryBuffer(context.clock)
+    this.#timers = new TimerGroup(context.clock)
+    this.wantList = new WantList(context, (peer, count) => this.grantCredit(peer, count))
   }
 
   close(): void {
     this.#timers.close()
-    this.wishes.close()
+    this.wantList.close()
     this.#states.clear()
   }
 
   joined(peer: Peer): void {
-    this.wishes.joined(peer)
+    this.wantList.joined(peer)
     const listed = { burst: 2_048, perSecond: () => 2_048_000 / this.#context.scaled(10 * SECOND) }
     this.#states.set(peer, {
       advertised: new Map(),
       haves: new Map(),
       out: [],
-      vouched: new Set(),
+      sentMemberships: new Set(),
       inbox: [],
       credit: 0,
       statements: fixedRateBucket(this.#context, 200, 40),
-      listed: new Bucket(this.#context.clock, listed),
+      listed: new TokenBucket(this.#context.clock, listed),
       served: fixedRateBucket(this.#context, 2 * haveMax, haveMax),
       verified: fixedRateBucket(this.#context, 2 * verifyPerPeerPerSecondMax, verifyPerPeerPerSecondMax)
     })
   }
 
   left(peer: Peer): void {
-    this.wishes.left(peer)
+    this.wantList.left(peer)
     this.#states.delete(peer)
   }
 
   /** Adds this node's own evidence to the pool and pushes it to eight peers. */
-  publish(item: Bytes): Offer {
+  publish(item: Bytes): OfferResult {
     const offered = this.#context.pool.offer(item, this.#context.clock.wallMs())
     if (offered.answer !== 'accepted') return offered
-    if (offered.id !== null) this.wishes.settle(offered.id)
-    for (const peer of pickPeers(this.#context.dice, this.#peers(), ownPush)) this.give(peer, item)
+    if (offered.id !== null) this.wantList.markReceived(offered.id)
+    for (const peer of samplePeers(this.#context.random, this.#peers(), ownPush)) this.send(peer, item)
     this.#context.accepted(item, offered.ref)
     return offered
   }
 
-  push(peer: Peer, items: readonly Bytes[]): void {
+  handlePush(peer: Peer, items: readonly Bytes[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
     // Each item may be accompanied by one membership at no extra cost.
@@ -124,35 +124,35 @@ export class Spread {
     this.#drain()
   }
 
-  have(peer: Peer, { set, sids }: Have): void {
+  handleHave(peer: Peer, { set, sids }: Have): void {
     if (this.#states.get(peer)?.listed.take(sids.length) !== true) return
-    this.wishes.list(peer, set, sids.map(toHex))
+    this.wantList.addAnnounced(peer, set, sids.map(toHex))
   }
 
   /** Serves only ids that were announced to this peer. */
-  want(peer: Peer, sids: readonly Bytes[]): void {
+  handleWant(peer: Peer, sids: readonly Bytes[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
     for (const sid of sids.slice(0, state.served.takeSome(sids.length))) {
       const entry = state.advertised.get(toHex(sid))
-      if (entry === undefined || entry.given >= maxSendsPerId) continue
-      entry.given += 1
+      if (entry === undefined || entry.sendCount >= maxSendsPerId) continue
+      entry.sendCount += 1
       const item = this.#context.pool.get(entry.id)
       if (item === null) continue
       // A repeated request suggests that the accompanying membership was lost too.
-      if (entry.given > 1) state.vouched.clear()
-      this.give(peer, item)
+      if (entry.sendCount > 1) state.sentMemberships.clear()
+      this.send(peer, item)
     }
   }
 
   /** Queues an item for a batched push, preceded by its author's membership if needed. */
-  give(peer: Peer, item: Bytes): void {
+  send(peer: Peer, item: Bytes): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.out.length >= inboxMax) return
     const membership = this.#context.pool.vouch?.(item) ?? null
-    if (membership !== null && !state.vouched.has(membership)) {
-      state.vouched.add(membership)
-      shed(state.vouched, maxSentMemberships)
+    if (membership !== null && !state.sentMemberships.has(membership)) {
+      state.sentMemberships.add(membership)
+      evictOldest(state.sentMemberships, maxSentMemberships)
       state.out.push(membership)
     }
     state.out.push(item)
@@ -163,24 +163,24 @@ export class Spread {
   advertise(peer: Peer, sid: string, id: Bytes): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.advertised.has(sid)) return
-    state.advertised.set(sid, { id, given: 0 })
-    shed(state.advertised, advertisedMax)
+    state.advertised.set(sid, { id, sendCount: 0 })
+    evictOldest(state.advertised, advertisedMax)
   }
 
   /** Allows the peer `count` items beyond its rate limit. */
-  expect(peer: Peer, count: number): void {
+  grantCredit(peer: Peer, count: number): void {
     const state = this.#states.get(peer)
     if (state !== undefined) state.credit = Math.min(idsCredit, state.credit + count)
   }
 
   /** Ingests an item that did not arrive by PUSH, such as the membership from a peer's proof. */
-  hear(item: Bytes): void {
+  ingest(item: Bytes): void {
     this.#offer(null, item)
   }
 
   /** Retries ignored items after the trust, releases or memberships change. */
-  reconsider(): void {
-    this.wishes.reconsider()
+  retryIgnored(): void {
+    this.wantList.clearIgnored()
     this.#timers.once('parked', 50, () => {
       for (const item of this.#retryBuffer.takeAll()) this.#offer(null, item)
     })
@@ -216,19 +216,19 @@ export class Spread {
     if (code !== undefined) this.#context.log('gossip-evidence', { code, id: id && toHex(id) })
     switch (answer) {
       case 'accepted':
-        if (id !== null) this.wishes.settle(id)
+        if (id !== null) this.wantList.markReceived(id)
         this.#forward(peer, item, offered)
         // A new membership can validate evidence that was ignored earlier.
-        if (ref?.type === 0) this.reconsider()
+        if (ref?.type === 0) this.retryIgnored()
         this.#context.accepted(item, ref)
         break
       case 'duplicate':
-        if (id !== null) this.wishes.settle(id)
+        if (id !== null) this.wantList.markReceived(id)
         break
       case 'ignored':
         if (peer === null) break
-        this.#retryBuffer.park(item)
-        if (id !== null) this.wishes.decline(peer, id)
+        this.#retryBuffer.add(item)
+        if (id !== null) this.wantList.markIgnored(peer, id)
         break
       case 'rejected':
         if (peer !== null) this.#penalize(peer, 'evidence: invalid encoding or signature')
@@ -236,16 +236,16 @@ export class Spread {
     }
   }
 
-  #forward(source: Peer | null, item: Bytes, { id, ref, spread }: Offer): void {
+  #forward(source: Peer | null, item: Bytes, { id, ref, spread }: OfferResult): void {
     if (spread === 'none') return
     const [pushes, haves] = spread === 'eager' ? [eagerPush, eagerHave] : [0, lazyHave]
     const others = this.#peers().filter((peer) => peer !== source)
-    const pushed = pickPeers(this.#context.dice, others, pushes)
-    for (const peer of pushed) this.give(peer, item)
+    const pushed = samplePeers(this.#context.random, others, pushes)
+    for (const peer of pushed) this.send(peer, item)
     if (id === null || ref === null) return
     const name = setKey(ref)
     const remaining = others.filter((peer) => !pushed.includes(peer))
-    for (const peer of pickPeers(this.#context.dice, remaining, haves)) {
+    for (const peer of samplePeers(this.#context.random, remaining, haves)) {
       const state = this.#states.get(peer)
       state?.haves.set(name, (state.haves.get(name) ?? new Set()).add(toHex(id)))
     }
@@ -278,6 +278,6 @@ export class Spread {
   }
 }
 
-function fixedRateBucket(context: Hub, burst: number, perSecond: number): Bucket {
-  return new Bucket(context.clock, { burst, perSecond: () => perSecond })
+function fixedRateBucket(context: GossipContext, burst: number, perSecond: number): TokenBucket {
+  return new TokenBucket(context.clock, { burst, perSecond: () => perSecond })
 }

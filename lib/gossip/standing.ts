@@ -6,7 +6,7 @@ import { PPM } from '../base/units.ts'
 import { setKey } from '../records/frames/set-ref.ts'
 import type { Peer } from './peer.ts'
 import type { SetView } from '../crowd/ports.ts'
-import type { Round } from './walk/walk.ts'
+import type { SyncRound } from './walk/walk.ts'
 
 /** Number of peers that must report missing items before they count as missing. */
 const minWitnesses = 3
@@ -18,7 +18,7 @@ const stageType = 32
 /** Whether enough anti-entropy rounds began after `sinceSteadyMs` and have had time to deliver. */
 export function hasSettled(
   peers: readonly Peer[],
-  rounds: readonly Round[],
+  rounds: readonly SyncRound[],
   { sinceSteadyMs, nowMs }: { readonly sinceSteadyMs: number; readonly nowMs: number }
 ): boolean {
   const counted = peers.filter((peer) => peer.counted).length
@@ -30,7 +30,7 @@ export function hasSettled(
 }
 
 /** The lowest fraction held locally of any stage set of a rollout, in ppm. Full if none exist. */
-export function coverageOf(
+export function evidenceCoverage(
   sets: readonly SetView[],
   { release, resume }: { readonly release: Bytes; readonly resume: number },
   unanswered: (set: string) => readonly number[]

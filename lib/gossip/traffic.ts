@@ -1,9 +1,9 @@
 /** Counts gossip frames and their bytes, excluding transport overhead. */
-export interface Traffic {
+export interface TrafficCounters {
   framesIn: number
   bytesIn: number
   framesOut: number
   bytesOut: number
 }
 
-export const noTraffic = (): Traffic => ({ framesIn: 0, bytesIn: 0, framesOut: 0, bytesOut: 0 })
+export const createTrafficCounters = (): TrafficCounters => ({ framesIn: 0, bytesIn: 0, framesOut: 0, bytesOut: 0 })

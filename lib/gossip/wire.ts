@@ -2,39 +2,39 @@ import type { Connection } from 'hyperswarm'
 import { alloc, type Bytes } from '../base/bytes.ts'
 import { errorMessage, type Facts } from '../base/errors.ts'
 import { peersInMax } from '../base/limits.ts'
-import type { Clock, Dice, Log } from '../base/ports.ts'
+import type { Clock, Random, Log } from '../base/ports.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
-import { Life } from '../base/life.ts'
-import type { Offer } from '../crowd/ports.ts'
+import { Resource } from '../base/life.ts'
+import type { OfferResult } from '../crowd/ports.ts'
 import { wireVersions } from '../records/frames/standing.ts'
 import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
 import { parsePeer } from './door/address.ts'
-import { Data } from './data/data.ts'
-import { Streams, type StreamListener } from './data/streams.ts'
-import { Claims } from './search/claims.ts'
-import { dispatch, type Parts } from './dispatch.ts'
-import { Exchange } from './exchange.ts'
-import { Later } from './later.ts'
-import { Links } from './links.ts'
-import { Passive } from './door/passive.ts'
+import { DataConnections } from './data/data.ts'
+import { ReplicationStreams, type StreamListener } from './data/streams.ts'
+import { BeaconDigestTracker } from './search/claims.ts'
+import { dispatchFrame, type FrameHandlers } from './dispatch.ts'
+import { PeerExchange } from './exchange.ts'
+import { TimerGroup } from './later.ts'
+import { ConnectionManager } from './links.ts'
+import { PeerCache } from './door/passive.ts'
 import type { Peer } from './peer.ts'
-import type { Hub } from './ports.ts'
-import { Pull } from './pull/pull.ts'
+import type { GossipContext } from './ports.ts'
+import { StatementSync } from './pull/pull.ts'
 import { beaconSet, knowsNewerBeacon } from './search/heard.ts'
-import { rungsOf } from './search/rungs.ts'
-import { Search } from './search/search.ts'
-import type { PeerView, WireOptions, WirePorts } from './options.ts'
-import { sourceOf } from './source.ts'
-import { Advice } from './versions/advice.ts'
-import { helloOf } from './versions/hello.ts'
-import { Spread } from './spread.ts'
-import { coverageOf, hasSettled, medianSkewMs } from './standing.ts'
-import { GuestSwarm } from './door/guest.ts'
-import { Tending } from './door/tending.ts'
-import { Swarm, type Door } from './door/swarm.ts'
-import { noTraffic, type Traffic } from './traffic.ts'
-import { viewOf } from './versions/view.ts'
-import { Walk } from './walk/walk.ts'
+import { createSearchSteps } from './search/rungs.ts'
+import { StatementSearch } from './search/search.ts'
+import type { PeerView, GossipOptions, GossipDeps } from './options.ts'
+import { createAuthoritySource } from './source.ts'
+import { VersionExchange } from './versions/advice.ts'
+import { buildHello } from './versions/hello.ts'
+import { Broadcast } from './spread.ts'
+import { evidenceCoverage, hasSettled, medianSkewMs } from './standing.ts'
+import { SharedSwarm } from './door/guest.ts'
+import { SwarmMaintenance } from './door/tending.ts'
+import { OwnedSwarm, type SwarmAdapter } from './door/swarm.ts'
+import { createTrafficCounters, type TrafficCounters } from './traffic.ts'
+import { toPeerView } from './versions/view.ts'
+import { AntiEntropy } from './walk/walk.ts'
 
 const fullSettleMs = MINUTE
 const minIntervalMs = 500
@@ -42,51 +42,51 @@ const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
 const cachedPeerDials = 4
 
-export type WireChange = 'peers' | 'evidence'
+export type GossipChange = 'peers' | 'evidence'
 
 /**
  * The entry point of the gossip module. Connects to peers from the DHT and static addresses,
  * synchronises authority statements, and broadcasts and reconciles evidence. `close` notifies peers
  * and releases the sockets.
  */
-export class Wire extends Life {
-  readonly #context: Hub
-  readonly #options: WireOptions
-  readonly #swarm: Door
-  readonly #connections: Links
-  readonly #handlers: Parts
-  readonly #search: Search
-  readonly #peerCache: Passive
-  readonly #maintenance: Tending
-  readonly #timers: Later
-  readonly #streams = new Streams(() => ({ links: this.#connections, data: this.#handlers.data }))
-  readonly #listeners = new Set<(change: WireChange) => void>()
+export class GossipNetwork extends Resource {
+  readonly #context: GossipContext
+  readonly #options: GossipOptions
+  readonly #swarm: SwarmAdapter
+  readonly #connections: ConnectionManager
+  readonly #handlers: FrameHandlers
+  readonly #search: StatementSearch
+  readonly #peerCache: PeerCache
+  readonly #maintenance: SwarmMaintenance
+  readonly #timers: TimerGroup
+  readonly #streams = new ReplicationStreams(() => ({ links: this.#connections, data: this.#handlers.data }))
+  readonly #listeners = new Set<(change: GossipChange) => void>()
 
   /** Throws `USAGE` for an invalid peer address. */
-  constructor(clock: Clock, random: Dice, log: Log, deps: WirePorts & { options: WireOptions }) {
+  constructor(clock: Clock, random: Random, log: Log, deps: GossipDeps & { options: GossipOptions }) {
     super()
     const { authority, pool, options } = deps
     this.#options = options
-    this.#context = this.#createContext({ clock, dice: random, log }, { authority, pool })
+    this.#context = this.#createContext({ clock, random, log }, { authority, pool })
     const peers = options.peers.map(parsePeer)
     const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
     const accept = (stream: Connection): void => this.#connections.accept(stream)
     this.#swarm =
       options.swarm === undefined
-        ? new Swarm(clock, { ...options, freshPair, peers }, accept)
-        : new GuestSwarm(options.network, options.swarm, accept)
+        ? new OwnedSwarm(clock, { ...options, freshPair, peers }, accept)
+        : new SharedSwarm(options.network, options.swarm, accept)
     this.#connections = this.#createConnectionManager()
     this.#handlers = this.#createHandlers()
     const cacheStore = options.passive ?? { kept: [], keep: () => undefined }
-    this.#peerCache = new Passive(this.#context, cacheStore, this.#swarm)
+    this.#peerCache = new PeerCache(this.#context, cacheStore, this.#swarm)
     this.#search = this.#createSearch()
-    this.#maintenance = new Tending(this.#context, this.#swarm, {
+    this.#maintenance = new SwarmMaintenance(this.#context, this.#swarm, {
       network: options.network,
       fleetSize: options.fleetSize ?? (() => 0),
       report: this.#errorLogger('tending'),
-      turnOver: (isDue) => this.#connections.turnOver(isDue)
+      turnOver: (isDue) => this.#connections.rotateOutbound(isDue)
     })
-    this.#timers = new Later(clock)
+    this.#timers = new TimerGroup(clock)
     this.own(this.#swarm)
     this.own(this.#timers)
     this.own(this.#peerCache)
@@ -106,7 +106,7 @@ export class Wire extends Life {
     this.#peerCache.visit(cachedPeerDials)
     this.#maintenance.start()
     this.#publishMembership()
-    this.#scheduleRefresh(5 * SECOND + this.#context.dice.next() * 25 * SECOND)
+    this.#scheduleRefresh(5 * SECOND + this.#context.random.next() * 25 * SECOND)
   }
 
   /**
@@ -118,22 +118,22 @@ export class Wire extends Life {
   }
 
   /** Calls `fn` when peers change or evidence is accepted. */
-  onChange(fn: (change: WireChange) => void): () => void {
+  onChange(fn: (change: GossipChange) => void): () => void {
     this.#listeners.add(fn)
     return () => this.#listeners.delete(fn)
   }
 
   /** Offers this node's own evidence to the pool and, if accepted, pushes it to eight peers. */
-  publish(wire: Bytes): Offer {
-    return this.#handlers.spread.publish(wire)
+  publish(wire: Bytes): OfferResult {
+    return this.#handlers.broadcast.publish(wire)
   }
 
   peers(): readonly PeerView[] {
-    return this.#connections.peers.filter(({ phase }) => phase !== 'closed').map(viewOf)
+    return this.#connections.peers.filter(({ phase }) => phase !== 'closed').map(toPeerView)
   }
 
   /** Gossip traffic since startup. */
-  get traffic(): Readonly<Traffic> {
+  get traffic(): Readonly<TrafficCounters> {
     return { ...this.#context.traffic }
   }
 
@@ -172,12 +172,12 @@ export class Wire extends Life {
     await this.#handlers.data.listen()
     await this.#swarm.resume()
     this.#peerCache.visit(cachedPeerDials)
-    this.#maintenance.wake()
+    this.#maintenance.reconnect()
   }
 
   /** Runs anti-entropy with all peers now, so that an imminent halt uses all available evidence. */
   walk(): void {
-    this.#handlers.walk.startAll()
+    this.#handlers.antiEntropy.startAll()
   }
 
   /**
@@ -186,7 +186,7 @@ export class Wire extends Life {
    */
   settled(sinceSteadyMs: number): boolean {
     const nowMs = this.#context.clock.steadyMs()
-    return hasSettled(this.#connections.peers, this.#handlers.walk.rounds, { sinceSteadyMs, nowMs })
+    return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, { sinceSteadyMs, nowMs })
   }
 
   /**
@@ -195,8 +195,8 @@ export class Wire extends Life {
    */
   coverage(release: Bytes, resume: number): number {
     const sets = this.#context.pool.sets()
-    return coverageOf(sets, { release, resume }, (set) =>
-      this.#countedPeers().map((peer) => this.#handlers.spread.wishes.unanswered(peer, set))
+    return evidenceCoverage(sets, { release, resume }, (set) =>
+      this.#countedPeers().map((peer) => this.#handlers.broadcast.wantList.unanswered(peer, set))
     )
   }
 
@@ -205,7 +205,7 @@ export class Wire extends Life {
    * claim is unverified until the signed release statement arrives.
    */
   behind(): { readonly release: Bytes; readonly by: number } | null {
-    return this.#handlers.advice.claimed()
+    return this.#handlers.versions.claimed()
   }
 
   /** Median of (their clock − ours) over at least 5 outbound peers, else null. */
@@ -217,68 +217,68 @@ export class Wire extends Life {
     return this.#connections.peers.filter(({ counted }) => counted)
   }
 
-  #createContext(runtime: { clock: Clock; dice: Dice; log: Log }, deps: WirePorts): Hub {
+  #createContext(runtime: { clock: Clock; random: Random; log: Log }, deps: GossipDeps): GossipContext {
     const { network, settleMs } = this.#options
-    const authority = sourceOf(deps.authority)
-    const beaconDigests = new Claims(network, authority)
+    const authority = createAuthoritySource(deps.authority)
+    const beaconDigests = new BeaconDigestTracker(network, authority)
     return {
       ...runtime,
       authority,
       pool: deps.pool,
       network,
-      traffic: noTraffic(),
+      traffic: createTrafficCounters(),
       scaled: (ms) => {
         const share = Math.min(1, (settleMs?.() ?? fullSettleMs) / fullSettleMs)
         return Math.min(ms, Math.max(minIntervalMs, ms * share))
       },
       catchingUp: () => authority.heads().trustVersion === 0,
-      searching: () => this.#search.isOn,
+      searching: () => this.#search.isRunning,
       changed: () => this.#emit('peers'),
       accepted: (item, ref) => {
         // Request the statements now. The caller decides whether to wait or search (S39, S40).
-        if (beaconDigests.isNew(item, ref)) this.#handlers.pull.askAll()
+        if (beaconDigests.isNew(item, ref)) this.#handlers.statements.requestAllIds()
         this.#emit('evidence')
       }
     }
   }
 
-  #createSearch(): Search {
-    const { pull: statements, walk: antiEntropy, exchange } = this.#handlers
-    const steps = rungsOf({
+  #createSearch(): StatementSearch {
+    const { statements, antiEntropy, exchange } = this.#handlers
+    const steps = createSearchSteps({
       log: this.#context.log,
-      door: this.#swarm,
+      swarm: this.#swarm,
       links: this.#connections,
       exchange,
-      passive: this.#peerCache,
+      peerCache: this.#peerCache,
       failed: (step) => this.#errorLogger(step)
     })
-    return new Search(this.#context, steps, () => {
-      statements.askAll()
+    return new StatementSearch(this.#context, steps, () => {
+      statements.requestAllIds()
       antiEntropy.startAll()
     })
   }
 
-  #createConnectionManager(): Links {
+  #createConnectionManager(): ConnectionManager {
     const { membership, nodePair, versions, inboundMax, swarm } = this.#options
     const credential = membership && nodePair ? { membership, pair: nodePair } : null
-    return new Links(
+    return new ConnectionManager(
       this.#context,
       {
         ...(versions ?? wireVersions),
         inboundMax: inboundMax ?? peersInMax,
         guest: swarm !== undefined,
-        hello: () => helloOf(this.#context, this.#options, this.#maintenance.shardBits),
+        hello: () => buildHello(this.#context, this.#options, this.#maintenance.shardBits),
         credential
       },
       {
         ready: (peer) => this.#onPeerReady(peer),
         left: (peer) => this.#onPeerLeft(peer),
         frame: (peer, number, bytes) => {
-          dispatch(this.#handlers, peer, { number, bytes })
+          dispatchFrame(this.#handlers, peer, { number, bytes })
           this.#startAntiEntropyIfInSync(peer)
         },
         member: (_, membershipBytes) => {
-          this.#handlers.spread.hear(membershipBytes)
+          this.#handlers.broadcast.ingest(membershipBytes)
           this.#emit('peers')
         },
         stream: (stream, peer) => this.#streams.opened(stream, peer, false)
@@ -286,22 +286,22 @@ export class Wire extends Life {
     )
   }
 
-  #createHandlers(): Parts {
-    const penalize = (peer: Peer, reason: string): void => this.#connections.fault(peer, reason)
-    const broadcast = new Spread(this.#context, penalize)
+  #createHandlers(): FrameHandlers {
+    const penalize = (peer: Peer, reason: string): void => this.#connections.penalize(peer, reason)
+    const broadcast = new Broadcast(this.#context, penalize)
     return {
-      pull: new Pull(this.#context, penalize),
-      spread: broadcast,
-      walk: new Walk(this.#context, broadcast),
-      advice: new Advice(this.#context, {
+      statements: new StatementSync(this.#context, penalize),
+      broadcast,
+      antiEntropy: new AntiEntropy(this.#context, broadcast),
+      versions: new VersionExchange(this.#context, {
         running: () => this.#options.running?.() ?? null,
         newest: (channel) => this.#options.newest?.(channel) ?? null
       }),
-      data: new Data(this.#context, this.#options, {
+      data: new DataConnections(this.#context, this.#options, {
         pair: () => this.#swarm.pair,
         opened: (stream, peer) => this.#streams.opened(stream, peer, true)
       }),
-      exchange: new Exchange(this.#context, this.#swarm, {
+      exchange: new PeerExchange(this.#context, this.#swarm, {
         peers: () => this.#connections.peers,
         dials: this.#options.bootstrap !== 'none'
       })
@@ -309,7 +309,7 @@ export class Wire extends Life {
   }
 
   #onPeerReady(peer: Peer): void {
-    const { pull: statements, spread: broadcast, walk: antiEntropy, exchange, advice: versions, data } = this.#handlers
+    const { statements, broadcast, antiEntropy, exchange, versions, data } = this.#handlers
     data.joined(peer)
     versions.joined(peer)
     broadcast.joined(peer)
@@ -317,10 +317,10 @@ export class Wire extends Life {
     statements.joined(peer)
     exchange.joined(peer)
     this.#peerCache.joined(peer)
-    if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.ask(peer, beaconSet)
+    if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.syncSet(peer, beaconSet)
     this.#startAntiEntropyIfInSync(peer)
     // Statements sync first, but start anti-entropy after a delay even if the digests differ.
-    this.#timers.after(this.#context.scaled(2 * SECOND), () => antiEntropy.first(peer))
+    this.#timers.after(this.#context.scaled(2 * SECOND), () => antiEntropy.startInitial(peer))
     this.#emit('peers')
   }
 
@@ -330,15 +330,15 @@ export class Wire extends Life {
   }
 
   #startAntiEntropyIfInSync(peer: Peer): void {
-    const { pull: statements, walk: antiEntropy } = this.#handlers
-    if (statements.agrees(peer)) antiEntropy.first(peer)
+    const { statements, antiEntropy } = this.#handlers
+    if (statements.isInSync(peer)) antiEntropy.startInitial(peer)
   }
 
   /** A new trust state can activate more evidence sets. */
   #onAuthorityChange(): void {
     this.#publishMembership()
-    this.#handlers.spread.reconsider()
-    this.#timers.once('rewalk', this.#context.scaled(2 * SECOND), () => this.#handlers.walk.startSome(2))
+    this.#handlers.broadcast.retryIgnored()
+    this.#timers.once('rewalk', this.#context.scaled(2 * SECOND), () => this.#handlers.antiEntropy.startSome(2))
   }
 
   #publishMembership(): void {
@@ -346,7 +346,7 @@ export class Wire extends Life {
     if (membership === null) return
     // Delayed, because the pool learns of the new trust state from the same event.
     this.#timers.once('membership', membershipDelayMs, () => {
-      if (this.#context.authority.heads().trustVersion > 0) this.#handlers.spread.publish(membership)
+      if (this.#context.authority.heads().trustVersion > 0) this.#handlers.broadcast.publish(membership)
     })
   }
 
@@ -365,7 +365,7 @@ export class Wire extends Life {
     }
   }
 
-  #emit(change: WireChange): void {
+  #emit(change: GossipChange): void {
     for (const fn of this.#listeners) fn(change)
   }
 }

@@ -3,12 +3,12 @@ import { MINUTE, SECOND } from '../base/units.ts'
 import { encodeWant, haveMax } from '../records/frames/evidence.ts'
 import { FRAME } from '../records/frames/index.ts'
 import { setKey, type SetRef } from '../records/frames/set-ref.ts'
-import { Bucket } from './bucket.ts'
+import { TokenBucket } from './bucket.ts'
 import { FANOUT } from './fanout.ts'
-import { Later } from './later.ts'
+import { TimerGroup } from './later.ts'
 import type { Peer } from './peer.ts'
-import { shed } from './pick.ts'
-import type { Hub } from './ports.ts'
+import { evictOldest } from './pick.ts'
+import type { GossipContext } from './ports.ts'
 
 /** Requests are staggered, so that the first reply makes the others unnecessary. */
 const { askEveryMs } = FANOUT
@@ -30,25 +30,25 @@ interface Want {
 
 interface State {
   /** Short ids that the peer announced and this node lacks. */
-  readonly wishes: Map<string, Want>
+  readonly wants: Map<string, Want>
   /** When the pool ignored each of these short ids. */
-  readonly useless: Map<string, number>
-  readonly asking: Bucket
+  readonly ignored: Map<string, number>
+  readonly requestLimit: TokenBucket
 }
 
 /** Tracks evidence that peers announced and this node lacks, and requests it round-robin. */
-export class Wishes {
-  readonly #context: Hub
+export class WantList {
+  readonly #context: GossipContext
   readonly #onRequest: (peer: Peer, count: number) => void
   readonly #states = new Map<Peer, State>()
-  readonly #timers: Later
+  readonly #timers: TimerGroup
   #cursor = 0
 
   /** `onRequest` is called with the number of items requested from a peer. */
-  constructor(context: Hub, onRequest: (peer: Peer, count: number) => void) {
+  constructor(context: GossipContext, onRequest: (peer: Peer, count: number) => void) {
     this.#context = context
     this.#onRequest = onRequest
-    this.#timers = new Later(context.clock)
+    this.#timers = new TimerGroup(context.clock)
   }
 
   close(): void {
@@ -57,8 +57,8 @@ export class Wishes {
   }
 
   joined(peer: Peer): void {
-    const requestLimit = new Bucket(this.#context.clock, { burst: haveMax, perSecond: () => haveMax })
-    this.#states.set(peer, { wishes: new Map(), useless: new Map(), asking: requestLimit })
+    const requestLimit = new TokenBucket(this.#context.clock, { burst: haveMax, perSecond: () => haveMax })
+    this.#states.set(peer, { wants: new Map(), ignored: new Map(), requestLimit })
   }
 
   left(peer: Peer): void {
@@ -66,7 +66,7 @@ export class Wishes {
   }
 
   /** Records the ids a peer announced and schedules requests for the missing ones. */
-  list(peer: Peer, set: SetRef, sids: readonly string[]): void {
+  addAnnounced(peer: Peer, set: SetRef, sids: readonly string[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
     const nowMs = this.#context.clock.steadyMs()
@@ -75,41 +75,41 @@ export class Wishes {
     const local = view === undefined ? null : peer.sids(view)
     for (const sid of sids) {
       if (local?.has(sid) === true || this.#isIgnored(state, sid, nowMs)) continue
-      const old = state.wishes.get(sid)
-      state.wishes.delete(sid)
-      state.wishes.set(sid, { askedMs: 0, tries: 0, ...old, set: name, listedMs: nowMs })
-      shed(state.wishes, maxWants)
+      const old = state.wants.get(sid)
+      state.wants.delete(sid)
+      state.wants.set(sid, { askedMs: 0, tries: 0, ...old, set: name, listedMs: nowMs })
+      evictOldest(state.wants, maxWants)
     }
-    if (state.wishes.size > 0) this.#timers.once('ask', askEveryMs, () => this.#requestNext())
+    if (state.wants.size > 0) this.#timers.once('ask', askEveryMs, () => this.#requestNext())
   }
 
   /** Removes `id` from the wants of all peers. */
-  settle(id: Bytes): void {
-    for (const [peer, { wishes: wants }] of this.#states) {
+  markReceived(id: Bytes): void {
+    for (const [peer, { wants }] of this.#states) {
       if (wants.size > 0) wants.delete(peer.sid(id))
     }
   }
 
   /** Records that the pool ignored this item, so it is not requested again every round. */
-  decline(peer: Peer, id: Bytes): void {
+  markIgnored(peer: Peer, id: Bytes): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
     const sid = peer.sid(id)
-    state.wishes.delete(sid)
-    state.useless.set(sid, this.#context.clock.steadyMs())
-    shed(state.useless, maxIgnored)
+    state.wants.delete(sid)
+    state.ignored.set(sid, this.#context.clock.steadyMs())
+    evictOldest(state.ignored, maxIgnored)
   }
 
   /** Allows ignored items to be requested again. */
-  reconsider(): void {
-    for (const { useless: ignored } of this.#states.values()) ignored.clear()
+  clearIgnored(): void {
+    for (const { ignored } of this.#states.values()) ignored.clear()
   }
 
   /** Number of items in a set that the peer announced but has not delivered. */
   unanswered(peer: Peer, set: string): number {
     const nowMs = this.#context.clock.steadyMs()
     let count = 0
-    for (const want of this.#states.get(peer)?.wishes.values() ?? []) {
+    for (const want of this.#states.get(peer)?.wants.values() ?? []) {
       if (want.set === set && !this.#isExpired(want, nowMs)) count++
     }
     return count
@@ -123,7 +123,7 @@ export class Wishes {
       const [peer, state] = states[this.#cursor++ % states.length] ?? []
       if (peer !== undefined && state !== undefined && this.#requestFrom(peer, state, nowMs)) break
     }
-    const pending = states.flatMap(([, { wishes: wants }]) => [...wants.values()])
+    const pending = states.flatMap(([, { wants }]) => [...wants.values()])
     if (pending.some(({ tries }) => tries === 0)) {
       this.#timers.once('ask', askEveryMs, () => this.#requestNext())
     } else if (pending.some(({ tries }) => tries < triesMax)) {
@@ -133,15 +133,15 @@ export class Wishes {
 
   #requestFrom(peer: Peer, state: State, nowMs: number): boolean {
     const due: string[] = []
-    for (const [sid, want] of state.wishes) {
-      if (this.#isExpired(want, nowMs)) state.wishes.delete(sid)
+    for (const [sid, want] of state.wants) {
+      if (this.#isExpired(want, nowMs)) state.wants.delete(sid)
       else if (want.tries === 0) due.push(sid)
       else if (want.tries < triesMax && nowMs >= want.askedMs + retryMs) due.push(sid)
     }
-    const sids = due.slice(0, state.asking.takeSome(Math.min(due.length, haveMax)))
+    const sids = due.slice(0, state.requestLimit.takeSome(Math.min(due.length, haveMax)))
     if (sids.length === 0) return false
     for (const sid of sids) {
-      const want = state.wishes.get(sid)
+      const want = state.wants.get(sid)
       if (want !== undefined) Object.assign(want, { askedMs: nowMs, tries: want.tries + 1 })
     }
     this.#onRequest(peer, sids.length)
@@ -154,7 +154,7 @@ export class Wishes {
   }
 
   #isIgnored(state: State, sid: string, nowMs: number): boolean {
-    const atMs = state.useless.get(sid)
+    const atMs = state.ignored.get(sid)
     return atMs !== undefined && nowMs < atMs + this.#context.scaled(MINUTE)
   }
 }

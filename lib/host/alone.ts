@@ -10,8 +10,8 @@ import {
 import { alloc, type Bytes } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
 import { MIB } from '../base/units.ts'
-import { Cloner, type Names } from './clone.ts'
-import { absent, inOrder, realDisk, toRead, toStat } from './disk.ts'
+import { FileCloner, type LinkCalls } from './clone.ts'
+import { nullIfMissing, sortBytewise, realDisk, openForReading, toStat } from './disk.ts'
 import { onDisk } from './failure.ts'
 
 /** Reads up to this size are synchronous, which keeps the data in this core's cache. */
@@ -23,9 +23,9 @@ const yieldMs = 10
  * A `Disk` for a dedicated thread or process. Stats and small reads are synchronous, about six
  * times faster than through the thread pool. Writes behave as in `realDisk`.
  */
-export function aloneDisk(): Disk {
+export function blockingDisk(): Disk {
   const disk = realDisk()
-  const cloner = new Cloner({}, names)
+  const cloner = new FileCloner({}, names)
   let yieldedMs = performance.now()
 
   async function runBlocking<T>(action: string, path: string, run: () => Promise<T>): Promise<T> {
@@ -46,11 +46,11 @@ export function aloneDisk(): Disk {
         : await runBlocking('read', path, async () => await asPromise(() => readPart(path, offset, size, into))),
     list: async (path) =>
       await runBlocking('list', path, async () => {
-        return inOrder((await absent(asPromise(() => readdirSync(path)))) ?? [])
+        return sortBytewise((await nullIfMissing(asPromise(() => readdirSync(path)))) ?? [])
       }),
     stat: async (path) =>
       await runBlocking('look at', path, async () => {
-        const found = await absent(names.lstat(path))
+        const found = await nullIfMissing(names.lstat(path))
         return found === null ? null : toStat(found)
       }),
     readLink: async (path) =>
@@ -60,7 +60,7 @@ export function aloneDisk(): Disk {
   }
 }
 
-const names: Names = {
+const names: LinkCalls = {
   lstat: async (path) => await asPromise(() => lstatSync(path)),
   link: async (from, path) => await asPromise(() => linkSync(from, path))
 }
@@ -71,7 +71,7 @@ async function asPromise<T>(run: () => T): Promise<T> {
 }
 
 function readPart(path: string, offset: number, size: number, part = alloc(size)): Bytes {
-  const file = openSync(path, toRead)
+  const file = openSync(path, openForReading)
   try {
     let got = 0
     while (got < size) {

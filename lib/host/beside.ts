@@ -3,13 +3,13 @@ import { SerialQueue } from '../base/queue.ts'
 import type { Command } from '../cutover/commands.ts'
 import type { Event } from '../cutover/events.ts'
 import type { Rehearsal, RehearsalCommand } from './shadow/rehearsal.ts'
-import type { StateCommand, StateWork } from './state/work.ts'
+import type { StateCommand, Migrator } from './state/work.ts'
 
-export type BesideCommand = RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
+export type BackgroundCommand = RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
 
-export interface BesideParts {
+export interface BackgroundJobsDeps {
   readonly rehearsal: Pick<Rehearsal, 'perform' | 'end'>
-  readonly state: Pick<StateWork, 'perform'>
+  readonly state: Pick<Migrator, 'perform'>
   readonly discard: (op: number) => Promise<void>
   readonly emit: (event: Event) => void
 }
@@ -18,18 +18,18 @@ export interface BesideParts {
  * Runs rehearsals and migrations, which can take minutes and must not delay a start or a rollback.
  * Migrations and discards share one queue.
  */
-export class Beside {
-  readonly #deps: BesideParts
+export class BackgroundJobs {
+  readonly #deps: BackgroundJobsDeps
   /** Incremented when a rehearsal ends, so that late results are dropped. */
   #round = 0
   readonly #queue = new SerialQueue()
 
-  constructor(deps: BesideParts) {
+  constructor(deps: BackgroundJobsDeps) {
     this.#deps = deps
   }
 
   /** Resolves when finished or cancelled. A release's failure is an event, not a rejection. */
-  async perform(command: BesideCommand): Promise<void> {
+  async perform(command: BackgroundCommand): Promise<void> {
     const { rehearsal, state, discard } = this.#deps
     switch (command.tag) {
       case 'migrate':

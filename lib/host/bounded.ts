@@ -6,7 +6,7 @@ const TAIL_CHARS = 2_048
 /** Time allowed for remaining output after the exit. */
 const flushMs = 1_000
 
-export interface Bounds {
+export interface RunBounds {
   readonly cwd: string
   /** The complete environment; nothing is inherited. */
   readonly env: Readonly<Record<string, string>>
@@ -17,7 +17,7 @@ export interface Bounds {
 }
 
 /** How a child process ended. */
-export interface HookEnd {
+export interface ProcessExit {
   /** Null if a signal ended it, including a kill for a timeout or too much output. */
   readonly exit: number | null
   readonly signal: string | null
@@ -29,8 +29,8 @@ export interface HookEnd {
 }
 
 /** The exit status and last output of a program. */
-export interface Ran {
-  readonly end: HookEnd
+export interface CommandResult {
+  readonly end: ProcessExit
   readonly said: string
 }
 
@@ -40,8 +40,8 @@ export interface Ran {
  */
 export async function runBounded(
   [program = '', ...args]: readonly string[],
-  { timeMs, env, ...options }: Bounds
-): Promise<Ran> {
+  { timeMs, env, ...options }: RunBounds
+): Promise<CommandResult> {
   return await new Promise((resolve) => {
     const stdio = ['ignore', 'pipe', 'pipe'] as const
     const child = spawn(program, args, {

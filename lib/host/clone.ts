@@ -3,7 +3,7 @@ import * as fs from 'node:fs/promises'
 import { errnoOf } from './failure.ts'
 
 /** The file system calls that can be replaced with synchronous ones. */
-export interface Names {
+export interface LinkCalls {
   readonly lstat: (path: string) => Promise<Stats>
   readonly link: (from: string, path: string) => Promise<void>
 }
@@ -19,13 +19,13 @@ const fatalErrnos = ['EEXIST', 'ENOENT', 'ENOSPC', 'EDQUOT']
  * Duplicates a verified file by reflink, hard link or copy, whichever works first. A hard link
  * shares the inode, so it is used only for a read-only file that has the wanted mode.
  */
-export class Cloner {
+export class FileCloner {
   readonly #links: boolean
-  readonly #calls: Names
+  readonly #calls: LinkCalls
   /** Cached per device, because each failed attempt creates a file. */
   readonly #noReflink = new Set<number>()
 
-  constructor({ links = true }: { readonly links?: boolean }, calls: Names = fs) {
+  constructor({ links = true }: { readonly links?: boolean }, calls: LinkCalls = fs) {
     this.#links = links
     this.#calls = calls
   }

@@ -9,7 +9,7 @@ const dateTimePattern =
  * Parses a delay from now (`6h`), a date, or a date and time to Unix milliseconds. Times without a
  * zone are local. Throws `USAGE`.
  */
-export function parseMoment(text: string, label: string, nowMs: number): number {
+export function parseDateTime(text: string, label: string, nowMs: number): number {
   const delayMs = durationMs(text)
   if (delayMs !== null) return nowMs + delayMs
   const [whole, day] = dateTimePattern.exec(text) ?? []

@@ -1,9 +1,9 @@
 import { randomFillSync } from 'node:crypto'
 import { alloc } from '../base/bytes.ts'
-import type { Dice } from '../base/ports.ts'
+import type { Random } from '../base/ports.ts'
 
 /** The operating system's random source; `next` has 48 random bits. */
-export function realDice(): Dice {
+export function realRandom(): Random {
   const buffer = alloc(6)
   return {
     next() {

@@ -4,12 +4,12 @@ import { dirname, join } from 'node:path'
 import { alloc, compare, fromText, plain, type Bytes } from '../base/bytes.ts'
 import type { Disk, Stat } from '../base/ports.ts'
 import { KeyedMutex } from '../base/queue.ts'
-import { Cloner } from './clone.ts'
+import { FileCloner } from './clone.ts'
 import { errnoOf, onDisk } from './failure.ts'
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 /** Non-blocking, because a file may have been replaced by a FIFO. */
-export const toRead = O_RDONLY | O_NONBLOCK
+export const openForReading = O_RDONLY | O_NONBLOCK
 const createNew = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW
 
 /**
@@ -17,18 +17,18 @@ const createNew = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW
  * allows hard links instead of copies.
  */
 export function realDisk({ links = true } = {}): Disk {
-  const cloner = new Cloner({ links })
+  const cloner = new FileCloner({ links })
   /** Two replacements of one file share its temporary name, so they take turns. */
   const writes = new KeyedMutex()
 
   return {
-    read: async (path) => await onDisk('read', path, async () => await absent(readWhole(path))),
+    read: async (path) => await onDisk('read', path, async () => await nullIfMissing(readWhole(path))),
     readAt: async (path, offset, size, into) =>
       await onDisk('read', path, async () => await readPart(path, offset, size, into)),
     list: async (path) => await onDisk('list', path, async () => await listNames(path)),
     stat: async (path) =>
       await onDisk('look at', path, async () => {
-        const found = await absent(fs.lstat(path))
+        const found = await nullIfMissing(fs.lstat(path))
         return found === null ? null : toStat(found)
       }),
     readLink: async (path) => await onDisk('read the link', path, () => fs.readlink(path)),
@@ -64,7 +64,7 @@ export function realDisk({ links = true } = {}): Disk {
 }
 
 /** Maps a missing file to null. */
-export async function absent<T>(found: Promise<T>): Promise<T | null> {
+export async function nullIfMissing<T>(found: Promise<T>): Promise<T | null> {
   try {
     return await found
   } catch (error) {
@@ -84,7 +84,7 @@ async function readPart(
   size: number,
   part = alloc(size)
 ): Promise<Bytes> {
-  const file = await fs.open(path, toRead)
+  const file = await fs.open(path, openForReading)
   try {
     let got = 0
     while (got < size) {
@@ -99,10 +99,10 @@ async function readPart(
 }
 
 async function listNames(path: string): Promise<readonly string[]> {
-  return inOrder((await absent(fs.readdir(path))) ?? [])
+  return sortBytewise((await nullIfMissing(fs.readdir(path))) ?? [])
 }
 
-export function inOrder(names: readonly string[]): readonly string[] {
+export function sortBytewise(names: readonly string[]): readonly string[] {
   return names.toSorted((a, b) => compare(fromText(a), fromText(b)))
 }
 
@@ -139,7 +139,7 @@ async function writeNew(path: string, bytes: Bytes, mode: number): Promise<void>
 }
 
 async function appendSynced(path: string, bytes: Bytes): Promise<void> {
-  const isNew = (await absent(fs.lstat(path))) === null
+  const isNew = (await nullIfMissing(fs.lstat(path))) === null
   const file = await fs.open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o600)
   try {
     await file.writeFile(bytes)
@@ -161,7 +161,7 @@ async function truncateSynced(path: string, size: number): Promise<void> {
 }
 
 async function removeAll(path: string): Promise<void> {
-  const found = await absent(fs.lstat(path))
+  const found = await nullIfMissing(fs.lstat(path))
   if (found === null) return
   if (found.isDirectory()) await makeWritable(path)
   await fs.rm(path, { recursive: true, force: true })

@@ -61,7 +61,7 @@ export function isSystemError(error: unknown): error is NodeJS.ErrnoException {
 }
 
 /** Runs a best-effort action. Ignores system errors, such as a full disk, and throws others. */
-export function ifPossible(action: () => void): void {
+export function bestEffort(action: () => void): void {
   try {
     action()
   } catch (error) {

@@ -2,17 +2,17 @@ import { join } from 'node:path'
 import { unreachable } from '../base/assert.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
-import { inBackground, Life } from '../base/life.ts'
+import { inBackground, Resource } from '../base/life.ts'
 import type { Command } from '../cutover/commands.ts'
 import { compactLines } from '../cutover/fold.ts'
 import { recover } from '../cutover/recover.ts'
 import type { Step } from '../cutover/edges/turn.ts'
 import type { Event } from '../cutover/events.ts'
 import type { Reason } from '../cutover/reasons.ts'
-import type { State } from '../cutover/state.ts'
+import type { CutoverState } from '../cutover/state.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import { LauncherClient } from './app/client.ts'
-import { Beside, type BesideCommand } from './beside.ts'
+import { BackgroundJobs, type BackgroundCommand } from './beside.ts'
 import { FailureStore } from './diagnostics/failures.ts'
 import { CrashPoint } from './files/crash.ts'
 import { Home } from './files/home.ts'
@@ -23,23 +23,23 @@ import { startedAt } from './launcher/pids.ts'
 import { takeLock } from './files/lock.ts'
 import { restorePointer } from './files/pointer.ts'
 import { Outbox } from './outbox.ts'
-import { FilePerformer, type ReleaseFacts } from './performer.ts'
+import { FileExecutor, type ReleaseFacts } from './performer.ts'
 import { lacksMemory, residentBytes } from './app/room.ts'
-import { Processes, type MetricListener } from './app/processes.ts'
-import { foundSlot } from './app/running.ts'
-import type { Facts, LocalApp } from './app/runspec.ts'
+import { ProcessExecutor, type MetricListener } from './app/processes.ts'
+import { recoveredSlot } from './app/running.ts'
+import type { HostFacts, LocalApp } from './app/runspec.ts'
 import type { AppUser } from './rights/user.ts'
-import { shadowMeans } from './shadow/means.ts'
+import { shadowCapabilities } from './shadow/means.ts'
 import { Rehearsal, type RehearsalOptions } from './shadow/rehearsal.ts'
 import type { Freezer } from './snapshot/take.ts'
-import { StateWork } from './state/work.ts'
+import { Migrator } from './state/work.ts'
 
-export interface MachineOptions {
+export interface DeployerOptions {
   /** Absolute path. */
   readonly home: string
   /** Read at each `prepare`, so that config changes apply. */
   readonly local: () => LocalApp
-  readonly facts: Facts
+  readonly facts: HostFacts
   /** The artifact of a release for this platform, null if there is none or it is unknown. */
   readonly release: (name: string) => ReleaseFacts | null
   /** Additional tree validation; rejects with `BAD_TREE`. */
@@ -66,22 +66,22 @@ export interface MachineOptions {
  * folders, and controls processes through the launcher. Opening it runs recovery. Events are
  * emitted in order.
  */
-export class Machine extends Life {
+export class Deployer extends Resource {
   readonly home: Home
   readonly failures: FailureStore
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #options: MachineOptions
-  readonly #files: FilePerformer
+  readonly #options: DeployerOptions
+  readonly #files: FileExecutor
   readonly #crash: CrashPoint
   #journal: JournalFile | null = null
   #client: LauncherClient | null = null
   #renews = false
-  #processes: Processes | null = null
-  #jobs: Beside | null = null
+  #processes: ProcessExecutor | null = null
+  #jobs: BackgroundJobs | null = null
   /** As of the last step. */
-  #state: State | null = null
+  #state: CutoverState | null = null
   #recovered: Step | null = null
   readonly #events = new Outbox<Event>()
   #configFault: string | null = null
@@ -89,7 +89,7 @@ export class Machine extends Life {
   #earlyEvents: LauncherEvent[] | null = []
   #queue: Promise<void> = Promise.resolve()
 
-  constructor(clock: Clock, disk: Disk, log: Log, options: MachineOptions) {
+  constructor(clock: Clock, disk: Disk, log: Log, options: DeployerOptions) {
     super()
     this.#clock = clock
     this.#disk = disk
@@ -99,7 +99,7 @@ export class Machine extends Life {
     const failures = new FailureStore(clock, disk, options.home)
     this.failures = failures
     const renews = (): boolean => this.#renews
-    this.#files = new FilePerformer(disk, this.home, { ...options, renews, log, failures })
+    this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -134,7 +134,7 @@ export class Machine extends Life {
    * Persists a step's lines and notes in one write, before its commands may run. On `NO_SPACE` or
    * `NO_PERMISSION` the step must not be taken.
    */
-  async append(lines: readonly JournalDraft[], state: State, notes: Notes = []): Promise<void> {
+  async append(lines: readonly JournalDraft[], state: CutoverState, notes: Notes = []): Promise<void> {
     const journal = this.#requireJournal()
     await journal.append(lines, notes)
     this.#state = state
@@ -222,14 +222,14 @@ export class Machine extends Life {
     }
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
-    const processes = new Processes(this.#clock, this.#disk, this.#log, {
+    const processes = new ProcessExecutor(this.#clock, this.#disk, this.#log, {
       home: this.home,
       client,
       failures: this.failures,
       emit: (event) => this.#emit(event),
       verify: async (release) => await this.#files.verifyInstalled(release),
       meet: async (release) => {
-        this.#configFault = await this.#files.meetAgain(release)
+        this.#configFault = await this.#files.reapplyConfig(release)
       },
       read: this.#options.onMetric,
       user: this.#options.user ?? null
@@ -244,7 +244,7 @@ export class Machine extends Life {
       {
         lines: journal.lines,
         ...restored,
-        slots: { a: foundSlot(view.slots.a), b: foundSlot(view.slots.b) },
+        slots: { a: recoveredSlot(view.slots.a), b: recoveredSlot(view.slots.b) },
         routed: view.routed,
         alive: view.daemonStarts > 1,
         parked: (await this.#options.parked?.(journal.notes, named)) ?? []
@@ -314,19 +314,19 @@ export class Machine extends Life {
   }
 
   /** Starts in queue order without blocking later commands. */
-  #startJob(command: BesideCommand): void {
+  #startJob(command: BackgroundCommand): void {
     this.#jobs?.perform(command).catch((error: unknown) => {
       if (this.closing === null) inBackground(error)
     })
   }
 
-  #createJobs(): Beside {
+  #createJobs(): BackgroundJobs {
     const [clock, disk, log] = [this.#clock, this.#disk, this.#log]
-    const { means: sandbox = shadowMeans(), local } = this.#options
+    const { means: sandbox = shadowCapabilities(), local } = this.#options
     const { home, failures } = this
     const verify = async (release: string) => await this.#files.verifyInstalled(release)
     const emit = (event: Event): void => this.#emit(event)
-    const state = new StateWork(clock, disk, log, { ...sandbox, home, local, verify, failures })
+    const state = new Migrator(clock, disk, log, { ...sandbox, home, local, verify, failures })
     const rehearsal = new Rehearsal(clock, disk, log, {
       ...sandbox,
       home,
@@ -339,7 +339,7 @@ export class Machine extends Life {
     const discard = async (op: number): Promise<void> => {
       await this.#files.perform({ tag: 'discard', op })
     }
-    return new Beside({ rehearsal, state, discard, emit })
+    return new BackgroundJobs({ rehearsal, state, discard, emit })
   }
 
   /** Pauses the writes of the live process; null if none runs. */
@@ -359,12 +359,12 @@ export class Machine extends Life {
       this.#earlyEvents?.push(event)
       return
     }
-    this.#processes.take(event)
+    this.#processes.onLauncherEvent(event)
     if (isLoaded(event)) this.#emit({ tag: 'loaded', slot: event.slot })
   }
 
   #emit(event: Event): void {
-    this.#events.tell(event)
+    this.#events.emit(event)
   }
 
   #launcher(): LauncherClient {

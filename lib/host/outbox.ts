@@ -3,7 +3,7 @@ export class Outbox<T> {
   #listener: ((item: T) => void) | null = null
   #buffer: T[] = []
 
-  tell(item: T): void {
+  emit(item: T): void {
     if (this.#listener === null) this.#buffer.push(item)
     else this.#listener(item)
   }

@@ -15,21 +15,21 @@ import { RuntimeCaches } from './files/runtime-caches.ts'
 import type { FailureRecorder } from './diagnostics/failures.ts'
 import { errnoOf } from './failure.ts'
 import type { Home } from './files/home.ts'
-import { environment, filler } from './app/environment.ts'
-import { isSameCode, layParams, restartForParams } from './app/params.ts'
+import { environment, pathExpander } from './app/environment.ts'
+import { isSameCode, writeParams, restartForParams } from './app/params.ts'
 import {
   makeRunSpec,
-  meetRunSpec,
+  mergeRunSpec,
   readOtaJson,
   readRunSpec,
   writeRunSpec,
   type Deadlines,
-  type Facts,
+  type HostFacts,
   type LocalApp,
   type RunSpec
 } from './app/runspec.ts'
 import { hookFailure, runLocalHook } from './state/local-hook.ts'
-import { planOf } from './state/plan.ts'
+import { planHandover } from './state/plan.ts'
 
 /** The signed properties of a release's artifact for this platform. */
 export interface ReleaseFacts {
@@ -50,9 +50,9 @@ export type FileCommand = Extract<
   { tag: 'preflight' | 'verify' | 'place' | 'prepare' | 'flip' | 'gc' | 'discard' }
 >
 
-export interface FileOptions {
+export interface FileExecutorOptions {
   readonly local: () => LocalApp
-  readonly facts: Facts
+  readonly facts: HostFacts
   readonly release: (name: string) => ReleaseFacts | null
   /** Whether the launcher supports `renew`; false by default. */
   readonly renews?: () => boolean
@@ -64,13 +64,13 @@ export interface FileOptions {
 }
 
 /** Executes the file system commands of a cutover and returns their result events. */
-export class FilePerformer {
+export class FileExecutor {
   readonly #disk: Disk
   readonly #home: Home
   readonly #caches: RuntimeCaches
-  readonly #options: FileOptions
+  readonly #options: FileExecutorOptions
 
-  constructor(disk: Disk, home: Home, options: FileOptions) {
+  constructor(disk: Disk, home: Home, options: FileExecutorOptions) {
     this.#disk = disk
     this.#home = home
     this.#caches = new RuntimeCaches(disk, options.log)
@@ -81,7 +81,7 @@ export class FilePerformer {
     try {
       return await this.#perform(command)
     } catch (error) {
-      const reason = reasonOf(error)
+      const reason = journalReasonOf(error)
       if (reason === null) throw error
       if (command.tag === 'flip') {
         return { tag: 'flip-failed', seq: command.pointer.seq, reason }
@@ -105,12 +105,12 @@ export class FilePerformer {
    * old run spec stays, so that bad config cannot keep the app down. Returns the error text or
    * null.
    */
-  async meetAgain(release: string): Promise<string | null> {
+  async reapplyConfig(release: string): Promise<string | null> {
     await this.#removeCaches(release)
     try {
       const ota = await readOtaJson(this.#disk, this.#home.tree(release))
       const { deadlines = null } = this.#options.release(release) ?? {}
-      const spec = meetRunSpec({ release, ota, deadlines }, this.#localFor(release))
+      const spec = mergeRunSpec({ release, ota, deadlines }, this.#localFor(release))
       if (spec.overridden) await this.#checkCommand(spec)
       if (await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)) {
         this.#options.log?.('config-in-force', { release })
@@ -143,7 +143,7 @@ export class FilePerformer {
       await this.#caches.verify(this.#home.tree(release), expected, startedMs)
       return null
     } catch (error) {
-      const reason = reasonOf(error)
+      const reason = journalReasonOf(error)
       if (reason === null) throw error
       return reason
     }
@@ -215,12 +215,12 @@ export class FilePerformer {
     const spec = makeRunSpec({ release, ota, deadlines }, local, this.#options.facts)
     const before = from === null ? null : await this.#stateOf(from)
     const gen = from?.gen ?? ''
-    const plan = planOf({ spec, rules: ota.state, before, gen })
+    const plan = planHandover({ spec, rules: ota.state, before, gen })
     if (spec.overridden) await this.#checkCommand(spec)
     if (plan.transition && from !== null) {
       await this.#home.preflight({ bytes: 0, state: await this.#home.stateSize(from.gen) })
     }
-    await layParams(this.#disk, this.#home, { release, ota, from: from?.release ?? null })
+    await writeParams(this.#disk, this.#home, { release, ota, from: from?.release ?? null })
     await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)
     if (from !== null) {
       const restarts = await this.#needsRestart(spec, from.release)
@@ -259,7 +259,7 @@ export class FilePerformer {
   async #checkCommand(spec: RunSpec): Promise<void> {
     const { release, argv } = spec
     const places = this.#home.places(release, '0-0')
-    const program = filler(places)(argv[0] ?? '')
+    const program = pathExpander(places)(argv[0] ?? '')
     const path = environment(places, spec)['PATH'] ?? ''
     const paths = program.includes('/')
       ? [resolve(places.tree, program)]
@@ -309,9 +309,9 @@ export class FilePerformer {
   /** Best effort: the next flip repairs the link. */
   async #showLive(gen: string): Promise<void> {
     try {
-      await this.#home.gens.showLive(gen)
+      await this.#home.gens.linkLive(gen)
     } catch (error) {
-      if (reasonOf(error) === null) throw error
+      if (journalReasonOf(error) === null) throw error
     }
   }
 
@@ -346,7 +346,7 @@ async function canRun(path: string): Promise<boolean> {
 }
 
 /** Maps an `OtaError` to a journal reason; null for any other error. */
-export function reasonOf(error: unknown): Reason | null {
+export function journalReasonOf(error: unknown): Reason | null {
   if (!isOtaError(error)) return null
   return REASONS[error.code] ?? 'unavailable'
 }

@@ -4,26 +4,26 @@ import type { Code } from '../base/codes.ts'
 import type { Facts } from '../base/errors.ts'
 import type { Command } from '../cutover/commands.ts'
 import type { Decision } from '../rollout/decide/decision.ts'
-import { toName } from '../trust/names.ts'
+import { toZ32 } from '../trust/names.ts'
 
-export interface Told {
+export interface RolloutEvent {
   readonly event: string
   readonly facts: Facts
 }
 
 /** Events for the differences between two decisions: stage changes, halts and completions. */
-export function changesOf(before: Decision | null, after: Decision): readonly Told[] {
-  const events: Told[] = []
+export function decisionEvents(before: Decision | null, after: Decision): readonly RolloutEvent[] {
+  const events: RolloutEvent[] = []
   const { phase, stage, release } = after.view
   if (before?.view.phase !== phase || before.view.stage !== stage) {
-    const name = release === null ? null : toName(release)
+    const name = release === null ? null : toZ32(release)
     events.push({ event: 'rollout', facts: { release: name, phase, stage } })
   }
   for (const id of addedIds(after.halted, before?.halted)) {
-    events.push({ event: 'halted', facts: { release: toName(id) } })
+    events.push({ event: 'halted', facts: { release: toZ32(id) } })
   }
   for (const id of addedIds(after.completed, before?.completed)) {
-    events.push({ event: 'completed', facts: { release: toName(id) } })
+    events.push({ event: 'completed', facts: { release: toZ32(id) } })
   }
   return events
 }

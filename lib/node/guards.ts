@@ -1,10 +1,10 @@
 import type { Code } from '../base/codes.ts'
-import { firstAgainst, standings, type Moment } from '../rollout/decide/against.ts'
-import { judgedOf } from '../rollout/decide/facts.ts'
+import { firstFailedCheck, runAuthorityChecks, type AuthorityCheckInput } from '../rollout/decide/against.ts'
+import { releaseAuthorization } from '../rollout/decide/facts.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
 
 /** The result of the checks repeated before a release is unpacked and before it is activated. */
-export type Guarded =
+export type GuardResult =
   | { readonly tag: 'confirmed' }
   | { readonly tag: 'withhold'; readonly why: string; readonly code: Code }
   | { readonly tag: 'halted'; readonly why: 'halted' | 'aborted' }
@@ -14,22 +14,22 @@ export type Guarded =
  * freshness, abort and pause. The rollout decision applies the same checks, so it will not request
  * a withheld release again. Rollbacks are not guarded.
  */
-export function judgeNow(
-  moment: Moment,
+export function evaluateGuards(
+  moment: AuthorityCheckInput,
   release: KnownRelease,
   context: { readonly first: boolean; readonly halted: boolean }
-): Guarded {
-  const status = judgedOf(moment.believed, release)
+): GuardResult {
+  const status = releaseAuthorization(moment.trustState, release)
   if (status.aborted) return { tag: 'halted', why: 'aborted' }
   if (context.halted) return { tag: 'halted', why: 'halted' }
-  const blocker = firstAgainst(standings(moment, status, context))
+  const blocker = firstFailedCheck(runAuthorityChecks(moment, status, context))
   if (blocker === null) return { tag: 'confirmed' }
   const { text, code = 'NOT_ELIGIBLE' } = blocker
   return { tag: 'withhold', why: text, code }
 }
 
 /** The result for a release whose statement is no longer known. */
-export const unknownHere: Guarded = {
+export const unknownReleaseResult: GuardResult = {
   tag: 'withhold',
   why: 'it is not known here',
   code: 'NOT_ELIGIBLE'

@@ -1,62 +1,62 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Facts } from '../base/errors.ts'
 import type { Command } from '../cutover/commands.ts'
-import { isAgain } from '../cutover/edges/op.ts'
+import { isControlRestart } from '../cutover/edges/op.ts'
 import type { Step } from '../cutover/edges/turn.ts'
 import type { Event } from '../cutover/events.ts'
-import type { State } from '../cutover/state.ts'
+import type { CutoverState } from '../cutover/state.ts'
 import { step } from '../cutover/step.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
-import { releaseOf } from '../trust/belief/settle.ts'
-import { fromName } from '../trust/names.ts'
+import { findHeldRelease } from '../trust/belief/settle.ts'
+import { fromZ32 } from '../trust/names.ts'
 import { resumeNumber } from '../trust/views/permission.ts'
 import { alarmCode } from './changes.ts'
-import { unknownHere, type Guarded } from './guards.ts'
-import type { NodeOptions, NodeParts, NodePorts } from './ports.ts'
-import type { Queue } from './queue.ts'
-import { notesOf, readRemembered } from './notes.ts'
-import { afterStep, type Remembered } from './remembered.ts'
-import type { Teller } from './teller.ts'
-import { Trees } from './trees.ts'
+import { unknownReleaseResult, type GuardResult } from './guards.ts'
+import type { NodeOptions, NodeDeps, NodePorts } from './ports.ts'
+import type { FailStopQueue } from './queue.ts'
+import { changedNotes, readPersistedState } from './notes.ts'
+import { afterStep, type PersistedState } from './remembered.ts'
+import type { EventPublisher } from './teller.ts'
+import { ReleaseFetcher } from './trees.ts'
 import type { FetchView } from './views.ts'
 
-export interface HandsParts {
+export interface CutoverExecutorDeps {
   readonly ports: NodePorts
   readonly parts: Pick<
-    NodeParts,
+    NodeDeps,
     'authority' | 'machine' | 'store' | 'builder' | 'homes' | 'lacksRoom'
   >
   readonly options: Pick<NodeOptions, 'platform'>
-  readonly queue: Queue
-  readonly teller: Teller
+  readonly queue: FailStopQueue
+  readonly events: EventPublisher
   readonly nowMs: () => number
   /** Evaluates whether a release may proceed. */
-  readonly judge: (known: KnownRelease) => Guarded
+  readonly checkRelease: (known: KnownRelease) => GuardResult
   /** Evaluates whether a control restart may proceed. */
-  readonly judgeRestart: () => Guarded
+  readonly checkRestart: () => GuardResult
   /** Whether downtime may exceed the release's limit. */
   readonly mayPause: (release: Bytes) => boolean
   /** Called after each step, to trigger a new rollout decision. */
-  readonly changed: () => void
+  readonly onChange: () => void
 }
 
 /**
  * Drives the cutover state machine: journals each step, then dispatches its commands to the
  * deployer or the release fetcher. After a crash the journal is replayed.
  */
-export class Hands {
-  readonly #deps: HandsParts
-  readonly #fetcher: Trees
-  #state: State
-  #persisted: Remembered
+export class CutoverExecutor {
+  readonly #deps: CutoverExecutorDeps
+  readonly #fetcher: ReleaseFetcher
+  #state: CutoverState
+  #persisted: PersistedState
 
-  constructor(deps: HandsParts) {
+  constructor(deps: CutoverExecutorDeps) {
     this.#deps = deps
     const { ports, parts } = deps
     this.#state = parts.machine.recovered.state
-    this.#persisted = readRemembered(parts.machine.notes)
-    this.#fetcher = new Trees({
+    this.#persisted = readPersistedState(parts.machine.notes)
+    this.#fetcher = new ReleaseFetcher({
       clock: ports.clock,
       disk: ports.disk,
       log: ports.log,
@@ -65,24 +65,24 @@ export class Hands {
       machine: parts.machine,
       homes: parts.homes ?? [],
       emit: (event) => this.push(event),
-      tell: (event, facts) => deps.teller.tell(event, facts),
-      known: () => this.#knownArtifacts(),
+      publish: (event, facts) => deps.events.publish(event, facts),
+      knownArtifacts: () => this.#knownArtifacts(),
       find: (name) => this.#find(name),
-      judge: (name) => this.#checkRelease(name)
+      checkRelease: (name) => this.#checkRelease(name)
     })
   }
 
-  get state(): State {
+  get state(): CutoverState {
     return this.#state
   }
 
-  get remembered(): Remembered {
+  get persisted(): PersistedState {
     return this.#persisted
   }
 
   /** Progress of the current download, or null. */
-  get coming(): FetchView | null {
-    return this.#fetcher.coming
+  get download(): FetchView | null {
+    return this.#fetcher.download
   }
 
   /** Executes the recovery step, then handles host events, including any buffered meanwhile. */
@@ -111,7 +111,7 @@ export class Hands {
   }
 
   /** Queues an event and waits for it. Returns false if the state machine ignored it. */
-  async order(event: Event): Promise<boolean> {
+  async dispatch(event: Event): Promise<boolean> {
     return await this.#deps.queue.add(async () => await this.step(event))
   }
 
@@ -129,8 +129,8 @@ export class Hands {
   }
 
   /** Persists state as journal notes. Must run on the queue. */
-  async remember(after: Remembered): Promise<void> {
-    for (const [key, text] of notesOf(this.#persisted, after)) {
+  async persist(after: PersistedState): Promise<void> {
+    for (const [key, text] of changedNotes(this.#persisted, after)) {
       await this.#deps.parts.machine.note(key, text)
     }
     this.#persisted = after
@@ -138,18 +138,18 @@ export class Hands {
 
   /** Journals a step, then executes its idempotent commands. */
   async #execute(next: Step, nowMs: number): Promise<void> {
-    const { parts, teller: events, changed: onChange } = this.#deps
+    const { parts, events, onChange } = this.#deps
     const { machine, authority } = parts
-    const { believed } = authority
-    const resumeOf = (release: string) => resumeNumber(believed, fromName(release))
+    const { trustState } = authority
+    const resumeOf = (release: string) => resumeNumber(trustState, fromZ32(release))
     const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf })
     // A single write: a crash between the two would leave a treated node that never reports.
-    await machine.append(next.lines, next.state, notesOf(this.#persisted, after))
+    await machine.append(next.lines, next.state, changedNotes(this.#persisted, after))
     this.#state = next.state
     this.#persisted = after
     for (const line of next.lines) {
       if (line.tag === 'edge') {
-        events.tell('edge', { edge: line.edge, state: line.state, release: line.release })
+        events.publish('edge', { edge: line.edge, state: line.state, release: line.release })
       }
     }
     for (const command of next.commands) {
@@ -162,23 +162,23 @@ export class Hands {
 
   /** Executes the commands that the deployer does not handle. */
   #perform(command: Command): void {
-    const { teller: events } = this.#deps
+    const { events } = this.#deps
     const { tag } = command
     if (tag === 'fetch') this.#fetcher.fetch(command.op, command.release)
     else if (tag === 'confirm') this.#confirm(command)
     else if (tag === 'report') {
       const { release, result, why, reason, again } = command
       const facts: Facts = { release, result, why, reason }
-      events.tell(again ? 'restarted' : 'report', facts)
+      events.publish(again ? 'restarted' : 'report', facts)
     } else if (tag === 'alarm') events.alarm(alarmCode(command), command.what)
   }
 
   #confirm({ op, release }: Extract<Command, { tag: 'confirm' }>): void {
     const { op: current } = this.#state
-    const isRestart = current !== null && isAgain(current)
-    const result = isRestart ? this.#deps.judgeRestart() : this.#checkRelease(release)
+    const isRestart = current !== null && isControlRestart(current)
+    const result = isRestart ? this.#deps.checkRestart() : this.#checkRelease(release)
     if (result.tag === 'confirmed') {
-      const mayPause = this.#deps.mayPause(fromName(release))
+      const mayPause = this.#deps.mayPause(fromZ32(release))
       this.#deps.queue.push(async () => {
         const alone = (await this.#deps.parts.lacksRoom?.()) === true
         await this.step({ tag: 'confirmed', op, mayPause, alone })
@@ -187,11 +187,11 @@ export class Hands {
     else this.push({ tag: 'halted', release, why: result.why })
   }
 
-  #checkRelease(release: string): Guarded {
-    const known = releaseOf(this.#deps.parts.authority.believed, fromName(release))
-    const result = known === null ? unknownHere : this.#deps.judge(known)
+  #checkRelease(release: string): GuardResult {
+    const known = findHeldRelease(this.#deps.parts.authority.trustState, fromZ32(release))
+    const result = known === null ? unknownReleaseResult : this.#deps.checkRelease(known)
     const why = 'why' in result ? result.why : ''
-    this.#deps.teller.tell('guards', { release, verdict: result.tag, why })
+    this.#deps.events.publish('guards', { release, verdict: result.tag, why })
     return result
   }
 
@@ -200,12 +200,12 @@ export class Hands {
     const { cores } = this.#persisted
     const removed = cores.filter((release) => !keep.includes(release))
     const remaining = [...new Set([...cores.filter((release) => keep.includes(release)), ...keep])]
-    if (remaining.join() !== cores.join()) await this.remember({ ...this.#persisted, cores: remaining })
+    if (remaining.join() !== cores.join()) await this.persist({ ...this.#persisted, cores: remaining })
     this.#fetcher.drop(removed, keep)
   }
 
   #find(name: string) {
-    const known = releaseOf(this.#deps.parts.authority.believed, fromName(name))
+    const known = findHeldRelease(this.#deps.parts.authority.trustState, fromZ32(name))
     const artifact = known === null ? null : this.#platformArtifact(known)
     return known === null || artifact === null ? null : { known, artifact }
   }
@@ -217,9 +217,9 @@ export class Hands {
   }
 
   #knownArtifacts(): readonly Artifact[] {
-    const { held } = this.#deps.parts.authority.believed
-    return [...held.values()].flatMap(({ any }) => {
-      const artifact = any.tag === 'release' ? this.#platformArtifact(any.known) : null
+    const { held } = this.#deps.parts.authority.trustState
+    return [...held.values()].flatMap(({ parsed }) => {
+      const artifact = parsed.tag === 'release' ? this.#platformArtifact(parsed.known) : null
       return artifact === null ? [] : [artifact]
     })
   }

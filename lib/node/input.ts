@@ -1,49 +1,49 @@
 import type { Bytes } from '../base/bytes.ts'
-import { isAgain, isBefore } from '../cutover/edges/op.ts'
+import { isControlRestart, isBefore } from '../cutover/edges/op.ts'
 import { isCrashLoop } from '../cutover/keepalive.ts'
-import type { State } from '../cutover/state.ts'
+import type { CutoverState } from '../cutover/state.ts'
 import { metricsOf } from '../rollout/plan/extras.ts'
 import { absentFor } from '../rollout/say/absence.ts'
-import type { DecideInput, EraFacts, Health, Measured } from '../rollout/decide/input.ts'
+import type { DecideInput, EraFacts, Health, MetricMeasurements } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import { admittedReleases } from '../trust/belief/order.ts'
-import { fromName } from '../trust/names.ts'
-import type { NodeOptions, NodeParts } from './ports.ts'
+import { fromZ32 } from '../trust/names.ts'
+import type { NodeOptions, NodeDeps } from './ports.ts'
 import { measuredSinceMs } from './readings.ts'
-import type { Remembered } from './remembered.ts'
-import { bytesOf, wishesOf, type Unfit, type Words } from './operator/words.ts'
+import type { PersistedState } from './remembered.ts'
+import { decodeIds, buildOperatorPolicy, type IneligibleRelease, type OperatorOverrides } from './operator/words.ts'
 
 /** Thresholds on the responsibility scale of 0 to 100. */
 const [tier1Threshold, tier2Threshold] = [34, 67]
 
 /** The node state that a rollout decision reads. */
-export interface Holdings {
-  readonly believed: Believed
-  readonly state: State
+export interface DecisionState {
+  readonly trustState: TrustState
+  readonly state: CutoverState
   readonly memory: RolloutMemory
-  readonly remembered: Remembered
+  readonly persisted: PersistedState
   readonly trustSettled: boolean
-  readonly words: Words
-  readonly unfit: readonly Unfit[]
+  readonly overrides: OperatorOverrides
+  readonly unfit: readonly IneligibleRelease[]
   readonly eras: EraFacts
 }
 
 /** Builds the input for a rollout decision. */
-export function inputOf(
-  parts: Pick<NodeParts, 'pool' | 'wire' | 'readings' | 'responsibility'>,
+export function buildDecisionInput(
+  parts: Pick<NodeDeps, 'pool' | 'wire' | 'readings' | 'responsibility'>,
   options: NodeOptions,
-  current: Holdings,
+  current: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput {
-  const { state, remembered: persisted, believed, memory, words: overrides } = current
+  const { state, persisted, trustState, memory, overrides } = current
   const { op, pointer } = state
   const { treatment, shadowed, restarted } = persisted
   // A parked node is not serving, so it takes the next release as a first install.
   const isParked = pointer !== null && state.parked.includes(pointer.release)
   return {
     nowMs: time.nowMs,
-    believed,
+    trustState,
     pool: parts.pool,
     memory,
     self: {
@@ -51,14 +51,14 @@ export function inputOf(
       member: parts.pool.seatOf(options.pair.key) !== null,
       platform: options.platform,
       channel: options.channel,
-      tier: laterTier(options.tier, parts.responsibility?.() ?? 0),
+      tier: effectiveTier(options.tier, parts.responsibility?.() ?? 0),
       level: options.level,
       hold: state.held,
       pinned: toId(overrides.pinned ?? undefined),
-      skipped: bytesOf(overrides.skipped),
-      applied: bytesOf(persisted.applied),
-      appliedNow: bytesOf(overrides.now),
-      wishes: wishesOf(options, overrides, current.unfit),
+      skipped: decodeIds(overrides.skipped),
+      applied: decodeIds(persisted.applied),
+      appliedNow: decodeIds(overrides.now),
+      wishes: buildOperatorPolicy(options, overrides, current.unfit),
       labels: overrides.labels,
       daemon: options.daemon,
       attest: options.attest ?? 0,
@@ -73,7 +73,7 @@ export function inputOf(
       quarantine: state.quarantine
         .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
         .map(({ release, why, code, nextMs, active, tries }) => ({
-          release: fromName(release),
+          release: fromZ32(release),
           why,
           // The retry is due; the release's plan decides whether it is allowed.
           retryAtMs: active ? nextMs : time.nowMs,
@@ -82,8 +82,8 @@ export function inputOf(
         })),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       busy: isBusy(state) ? toId(op?.release) : null,
-      treatment: treatment && { ...treatment, release: fromName(treatment.release) },
-      shadowed: shadowed && { ...shadowed, release: fromName(shadowed.release) },
+      treatment: treatment && { ...treatment, release: fromZ32(treatment.release) },
+      shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,
       health: appHealth(state),
       // Computed lazily: needed only at enrolment and at the end of a bake.
@@ -102,7 +102,7 @@ export function inputOf(
 }
 
 /** The app's health; null during a handover, trial or rollback. */
-function appHealth({ op, pointer, slots, live }: State): Health | null {
+function appHealth({ op, pointer, slots, live }: CutoverState): Health | null {
   const slot = slots[live]
   const isSwitching = op !== null && switchingStates.includes(op.state)
   if (isSwitching || slot === null || slot.release !== pointer?.release) return null
@@ -115,11 +115,11 @@ const switchingStates = ['cutover', 'trial', 'committed', 'back', 'stuck']
 
 /** Local measurements of the metrics that the channel's newest release lists. */
 function localMetrics(
-  readings: NodeParts['readings'],
+  readings: NodeDeps['readings'],
   channel: string,
-  { believed, memory, state }: Holdings
-): Measured | null {
-  const [newest] = admittedReleases(believed, channel)
+  { trustState, memory, state }: DecisionState
+): MetricMeasurements | null {
+  const [newest] = admittedReleases(trustState, channel)
   const running = state.pointer?.release
   if (readings === undefined || newest === undefined || running === undefined) return null
   const specs = metricsOf(newest.body.policy) ?? []
@@ -127,19 +127,19 @@ function localMetrics(
 }
 
 /** Raises the configured tier to at least 1 from responsibility 34, and to 2 from 67. */
-export function laterTier(tier: 0 | 1 | 2, responsibility: number): 0 | 1 | 2 {
+export function effectiveTier(tier: 0 | 1 | 2, responsibility: number): 0 | 1 | 2 {
   if (tier === 2 || responsibility >= tier2Threshold) return 2
   return tier === 1 || responsibility >= tier1Threshold ? 1 : 0
 }
 
 function toId(name: string | undefined): Bytes | null {
-  return name === undefined ? null : fromName(name)
+  return name === undefined ? null : fromZ32(name)
 }
 
 /** Whether an upgrade is past the waiting state and must not be requested again. */
-function isBusy({ op }: State): boolean {
+function isBusy({ op }: CutoverState): boolean {
   if (op === null) return false
-  if (isAgain(op)) return true
+  if (isControlRestart(op)) return true
   if (op.state === 'stuck') return false
   return !isBefore(op.state, 'snapshot') || (op.state === 'waiting' && op.turn !== 'no')
 }

@@ -1,54 +1,54 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
 import { OtaError, type Facts } from '../base/errors.ts'
-import { Life } from '../base/life.ts'
+import { Resource } from '../base/life.ts'
 import { EvidenceStore } from '../replica/evidence-store.ts'
 import { Replication, trackAuthority } from '../replica/replication.ts'
-import type { Choice } from '../rollout/assent/ballot.ts'
-import type { Moment } from '../rollout/decide/against.ts'
+import type { VoteChoice } from '../rollout/assent/ballot.ts'
+import type { AuthorityCheckInput } from '../rollout/decide/against.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
-import { fromName, toName } from '../trust/names.ts'
+import { fromZ32, toZ32 } from '../trust/names.ts'
 import { signedDateMs } from '../trust/views/signed-date.ts'
-import { Eras } from './eras/eras.ts'
-import type { Applied, ApplyHow, Changed, HoldWords, RollbackHow, WentBack } from './answers.ts'
-import { clear, forget, rollBack, stay } from './operator/by-hand.ts'
-import { judgeNow, type Guarded } from './guards.ts'
-import { Hands } from './hands.ts'
-import { lookAtFiles } from './files/intact.ts'
-import { Mind } from './mind.ts'
-import { Operator } from './operator/operator.ts'
-import { Outlook } from './outlook.ts'
-import type { NodeOptions, NodeParts, NodePorts } from './ports.ts'
-import { Queue } from './queue.ts'
-import { refusalOf, waitsFor } from './refusal.ts'
-import { tellsOnly, type Shown } from './shown.ts'
-import { statusOf } from './status.ts'
-import { Teller } from './teller.ts'
+import { EraController } from './eras/eras.ts'
+import type { ApplyResult, ApplyOptions, ChangeResult, HoldOptions, RollbackOptions, RollbackResult } from './answers.ts'
+import { clearQuarantine, removePrevious, rollBack, keepStuckRelease } from './operator/by-hand.ts'
+import { evaluateGuards, type GuardResult } from './guards.ts'
+import { CutoverExecutor } from './hands.ts'
+import { scheduleIntegrityCheck } from './files/intact.ts'
+import { RolloutController } from './mind.ts'
+import { OperatorSettings } from './operator/operator.ts'
+import { AlarmMonitor } from './outlook.ts'
+import type { NodeOptions, NodeDeps, NodePorts } from './ports.ts'
+import { FailStopQueue } from './queue.ts'
+import { applyRefusal, remainingWait } from './refusal.ts'
+import { isNotifyOnly, type NodeSnapshot } from './shown.ts'
+import { buildStatus } from './status.ts'
+import { EventPublisher } from './teller.ts'
 import type { StatusView, WhyView } from './views.ts'
-import { whyOf } from './why.ts'
-import { releaseNamed } from './operator/words.ts'
+import { explainRelease } from './why.ts'
+import { resolveRelease } from './operator/words.ts'
 
 /**
  * Connects the rollout controller to the cutover executor, and routes network input and operator
  * commands to them.
  */
-export class Node extends Life {
+export class Node extends Resource {
   readonly #ports: NodePorts
-  readonly #parts: NodeParts
+  readonly #parts: NodeDeps
   readonly #options: NodeOptions
-  readonly #queue: Queue
-  readonly #events: Teller
-  readonly #alarms: Outlook
-  readonly #executor: Hands
-  readonly #controller: Mind
-  readonly #operator: Operator
-  readonly #eras: Eras
+  readonly #queue: FailStopQueue
+  readonly #events: EventPublisher
+  readonly #alarms: AlarmMonitor
+  readonly #executor: CutoverExecutor
+  readonly #controller: RolloutController
+  readonly #operator: OperatorSettings
+  readonly #eras: EraController
   #evidence: EvidenceStore | null = null
 
   /** `onFatal` receives errors that require the process to exit. The next start recovers. */
   constructor(
     ports: NodePorts,
-    parts: NodeParts,
+    parts: NodeDeps,
     options: NodeOptions,
     onFatal: (error: unknown) => void
   ) {
@@ -56,34 +56,34 @@ export class Node extends Life {
     this.#ports = ports
     this.#parts = parts
     this.#options = options
-    const queue = (this.#queue = new Queue(onFatal))
-    const events = (this.#events = new Teller(ports.log))
+    const queue = (this.#queue = new FailStopQueue(onFatal))
+    const events = (this.#events = new EventPublisher(ports.log))
     const { pool, wire } = parts
     const { platform } = options
     const nowMs = () => this.#nowMs()
-    this.#alarms = new Outlook({ pool, wire, teller: events, platform })
-    const executor = (this.#executor = new Hands({
+    this.#alarms = new AlarmMonitor({ pool, wire, events, platform })
+    const executor = (this.#executor = new CutoverExecutor({
       ports,
       parts,
       options,
       queue,
-      teller: events,
+      events,
       nowMs,
-      judge: (known) => this.#checkRelease(known),
-      judgeRestart: () => this.#controller.judgeRestart(),
+      checkRelease: (known) => this.#checkRelease(known),
+      checkRestart: () => this.#controller.checkRestart(),
       mayPause: (release) => this.#controller.mayPause(release),
-      changed: () => this.#controller.lookSoon()
+      onChange: () => this.#controller.scheduleReconcile()
     }))
     const { machine, unfitText = noText } = parts
-    const changed = () => this.#controller.lookSoon()
-    const operator = new Operator({ machine, queue, hands: executor, teller: events, unfitText, changed })
+    const changed = () => this.#controller.scheduleReconcile()
+    const operator = new OperatorSettings({ machine, queue, executor, events, unfitText, onChange: changed })
     this.#operator = operator
     const { clock } = ports
-    this.#eras = new Eras({ clock, parts, queue, hands: executor, teller: events, nowMs, changed })
+    this.#eras = new EraController({ clock, parts, queue, executor, events, nowMs, onChange: changed })
     const eras = this.#eras
     const alarms = this.#alarms
     const saveEvidence = async () => await this.#evidence?.write()
-    this.#controller = new Mind({ ports, parts, options, queue, hands: executor, teller: events, outlook: alarms, operator, eras, nowMs, keep: saveEvidence })
+    this.#controller = new RolloutController({ ports, parts, options, queue, executor, events, alarms, operator, eras, nowMs, saveEvidence })
   }
 
   /** Recovers and starts the app, without using the network. */
@@ -105,7 +105,7 @@ export class Node extends Life {
     this.own(trackAuthority(pool, authority))
     await this.#executor.recover()
     // An era may have begun while the daemon was down.
-    await this.#queue.add(async () => await this.#eras.look())
+    await this.#queue.add(async () => await this.#eras.reconcile())
   }
 
   /** Joins the network. The store and the gossip network must be open. */
@@ -115,10 +115,10 @@ export class Node extends Life {
     const replication = new Replication(
       { clock: this.#ports.clock, authority, pool, store, wire },
       {
-        onChange: () => this.#controller.lookSoon(),
-        onFeedStatement: (feed, id) => this.#controller.heardFrom(feed, id),
+        onChange: () => this.#controller.scheduleReconcile(),
+        onFeedStatement: (feed, id) => this.#controller.onFeedStatement(feed, id),
         onFeedEvidence: ({ answer, code }) => {
-          if (code !== undefined) this.#events.tell('evidence', { answer, code })
+          if (code !== undefined) this.#events.publish('evidence', { answer, code })
         },
         schedule: (task) => this.#queue.push(task)
       }
@@ -126,31 +126,31 @@ export class Node extends Life {
     this.own(replication)
     this.#controller.open()
     await this.#queue.add(() => replication.ready())
-    this.#controller.lookSoon()
+    this.#controller.scheduleReconcile()
     this.#executor.open()
     const alarm = (code: Code, text: string): void => this.#events.alarm(code, text)
     const checkDeps = { verify: this.#parts.verify, runs: () => this.runs(), alarm }
-    this.own({ close: lookAtFiles(this.#ports.clock, checkDeps) })
+    this.own({ close: scheduleIntegrityCheck(this.#ports.clock, checkDeps) })
   }
 
   async status(): Promise<StatusView> {
     const snapshot = await this.#snapshot()
     const gen = snapshot.state.pointer?.gen
     const { gens } = this.#parts.machine.home
-    return statusOf({ ...snapshot, stateDigest: gen === undefined ? null : await gens.digestOf(gen) })
+    return buildStatus({ ...snapshot, stateDigest: gen === undefined ? null : await gens.digestOf(gen) })
   }
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */
   async why(release: string | null): Promise<WhyView> {
     const about = release === null ? null : this.#resolveRelease(release)
-    return whyOf(await this.#snapshot(), about)
+    return explainRelease(await this.#snapshot(), about)
   }
 
   /** The current, previous and incoming releases, whose statements must not be evicted. */
   #inUse(): readonly Bytes[] {
     const { op, pointer } = this.#executor.state
     const names = [pointer?.release, pointer?.prev?.release, op?.release]
-    return names.filter((name) => name !== undefined).map((name) => fromName(name))
+    return names.filter((name) => name !== undefined).map((name) => fromZ32(name))
   }
 
   /** The id of the installed release, or null. */
@@ -167,7 +167,7 @@ export class Node extends Life {
    * Blocks upgrades until `untilMs` or `unhold`. Returns whether anything changed. Throws `USAGE`
    * for a time in the past.
    */
-  async hold({ untilMs = null, reason = '' }: Partial<HoldWords> = {}): Promise<boolean> {
+  async hold({ untilMs = null, reason = '' }: Partial<HoldOptions> = {}): Promise<boolean> {
     if (untilMs !== null && untilMs <= this.#nowMs()) {
       throw new OtaError('USAGE', 'the end of a hold must be in the future')
     }
@@ -179,22 +179,22 @@ export class Node extends Life {
   }
 
   /** Allows only this release to be installed; null removes the pin. */
-  async pin(release: string | null): Promise<Changed> {
-    const name = release === null ? null : toName(this.#resolveRelease(release))
+  async pin(release: string | null): Promise<ChangeResult> {
+    const name = release === null ? null : toZ32(this.#resolveRelease(release))
     return { release: name, changed: await this.#operator.pin(name) }
   }
 
   /** Adds a release to the skip list, or removes it. */
-  async skip(release: string, on: boolean): Promise<Changed> {
-    const name = toName(this.#resolveRelease(release))
+  async skip(release: string, on: boolean): Promise<ChangeResult> {
+    const name = toZ32(this.#resolveRelease(release))
     return { release: name, changed: await this.#operator.skip(name, on) }
   }
 
   /** Votes for this node's slot; a later vote replaces an earlier one. Throws as `draftVote`. */
-  async vote(release: string, choice: Choice, reason: string): Promise<Changed> {
+  async vote(release: string, choice: VoteChoice, reason: string): Promise<ChangeResult> {
     const id = this.#resolveRelease(release)
     const changed = await this.#controller.vote({ release: id, choice, reason })
-    return { release: toName(id), changed }
+    return { release: toZ32(id), changed }
   }
 
   /** Sets labels and returns all of them. An empty value removes a label. */
@@ -206,7 +206,7 @@ export class Node extends Life {
    * Rolls back to the previous version. Throws `ROLLBACK_REFUSED` if there is none, it does not
    * match `to`, it is below a floor, or data would be lost without `acceptLoss`.
    */
-  async rollback(options: RollbackHow = {}): Promise<WentBack> {
+  async rollback(options: RollbackOptions = {}): Promise<RollbackResult> {
     return await rollBack(this.#executor, options)
   }
 
@@ -214,18 +214,18 @@ export class Node extends Life {
    * Resolves a stuck upgrade by keeping the installed release. Throws `NOTHING_TO_DO` otherwise.
    */
   async keep(): Promise<string> {
-    return await stay(this.#executor)
+    return await keepStuckRelease(this.#executor)
   }
 
   /** Removes the previous version early and returns its id. Throws `NOTHING_TO_DO` or `HELD`. */
   async forget(): Promise<string> {
-    return await forget(this.#executor)
+    return await removePrevious(this.#executor)
   }
 
   /** Lifts every quarantine of a release. Throws `NOTHING_TO_DO`. */
   async clear(release: string): Promise<string> {
-    const name = await clear(this.#executor, release)
-    this.#controller.lookSoon()
+    const name = await clearQuarantine(this.#executor, release)
+    this.#controller.scheduleReconcile()
     return name
   }
 
@@ -234,58 +234,58 @@ export class Node extends Life {
    * consent. `now` skips the turn and `skipWindow` the maintenance window. An empty `release` means
    * the next one. Throws `USAGE`, `NOTHING_TO_DO`, or the code of a blocking condition.
    */
-  async apply(release: string, options: ApplyHow = defaultApplyOptions): Promise<Applied> {
+  async apply(release: string, options: ApplyOptions = defaultApplyOptions): Promise<ApplyResult> {
     // Take a preceding command such as `unhold` into account.
-    await this.#controller.fresh()
+    await this.#controller.flush()
     const id = release === '' ? (this.#controller.decision?.about ?? null) : this.#resolveRelease(release)
     if (id === null) throw new OtaError('NOTHING_TO_DO', 'there is no release to apply')
-    const name = toName(id)
+    const name = toZ32(id)
     if (this.runs() === name) {
       throw new OtaError('NOTHING_TO_DO', 'that release is already running')
     }
     // Approval lifts a host quarantine, even after its automatic retries are used up (S78).
-    const isLifted = await this.#executor.order({ tag: 'apply', release: name })
+    const isLifted = await this.#executor.dispatch({ tag: 'apply', release: name })
     const snapshot = await this.#snapshot()
-    const explanation = whyOf(snapshot, id)
+    const explanation = explainRelease(snapshot, id)
     const remaining = explanation.conditions.filter((condition) => !isLifted || condition.id !== 'quarantine')
     const why = { ...explanation, conditions: remaining }
-    const refusal = refusalOf(why, { tellsOnly: tellsOnly(snapshot, id), now: options.now })
+    const refusal = applyRefusal(why, { isNotifyOnly: isNotifyOnly(snapshot, id), now: options.now })
     if (refusal !== null) throw refusal
     await this.#queue.add(async () => {
-      const { remembered: persisted } = this.#executor
+      const { persisted } = this.#executor
       const applied = [...new Set([...persisted.applied, name])]
-      await this.#executor.remember({ ...persisted, applied })
+      await this.#executor.persist({ ...persisted, applied })
     })
-    await this.#operator.applied(name, options)
-    this.#controller.lookSoon()
-    return { release: name, waits: waitsFor(why, options) }
+    await this.#operator.recordApply(name, options)
+    this.#controller.scheduleReconcile()
+    return { release: name, waits: remainingWait(why, options) }
   }
 
   /**
    * Call after importing these releases (z32 ids) from a file. Cancels any download backoff for
    * them and reconciles before returning.
    */
-  async cameByFile(releases: readonly string[]): Promise<void> {
+  async onImported(releases: readonly string[]): Promise<void> {
     const { op } = this.#executor.state
     const isWaiting = op?.state === 'admitted' && op.tries > 0 && releases.includes(op.release)
-    if (isWaiting) await this.#executor.order({ tag: 'superseded', release: op.release })
-    this.#controller.lookSoon()
-    await this.#controller.fresh()
+    if (isWaiting) await this.#executor.dispatch({ tag: 'superseded', release: op.release })
+    this.#controller.scheduleReconcile()
+    await this.#controller.flush()
   }
 
   #resolveRelease(text: string): Bytes {
-    return releaseNamed(this.#parts.authority.believed, text)
+    return resolveRelease(this.#parts.authority.trustState, text)
   }
 
   #nowMs(): number {
     // Never earlier than the newest quorum-signed date (S47).
-    return Math.max(this.#ports.clock.wallMs(), signedDateMs(this.#parts.authority.believed))
+    return Math.max(this.#ports.clock.wallMs(), signedDateMs(this.#parts.authority.trustState))
   }
 
-  #moment(): Moment {
+  #moment(): AuthorityCheckInput {
     const { authority, pool, wire } = this.#parts
     return {
-      believed: authority.believed,
+      trustState: authority.trustState,
       pool,
       nowMs: this.#nowMs(),
       clockSkewMs: wire.clockSkewMs(),
@@ -299,40 +299,40 @@ export class Node extends Life {
   }
 
   /** Checks eras and release guards and, just before a handover, the operator's policy. */
-  #checkRelease(known: KnownRelease): Guarded {
-    const era = this.#eras.against(toName(known.id))
-    const result = era ?? judgeNow(this.#moment(), known, this.#guardContext(known.id))
+  #checkRelease(known: KnownRelease): GuardResult {
+    const era = this.#eras.checkRelease(toZ32(known.id))
+    const result = era ?? evaluateGuards(this.#moment(), known, this.#guardContext(known.id))
     const { op } = this.#executor.state
-    const isHandoverNext = op?.turn === 'go' && op.release === toName(known.id)
-    const blocker = isHandoverNext && result.tag === 'confirmed' ? this.#controller.wishAgainst(known.id) : null
+    const isHandoverNext = op?.turn === 'go' && op.release === toZ32(known.id)
+    const blocker = isHandoverNext && result.tag === 'confirmed' ? this.#controller.policyBlocker(known.id) : null
     if (blocker === null) return result
     return { tag: 'withhold', why: blocker.text, code: 'HELD' }
   }
 
-  async #snapshot(): Promise<Shown> {
+  async #snapshot(): Promise<NodeSnapshot> {
     const { machine, wire, pool } = this.#parts
-    const { state, remembered: persisted } = this.#executor
+    const { state, persisted } = this.#executor
     return {
       options: this.#options,
       moment: this.#moment(),
       state,
-      remembered: persisted,
-      words: this.#operator.words,
+      persisted,
+      overrides: this.#operator.overrides,
       unfit: [...this.#operator.unfit, ...this.#eras.unfit],
       eras: this.#eras.view,
       decision: this.#controller.decision,
       launcher: await machine.view(),
-      coming: this.#executor.coming,
-      lacks: this.#controller.lacks,
+      download: this.#executor.download,
+      shortfalls: this.#controller.shortfalls,
       wire,
       member: pool.seatOf(this.#options.pair.key) !== null,
-      doubled: pool.doubledSlots(),
+      slotClashes: pool.doubledSlots(),
       alarms: [...this.#events.alarms, ...this.#alarms.codes, ...this.#eras.codes]
     }
   }
 }
 
-const defaultApplyOptions: ApplyHow = { now: false, skipWindow: false }
+const defaultApplyOptions: ApplyOptions = { now: false, skipWindow: false }
 
 async function noText(): Promise<string> {
   return await Promise.resolve('')

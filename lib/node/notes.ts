@@ -8,8 +8,8 @@ import {
 import { emptyMemory } from '../rollout/decide/memory.ts'
 import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
 import { noEras } from '../rollout/eras/step.ts'
-import { noWords, type Words } from './operator/words.ts'
-import type { Checks, Remembered, Restart, ShadowFound } from './remembered.ts'
+import { noOverrides, type OperatorOverrides } from './operator/words.ts'
+import type { RehearsalRecord, PersistedState, RestartRecord, ShadowRecord } from './remembered.ts'
 
 /** A value that the journal stores as JSON text under a fixed key. */
 interface Note<T> {
@@ -33,12 +33,12 @@ function note<T>(key: string, format: json.Format<T>, absent: NoInfer<T>): Note<
 const releases = json.array(json.string)
 const verdict = json.oneOf('off', 'unavailable', 'pass', 'fail')
 
-const hold = json.object<NonNullable<Words['hold']>>({
+const hold = json.object<NonNullable<OperatorOverrides['hold']>>({
   untilMs: ['untilMs', json.nullable(json.number)],
   reason: ['reason', json.string]
 })
 
-const overrides = json.object<Words>({
+const overrides = json.object<OperatorOverrides>({
   hold: ['hold', json.withDefault(json.nullable(hold), null)],
   pinned: ['pinned', json.withDefault(json.nullable(json.string), null)],
   skipped: ['skipped', json.withDefault(releases, [])],
@@ -47,20 +47,20 @@ const overrides = json.object<Words>({
   labels: ['labels', json.withDefault(json.record(json.string), {})]
 })
 
-const checks = json.object<Checks>({
+const checks = json.object<RehearsalRecord>({
   release: ['release', json.string],
   shadow: ['shadow', verdict],
   phoneHome: ['phoneHome', verdict]
 })
 
-const shadowResult = json.object<ShadowFound>({
+const shadowResult = json.object<ShadowRecord>({
   release: ['release', json.string],
   resume: ['resume', json.number],
   result: ['result', json.oneOf('ok', 'fail', 'unable')],
   cause: ['cause', causeFormat]
 })
 
-const restart = json.object<Restart>({
+const restart = json.object<RestartRecord>({
   op: ['op', json.number],
   atMs: ['atMs', json.number],
   state: ['state', json.oneOf('running', 'failed', 'kept')],
@@ -69,9 +69,9 @@ const restart = json.object<Restart>({
 
 export const rolloutNote = note('rollout', rolloutMemoryFormat, emptyMemory)
 export const erasNote = note('eras', eraMemoryFormat, noEras)
-export const overridesNote = note('words', overrides, noWords)
+export const overridesNote = note('words', overrides, noOverrides)
 
-const stateNotes: { readonly [K in keyof Remembered]: Note<Remembered[K]> } = {
+const stateNotes: { readonly [K in keyof PersistedState]: Note<PersistedState[K]> } = {
   treatment: note('treatment', json.nullable(treatmentFormat), null),
   attempts: note('attempts', json.record(json.number), {}),
   cores: note('cores', releases, []),
@@ -82,7 +82,7 @@ const stateNotes: { readonly [K in keyof Remembered]: Note<Remembered[K]> } = {
 }
 
 /** Reads the notes that `changedNotes` produced. None of them authorizes anything. */
-export function readRemembered(notes: ReadonlyMap<string, string>): Remembered {
+export function readPersistedState(notes: ReadonlyMap<string, string>): PersistedState {
   return {
     treatment: stateNotes.treatment.read(notes),
     attempts: stateNotes.attempts.read(notes),
@@ -95,14 +95,14 @@ export function readRemembered(notes: ReadonlyMap<string, string>): Remembered {
 }
 
 /** The notes that changed, as key and text. */
-export function notesOf(
-  before: Remembered,
-  after: Remembered
+export function changedNotes(
+  before: PersistedState,
+  after: PersistedState
 ): readonly (readonly [string, string])[] {
-  const encode = <K extends keyof Remembered>(field: K, value: Remembered[K]) =>
+  const encode = <K extends keyof PersistedState>(field: K, value: PersistedState[K]) =>
     [stateNotes[field].key, stateNotes[field].encode(value)] as const
   // The type of `stateNotes` has exactly these keys.
-  const fields = Object.keys(stateNotes) as (keyof Remembered)[]
+  const fields = Object.keys(stateNotes) as (keyof PersistedState)[]
   return fields
     .filter((field) => before[field] !== after[field])
     .map((field) => encode(field, after[field]))

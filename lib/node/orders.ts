@@ -1,19 +1,19 @@
 import { mayRestart } from '../cutover/edges/again.ts'
-import { isAgain } from '../cutover/edges/op.ts'
+import { isControlRestart } from '../cutover/edges/op.ts'
 import type { Event } from '../cutover/events.ts'
-import type { State } from '../cutover/state.ts'
-import type { Act, Decision } from '../rollout/decide/decision.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { CutoverState } from '../cutover/state.ts'
+import type { RolloutAction, Decision } from '../rollout/decide/decision.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import { compareOrder } from '../trust/belief/order.ts'
-import { releaseOf } from '../trust/belief/settle.ts'
-import { fromName, toName } from '../trust/names.ts'
+import { findHeldRelease } from '../trust/belief/settle.ts'
+import { fromZ32, toZ32 } from '../trust/names.ts'
 import { refusals } from '../trust/views/permission.ts'
 
 /**
  * Translates a rollout decision into ordered events for the cutover state machine. Events that
  * would have no effect are omitted, since each would be logged at every reconcile.
  */
-export function ordersOf(decision: Decision, state: State, believed: Believed): readonly Event[] {
+export function cutoverEvents(decision: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
   // Nothing can be appended to an unusable journal.
   if (state.fault !== null) return floorEvents(state, believed)
   return [
@@ -25,9 +25,9 @@ export function ordersOf(decision: Decision, state: State, believed: Believed): 
 }
 
 /** Bars the previous version as a rollback target if it is now below a floor (S102). */
-function floorEvents(state: State, believed: Believed): readonly Event[] {
+function floorEvents(state: CutoverState, believed: TrustState): readonly Event[] {
   const prev = state.pointer?.prev?.release
-  const restrictions = prev === undefined ? null : refusals(believed, fromName(prev))
+  const restrictions = prev === undefined ? null : refusals(believed, fromZ32(prev))
   // A parked release would be stopped immediately.
   const isParked = prev !== undefined && state.parked.includes(prev)
   const isBelow = restrictions !== null && restrictions.floor !== null
@@ -39,13 +39,13 @@ function floorEvents(state: State, believed: Believed): readonly Event[] {
   return isKnown ? [] : [{ tag: 'floor', barred, dead }]
 }
 
-function haltEvents({ halted }: Decision, state: State, believed: Believed): readonly Event[] {
+function haltEvents({ halted }: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
   const events: Event[] = []
-  const names = halted.map((id) => toName(id))
+  const names = halted.map((id) => toZ32(id))
   for (const id of halted) {
-    const release = toName(id)
+    const release = toZ32(id)
     const why = refusals(believed, id).aborted.length > 0 ? 'aborted' : 'halted'
-    const isOp = state.op?.release === release && !isAgain(state.op)
+    const isOp = state.op?.release === release && !isControlRestart(state.op)
     const isQuarantined = state.quarantine.some(
       (entry) => entry.active && entry.why === 'fleet' && entry.release === release
     )
@@ -66,10 +66,10 @@ function haltEvents({ halted }: Decision, state: State, believed: Believed): rea
   return events
 }
 
-function completionEvents({ completed }: Decision, state: State, believed: Believed): readonly Event[] {
+function completionEvents({ completed }: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
   const events: Event[] = []
   for (const id of completed) {
-    const release = toName(id)
+    const release = toZ32(id)
     const isRunning = state.pointer?.release === release && state.lastGood !== release
     const mayRetry = state.quarantine.some(
       (entry) =>
@@ -82,7 +82,7 @@ function completionEvents({ completed }: Decision, state: State, believed: Belie
     if (isRunning || mayRetry) events.push({ tag: 'completed', release })
   }
   for (const release of supersededReleases(believed)) {
-    const isOp = state.op?.release === release && isBeforeHandover(state) && !isAgain(state.op)
+    const isOp = state.op?.release === release && isBeforeHandover(state) && !isControlRestart(state.op)
     const isPrevious = state.pointer?.release === release && state.pointer.prev !== null
     if (isOp || (isPrevious && state.gcAt === null)) events.push({ tag: 'superseded', release })
   }
@@ -90,25 +90,25 @@ function completionEvents({ completed }: Decision, state: State, believed: Belie
 }
 
 /** Releases that a newer one supersedes or fixes, each once. */
-function supersededReleases(believed: Believed): ReadonlySet<string> {
+function supersededReleases(believed: TrustState): ReadonlySet<string> {
   const names = new Set<string>()
   for (const { body } of believed.releases) {
     const ended = body.supersedes ?? body.fixes
-    const known = ended === null ? null : releaseOf(believed, ended)
-    if (known !== null && compareOrder(body, known.body) > 0) names.add(toName(known.id))
+    const known = ended === null ? null : findHeldRelease(believed, ended)
+    if (known !== null && compareOrder(body, known.body) > 0) names.add(toZ32(known.id))
   }
   return names
 }
 
-function actionEvents(act: Act, state: State, believed: Believed): readonly Event[] {
+function actionEvents(act: RolloutAction, state: CutoverState, believed: TrustState): readonly Event[] {
   switch (act.tag) {
     case 'wait':
       return []
     case 'fetch':
-      return fetchEvents(toName(act.release), state, believed)
+      return fetchEvents(toZ32(act.release), state, believed)
     case 'shadow':
     case 'upgrade': {
-      const release = toName(act.release)
+      const release = toZ32(act.release)
       const { op } = state
       const isReady = op?.release === release && op.state === 'waiting' && op.turn === 'no'
       // Blocked until the op's own deadline.
@@ -120,7 +120,7 @@ function actionEvents(act: Act, state: State, believed: Believed): readonly Even
     case 'restart':
       return mayRestart(state) ? [{ tag: 'restart' }] : []
     case 'undo': {
-      const release = toName(act.release)
+      const release = toZ32(act.release)
       const isKnown = state.undo?.release === release || state.pointer?.release !== release
       const isRollingBack = state.op?.state === 'back' || state.op?.state === 'stuck'
       return isKnown || isRollingBack ? [] : [{ tag: 'undo', release, atMs: act.atMs, why: act.why }]
@@ -130,11 +130,11 @@ function actionEvents(act: Act, state: State, believed: Believed): readonly Even
   }
 }
 
-function fetchEvents(release: string, state: State, believed: Believed): readonly Event[] {
+function fetchEvents(release: string, state: CutoverState, believed: TrustState): readonly Event[] {
   const { op, pointer, quarantine } = state
   if (pointer?.release === release || op?.release === release) return []
   if (op !== null && op.state !== 'stuck' && !isBeforeHandover(state)) return []
-  const known = releaseOf(believed, fromName(release))
+  const known = findHeldRelease(believed, fromZ32(release))
   if (known === null) return []
   const events: Event[] = []
   // The plan grants one retry after a first failure.
@@ -148,12 +148,12 @@ function fetchEvents(release: string, state: State, believed: Believed): readonl
 }
 
 /** Whether the current op has not yet proposed a pointer. */
-function isStoppable(state: State): boolean {
+function isStoppable(state: CutoverState): boolean {
   return isBeforeHandover(state) || (state.op?.state === 'cutover' && state.op.next === null)
 }
 
 /** Whether the current op has not yet begun its handover. */
-function isBeforeHandover({ op }: State): boolean {
+function isBeforeHandover({ op }: CutoverState): boolean {
   const later = ['cutover', 'trial', 'committed', 'back', 'stuck']
   return op !== null && !later.includes(op.state)
 }

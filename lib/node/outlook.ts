@@ -1,18 +1,18 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
-import type { Claim } from '../crowd/acts/types.ts'
+import type { WithholdingClaim } from '../crowd/acts/types.ts'
 import type { PoolView } from '../crowd/pool-view.ts'
 import { beaconAlarm, SearchTrigger } from '../replica/search-trigger.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import { fromName } from '../trust/names.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import { fromZ32 } from '../trust/names.ts'
 import { refusals } from '../trust/views/permission.ts'
-import type { NodeParts } from './ports.ts'
-import type { Teller } from './teller.ts'
+import type { NodeDeps } from './ports.ts'
+import type { EventPublisher } from './teller.ts'
 
-export interface OutlookParts {
+export interface AlarmMonitorDeps {
   readonly pool: Pick<PoolView, 'freshness' | 'claim' | 'attestations'>
-  readonly wire: Pick<NodeParts['wire'], 'search'>
-  readonly teller: Teller
+  readonly wire: Pick<NodeDeps['wire'], 'search'>
+  readonly events: EventPublisher
   readonly platform: string
 }
 
@@ -21,12 +21,12 @@ export interface OutlookParts {
  * an aborted release that cannot be rolled back. Widens the peer search while information is
  * missing (S37, S39, S40, S55).
  */
-export class Outlook {
-  readonly #deps: OutlookParts
+export class AlarmMonitor {
+  readonly #deps: AlarmMonitorDeps
   #active = new Map<Code, string>()
   readonly #search: SearchTrigger
 
-  constructor(deps: OutlookParts) {
+  constructor(deps: AlarmMonitorDeps) {
     this.#deps = deps
     this.#search = new SearchTrigger(deps.pool, deps.wire)
   }
@@ -36,8 +36,8 @@ export class Outlook {
     return [...this.#active.keys()]
   }
 
-  look(believed: Believed, nowMs: number, installed: InstalledReleases): void {
-    const { pool, teller: events } = this.#deps
+  update(believed: TrustState, nowMs: number, installed: InstalledReleases): void {
+    const { pool, events } = this.#deps
     const active = new Map<Code, string>()
     const beaconCode = beaconAlarm(pool, nowMs)
     const claim = pool.claim(nowMs)
@@ -46,14 +46,14 @@ export class Outlook {
     if (isStranded(believed, installed)) active.set('NOTHING_PERMITTED', strandedText)
     for (const text of this.#conflicts(believed, nowMs)) active.set('ATTEST_CONFLICT', text)
     for (const [code, text] of active) {
-      if (!this.#active.has(code)) events.tell('alarm', { code, text })
+      if (!this.#active.has(code)) events.publish('alarm', { code, text })
     }
-    for (const code of this.#active.keys()) if (!active.has(code)) events.tell('over', { code })
+    for (const code of this.#active.keys()) if (!active.has(code)) events.publish('over', { code })
     this.#active = active
     this.#search.update(nowMs)
   }
 
-  #conflicts({ releases }: Believed, nowMs: number): readonly string[] {
+  #conflicts({ releases }: TrustState, nowMs: number): readonly string[] {
     return releases.flatMap(({ id, body }) => {
       const index = body.artifacts.findIndex(
         ({ platform, component }) => platform === this.#deps.platform && component === ''
@@ -80,12 +80,12 @@ interface InstalledReleases {
 const strandedText = 'the running release was aborted and there is no version to roll back to'
 
 /** Whether the running release was aborted but must keep running for lack of a fallback (S97). */
-function isStranded(believed: Believed, { running, previous }: InstalledReleases): boolean {
-  if (running === null || refusals(believed, fromName(running)).aborted.length === 0) return false
-  return previous === null || refusals(believed, fromName(previous)).floor !== null
+function isStranded(believed: TrustState, { running, previous }: InstalledReleases): boolean {
+  if (running === null || refusals(believed, fromZ32(running)).aborted.length === 0) return false
+  return previous === null || refusals(believed, fromZ32(previous)).floor !== null
 }
 
-function describeClaim({ code, by, trustVersion }: Claim): string {
+function describeClaim({ code, by, trustVersion }: WithholdingClaim): string {
   const missing = code === 'TRUST_WITHHELD' ? `trust ${trustVersion}` : 'statements'
   return `no peer provides ${missing} announced by ${by.join(', ')}`
 }

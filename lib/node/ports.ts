@@ -1,18 +1,18 @@
 /** The dependencies and options of a `Node`. */
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import type { Authority } from '../authority/authority.ts'
-import type { Said } from '../authority/said.ts'
+import type { OwnEvidenceLog } from '../authority/said.ts'
 import type { Pool } from '../crowd/pool.ts'
 import type { Reason } from '../cutover/reasons.ts'
-import type { Store } from '../feed/store.ts'
-import type { Wire } from '../gossip/wire.ts'
-import type { Machine } from '../host/machine.ts'
+import type { ReleaseStore } from '../feed/store.ts'
+import type { GossipNetwork } from '../gossip/wire.ts'
+import type { Deployer } from '../host/machine.ts'
 import type { SourceBuilder } from '../host/source/builder.ts'
 import type { Window } from '../records/authority/policy.ts'
 import type { ZoneOffset } from '../rollout/decide/windows.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import type { EraPorts } from './eras/ports.ts'
-import type { Readings } from './readings.ts'
+import type { MetricHistory } from './readings.ts'
 
 /** Basic I/O, provided by the CLI or the simulator. */
 export interface NodePorts {
@@ -21,16 +21,16 @@ export interface NodePorts {
   readonly log: Log
 }
 
-export interface NodeParts {
+export interface NodeDeps {
   readonly authority: Authority
   readonly pool: Pool
-  readonly said: Said
+  readonly said: OwnEvidenceLog
   readonly machine: Pick<
-    Machine,
+    Deployer,
     'home' | 'recovered' | 'notes' | 'onEvent' | 'append' | 'note' | 'perform' | 'view'
   >
   readonly store: Pick<
-    Store,
+    ReleaseStore,
     | 'fetchTree'
     | 'fetchCore'
     | 'blocks'
@@ -54,13 +54,13 @@ export interface NodeParts {
   /** Verifies an installed tree. Returns a reason if it differs from the signed one. */
   readonly verify?: (release: string) => Promise<Reason | null>
   /** Metrics reported by the app. Without them this node contributes no measurements. */
-  readonly readings?: Readings
+  readonly readings?: MetricHistory
   /** Describes the requirements of a release that this host does not meet. */
   readonly unfitText?: (release: string) => Promise<string>
   /** Host support for eras. Without it the app is neither checked nor notified. */
   readonly eras?: EraPorts
   readonly wire: Pick<
-    Wire,
+    GossipNetwork,
     | 'publish'
     | 'onStream'
     | 'onChange'

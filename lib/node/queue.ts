@@ -5,7 +5,7 @@ import { SerialQueue } from '../base/queue.ts'
  * Runs tasks one at a time, in order. The first error stops the queue and is passed to `onFatal`,
  * because no step may follow one that could not be journaled.
  */
-export class Queue {
+export class FailStopQueue {
   readonly #queue = new SerialQueue()
   #closed = false
   #failure: { readonly error: unknown } | null = null

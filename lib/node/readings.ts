@@ -2,7 +2,7 @@ import { fromText, toText } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { HOUR } from '../base/units.ts'
-import type { Measured } from '../rollout/decide/input.ts'
+import type { MetricMeasurements } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import { bucketOf, rateBucketOf, Sketch } from '../rollout/gate/sketch.ts'
 import type { MetricSpec } from '../rollout/plan/extras.ts'
@@ -42,7 +42,7 @@ const maxReading = 2 ** 42
  * file so that the baseline survives a daemon restart. Only one bucket number per metric listed in
  * the policy leaves the node.
  */
-export class Readings {
+export class MetricHistory {
   readonly #disk: Disk
   readonly #log: Log
   readonly #path: string
@@ -56,14 +56,14 @@ export class Readings {
   }
 
   /** An unreadable file is logged and treated as empty. */
-  static async open(disk: Disk, log: Log, path: string): Promise<Readings> {
+  static async open(disk: Disk, log: Log, path: string): Promise<MetricHistory> {
     try {
       const bytes = await disk.read(path)
-      return new Readings(disk, log, { path, spans: bytes === null ? [] : decodeSpans(toText(bytes)) })
+      return new MetricHistory(disk, log, { path, spans: bytes === null ? [] : decodeSpans(toText(bytes)) })
     } catch (error) {
       if (!isOtaError(error)) throw error
       log('readings-unread', { path })
-      return new Readings(disk, log, { path, spans: [] })
+      return new MetricHistory(disk, log, { path, spans: [] })
     }
   }
 
@@ -99,7 +99,7 @@ export class Readings {
   measure(
     specs: readonly MetricSpec[],
     { running, sinceMs }: { readonly running: string; readonly sinceMs: number }
-  ): Measured | null {
+  ): MetricMeasurements | null {
     if (specs.length === 0) return null
     const earlier = this.#spans.filter(({ fromMs }) => fromMs < sinceMs)
     const baselineRelease = earlier.at(-1)?.release
@@ -129,7 +129,7 @@ export function measuredSinceMs({ runs }: RolloutMemory): number {
 }
 
 /** The number of this node's enrolments, published or not. */
-export function enrolments({ runs }: RolloutMemory): number {
+export function countEnrolments({ runs }: RolloutMemory): number {
   return Object.values(runs).reduce((all, { mine }) => all + mine.length, 0)
 }
 

@@ -4,9 +4,9 @@ import { OtaError } from '../base/errors.ts'
 import type { ConditionView, WhyView } from './views.ts'
 
 /** Context that the conditions alone do not provide. */
-export interface Standing {
+export interface ApplyContext {
   /** The node or the release has level `notify`, so nothing is installed. */
-  readonly tellsOnly: boolean
+  readonly isNotifyOnly: boolean
   /** `apply --now`, which also skips the rollout queue. */
   readonly now?: boolean
 }
@@ -15,7 +15,7 @@ export interface Standing {
  * The error for the first unmet condition that neither approval nor waiting resolves, or null.
  * Waiting for a turn, a bake, the gate or a window is not an error.
  */
-export function refusalOf(why: WhyView, context: Standing): OtaError | null {
+export function applyRefusal(why: WhyView, context: ApplyContext): OtaError | null {
   for (const condition of why.conditions) {
     if (condition.ok !== false) continue
     const code = refusalCode(condition, context)
@@ -32,7 +32,7 @@ const waivedConditions = {
 } as const satisfies Record<string, readonly string[]>
 
 /** Describes what an approved release still waits for; null if it starts once downloaded. */
-export function waitsFor(
+export function remainingWait(
   why: WhyView,
   options: { readonly now: boolean; readonly skipWindow: boolean }
 ): string | null {
@@ -56,8 +56,8 @@ function refusalError({ release, label }: WhyView, code: Code, text: string): Ot
 }
 
 /** A condition that can fail in several ways carries its own code. */
-function refusalCode({ id, code }: ConditionView, context: Standing): Code | null {
-  if (id === 'level') return context.tellsOnly ? 'HELD' : null
+function refusalCode({ id, code }: ConditionView, context: ApplyContext): Code | null {
+  if (id === 'level') return context.isNotifyOnly ? 'HELD' : null
   if (id === 'queue' && context.now === true) return null
   return code ?? codes[id] ?? null
 }

@@ -1,14 +1,14 @@
 /** The upgrade results that a node persists, and how each cutover step updates them. */
-import { isAgain } from '../cutover/edges/op.ts'
-import { whyOf, type Reason } from '../cutover/reasons.ts'
+import { isControlRestart } from '../cutover/edges/op.ts'
+import { quarantineKind, type Reason } from '../cutover/reasons.ts'
 import type { Report } from '../cutover/commands.ts'
 import type { Step } from '../cutover/edges/turn.ts'
 import type { Verdicts } from '../cutover/state.ts'
 import type { Cause } from '../records/evidence/evidence.ts'
-import type { Restarted } from '../rollout/decide/input.ts'
+import type { ControlRestart } from '../rollout/decide/input.ts'
 
 /** This node's result as a treated node in a rollout. */
-export interface Treatment {
+export interface TreatmentRecord {
   /** The z32 release id. */
   readonly release: string
   readonly resume: number
@@ -21,8 +21,8 @@ export interface Treatment {
 }
 
 /** State beyond the cutover state machine's own. Each field is stored as a journal note. */
-export interface Remembered {
-  readonly treatment: Treatment | null
+export interface PersistedState {
+  readonly treatment: TreatmentRecord | null
   /** Number of handovers for each of the last eight releases. */
   readonly attempts: Readonly<Record<string, number>>
   /** Releases whose cores are in the local store. */
@@ -30,20 +30,20 @@ export interface Remembered {
   /** Releases approved with `apply`. */
   readonly applied: readonly string[]
   /** Results of the last finished rehearsal. */
-  readonly checks: Checks | null
+  readonly checks: RehearsalRecord | null
   /** Result of the last shadow-only turn. */
-  readonly shadowed: ShadowFound | null
+  readonly shadowed: ShadowRecord | null
   /** The last control restart. */
-  readonly restarted: Restart | null
+  readonly restarted: RestartRecord | null
 }
 
 /** A control restart, identified by its op number. */
-export interface Restart extends Restarted {
+export interface RestartRecord extends ControlRestart {
   readonly op: number
 }
 
 /** A shadow result to be published as evidence. */
-export interface ShadowFound {
+export interface ShadowRecord {
   /** The z32 release id. */
   readonly release: string
   readonly resume: number
@@ -52,7 +52,7 @@ export interface ShadowFound {
 }
 
 /** Rehearsal results. `unavailable` means that the check could not run; it is not a pass. */
-export interface Checks extends Verdicts {
+export interface RehearsalRecord extends Verdicts {
   /** The z32 release id. */
   readonly release: string
 }
@@ -67,15 +67,15 @@ const attemptsKept = 8
  * report records its result.
  */
 export function afterStep(
-  before: Remembered,
+  before: PersistedState,
   { lines, commands, state }: Step,
   now: { readonly ms: number; readonly resumeOf: (release: string) => number }
-): Remembered {
+): PersistedState {
   let after = before
   for (const line of lines) {
     if (line.tag !== 'edge' || line.release === null) continue
     const { release, from } = line
-    if (isAgain({ release, from })) {
+    if (isControlRestart({ release, from })) {
       const running = { op: line.op, atMs: now.ms, state: 'running', cause: 'none' } as const
       if (line.edge === TRIAL) after = { ...after, restarted: running }
       continue
@@ -112,13 +112,13 @@ export function afterStep(
 
 /** Records an uncommitted control restart: `failed` if the app was at fault, otherwise `kept`. */
 function afterRestart(
-  before: Remembered,
+  before: PersistedState,
   { op, result, reason }: Report,
   nowMs: number
-): Remembered {
+): PersistedState {
   if (result === 'committed') return before
   const existing = before.restarted?.op === op ? before.restarted : null
-  const hasFailed = result === 'failed' && reason !== null && whyOf(reason) === 'own'
+  const hasFailed = result === 'failed' && reason !== null && quarantineKind(reason) === 'own'
   const atMs = existing?.atMs ?? nowMs
   if (hasFailed) {
     return { ...before, restarted: { op, atMs, state: 'failed', cause: evidenceCause(reason) } }
@@ -127,13 +127,13 @@ function afterRestart(
 }
 
 function afterReport(
-  before: Remembered,
+  before: PersistedState,
   { release, result, reason }: Report,
   now: { readonly ms: number; readonly resumeOf: (release: string) => number }
-): Remembered {
+): PersistedState {
   // A commit leaves the treatment running, and a shadow or block is not a treatment.
   if (result === 'committed' || result === 'shadowed' || result === 'blocked') return before
-  const isOwn = result === 'failed' && reason !== null && whyOf(reason) === 'own'
+  const isOwn = result === 'failed' && reason !== null && quarantineKind(reason) === 'own'
   const existing = before.treatment?.release === release ? before.treatment : null
   if (!isOwn) {
     if (existing === null) return before
@@ -153,18 +153,18 @@ function afterReport(
   }
 }
 
-function afterRehearsal(before: Remembered, { release, verdicts }: Report): Remembered {
+function afterRehearsal(before: PersistedState, { release, verdicts }: Report): PersistedState {
   return verdicts === null ? before : { ...before, checks: { release, ...verdicts } }
 }
 
 /** Records a shadow as passed, failed or unable to run. A cancelled one has no result. */
 function afterShadow(
-  before: Remembered,
+  before: PersistedState,
   { release, result, reason, verdicts }: Report,
   resumeOf: (release: string) => number
-): Remembered {
+): PersistedState {
   if (result !== 'shadowed' && result !== 'blocked') return before
-  const kind = reason === null ? null : whyOf(reason)
+  const kind = reason === null ? null : quarantineKind(reason)
   if (reason !== null && kind !== 'own' && kind !== 'host') return before
   const hasPassed = reason === null && result === 'shadowed' && verdicts?.shadow === 'pass'
   const outcome = kind === 'own' ? 'fail' : hasPassed ? 'ok' : 'unable'
@@ -173,16 +173,16 @@ function afterShadow(
 }
 
 /** Restores the earlier failure when a retry ends through no fault of the release. */
-function restoreFailure(existing: Treatment, reason: Report['reason']): Treatment {
+function restoreFailure(existing: TreatmentRecord, reason: Report['reason']): TreatmentRecord {
   if (existing.state === 'failed') return existing
   return { ...existing, state: 'failed', cause: reason === null ? 'taken-back' : evidenceCause(reason) }
 }
 
-function failedTries({ treatment }: Remembered, release: string): number {
+function failedTries({ treatment }: PersistedState, release: string): number {
   return treatment?.release === release ? treatment.tries : 0
 }
 
-function countAttempt(attempts: Remembered['attempts'], release: string): Remembered['attempts'] {
+function countAttempt(attempts: PersistedState['attempts'], release: string): PersistedState['attempts'] {
   const count = (attempts[release] ?? 0) + 1
   const others = Object.entries(attempts).filter(([name]) => name !== release)
   return Object.fromEntries([...others, [release, count] as const].slice(-attemptsKept))

@@ -1,13 +1,13 @@
 import { SECOND } from '../base/units.ts'
-import type { Hands } from './hands.ts'
+import type { CutoverExecutor } from './hands.ts'
 
 /** Polling is throttled because it measures the size of the app's state. */
 const pollIntervalMs = 30 * SECOND
 
-export interface RoomParts {
-  readonly hands: Pick<Hands, 'state' | 'step'>
+export interface DiskSpaceMonitorDeps {
+  readonly executor: Pick<CutoverExecutor, 'state' | 'step'>
   /** Describes the disk space shortfall for a release; empty if there is none. */
-  readonly roomText: (release: string) => Promise<string>
+  readonly describeShortfall: (release: string) => Promise<string>
 }
 
 /**
@@ -15,23 +15,23 @@ export interface RoomParts {
  * half an hour or more. A shortfall must have been observed first, so a release that fails despite
  * free space keeps its normal backoff.
  */
-export class Room {
-  readonly #deps: RoomParts
+export class DiskSpaceMonitor {
+  readonly #deps: DiskSpaceMonitorDeps
   #shortfalls: ReadonlyMap<string, string> = new Map()
   #lastPollMs = -Infinity
 
-  constructor(deps: RoomParts) {
+  constructor(deps: DiskSpaceMonitorDeps) {
     this.#deps = deps
   }
 
   /** Descriptions of the shortfalls, by release id. */
-  get lacks(): ReadonlyMap<string, string> {
+  get shortfalls(): ReadonlyMap<string, string> {
     return this.#shortfalls
   }
 
   /** Must run on the queue. */
-  async look(steadyMs: number): Promise<void> {
-    const { hands: executor, roomText: describeShortfall } = this.#deps
+  async poll(steadyMs: number): Promise<void> {
+    const { executor, describeShortfall } = this.#deps
     const waiting = executor.state.quarantine
       .filter(({ active, why, code }) => active && why === 'host' && code === 'disk')
       .map(({ release }) => release)

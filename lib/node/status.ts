@@ -1,36 +1,36 @@
 import { toHex } from '../base/bytes.ts'
 import { EXIT, type Code } from '../base/codes.ts'
 import { MINUTE } from '../base/units.ts'
-import { skewMs as aheadMsMax } from '../crowd/answers.ts'
+import { maxClockSkewMs as aheadMsMax } from '../crowd/answers.ts'
 import { wireVersions } from '../records/frames/standing.ts'
 import { isCrashLoop } from '../cutover/keepalive.ts'
-import { codeOf } from '../cutover/reasons.ts'
-import type { State } from '../cutover/state.ts'
+import { reasonCode } from '../cutover/reasons.ts'
+import type { CutoverState } from '../cutover/state.ts'
 import type { LauncherView } from '../host/launcher/config.ts'
-import { isClockOff, type Moment } from '../rollout/decide/against.ts'
+import { isClockOff, type AuthorityCheckInput } from '../rollout/decide/against.ts'
 import type { Decision } from '../rollout/decide/decision.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import { equalNumbers } from '../trust/belief/order.ts'
-import { expired, releaseOf } from '../trust/belief/settle.ts'
-import { fromName, toName } from '../trust/names.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import { conflictingReleases } from '../trust/belief/order.ts'
+import { isTrustExpired, findHeldRelease } from '../trust/belief/settle.ts'
+import { fromZ32, toZ32 } from '../trust/names.ts'
 import { refusals } from '../trust/views/permission.ts'
-import { assentView } from './assent/view.ts'
+import { approvalsView } from './assent/view.ts'
 import { queuedView } from './queued.ts'
-import type { Remembered } from './remembered.ts'
-import type { Shown } from './shown.ts'
+import type { PersistedState } from './remembered.ts'
+import type { NodeSnapshot } from './shown.ts'
 import type { AppView, FreshnessView, ReleaseView, RolloutStatus, StatusView } from './views.ts'
 
 /** Builds the result of `ota-node status`. */
-export function statusOf(snapshot: Shown): StatusView {
-  const { options, moment, state, remembered: persisted, decision, launcher, wire, words: overrides } = snapshot
-  const { believed } = moment
+export function buildStatus(snapshot: NodeSnapshot): StatusView {
+  const { options, moment, state, persisted, decision, launcher, wire, overrides } = snapshot
+  const { trustState } = moment
   const { op, pointer } = state
-  const release = (name: string | null | undefined) => releaseView(believed, name ?? null)
+  const release = (name: string | null | undefined) => releaseView(trustState, name ?? null)
   const alarms = alarmCodes(snapshot)
   return {
-    network: toName(options.network),
-    name: believed.trust?.body.name ?? null,
-    node: toName(options.pair.key),
+    network: toZ32(options.network),
+    name: trustState.trust?.body.name ?? null,
+    node: toZ32(options.pair.key),
     member: snapshot.member,
     state: op?.state ?? 'idle',
     channel: options.channel,
@@ -43,7 +43,7 @@ export function statusOf(snapshot: Shown): StatusView {
     running: release(pointer?.release),
     previous: release(pointer?.prev?.release),
     next: op?.release === pointer?.release ? null : release(op?.release),
-    fetch: snapshot.coming,
+    fetch: snapshot.download,
     gen: pointer?.gen ?? null,
     stateDigest: snapshot.stateDigest ?? null,
     wayBack: pointer?.prev?.back ?? null,
@@ -58,16 +58,16 @@ export function statusOf(snapshot: Shown): StatusView {
       .map(({ release: name, why, code, nextMs }) => ({
         release: name,
         why,
-        code: codeOf(code),
+        code: reasonCode(code),
         reason: code,
-        ...(snapshot.lacks.has(name) && { text: snapshot.lacks.get(name) ?? '' }),
+        ...(snapshot.shortfalls.has(name) && { text: snapshot.shortfalls.get(name) ?? '' }),
         retryMs: nextMs
       })),
     attempts: Object.entries(persisted.attempts).map(([name, count]) => ({
       release: name,
       count
     })),
-    trust: trustView(believed),
+    trust: trustView(trustState),
     freshness: freshnessView(moment),
     worst: mostSevere([...alarms, ...conditionCodes(snapshot)]),
     eras: snapshot.eras ?? [],
@@ -80,28 +80,28 @@ export function statusOf(snapshot: Shown): StatusView {
   }
 }
 
-function releaseView(believed: Believed, name: string | null): ReleaseView | null {
+function releaseView(believed: TrustState, name: string | null): ReleaseView | null {
   if (name === null) return null
-  const known = releaseOf(believed, fromName(name))
+  const known = findHeldRelease(believed, fromZ32(name))
   // The installed release may predate every retained statement.
   if (known === null) return { release: name, label: '', epoch: 0, seq: 0 }
   const { label, epoch, seq } = known.body
   return { release: name, label, epoch, seq }
 }
 
-function treatmentView({ treatment }: Remembered): StatusView['treatment'] {
+function treatmentView({ treatment }: PersistedState): StatusView['treatment'] {
   if (treatment === null) return null
   const { release, startedMs, state, tries } = treatment
   return { release, startedMs, state, tries }
 }
 
-function restartedView({ restarted }: Remembered): StatusView['restarted'] {
+function restartedView({ restarted }: PersistedState): StatusView['restarted'] {
   return restarted === null ? null : { atMs: restarted.atMs, state: restarted.state }
 }
 
 function appView(
   { slots, traffic, hold }: LauncherView,
-  state: State,
+  state: CutoverState,
   nowMs: number
 ): AppView | null {
   const slot = slots[state.live]
@@ -116,7 +116,7 @@ function appView(
 }
 
 /** The active process's health, from its latest probe, exit or start. */
-function appHealth({ slots, live }: State, nowMs: number): NonNullable<AppView['health']> {
+function appHealth({ slots, live }: CutoverState, nowMs: number): NonNullable<AppView['health']> {
   const slot = slots[live]
   const { status = 'down', exits = [] } = slot ?? {}
   if (isCrashLoop(exits) && nowMs - (exits.at(-1) ?? 0) < MINUTE) return 'failing'
@@ -125,11 +125,11 @@ function appHealth({ slots, live }: State, nowMs: number): NonNullable<AppView['
   return status === 'healthy' ? 'well' : 'starting'
 }
 
-function rolloutView(moment: Moment, { view }: Decision): RolloutStatus | null {
+function rolloutView(moment: AuthorityCheckInput, { view }: Decision): RolloutStatus | null {
   if (view.release === null) return null
   return {
-    release: toName(view.release),
-    label: releaseOf(moment.believed, view.release)?.body.label ?? '',
+    release: toZ32(view.release),
+    label: findHeldRelease(moment.trustState, view.release)?.body.label ?? '',
     phase: view.phase,
     stage: view.stage,
     stages: view.stages,
@@ -140,22 +140,22 @@ function rolloutView(moment: Moment, { view }: Decision): RolloutStatus | null {
     controls: view.controls,
     e: view.e,
     reasons: view.reasons,
-    ...assentView(moment, view.release)
+    ...approvalsView(moment, view.release)
   }
 }
 
-function trustView({ trust, fork }: Believed): StatusView['trust'] {
+function trustView({ trust, fork }: TrustState): StatusView['trust'] {
   if (trust === null) return null
   const { version, expiresMs } = trust.body
   return { version, expiresMs, forked: fork.length > 0 }
 }
 
 /** Without beacons, only the trust's expiry bounds freshness. */
-function freshnessView({ believed, pool, nowMs }: Moment): FreshnessView {
+function freshnessView({ trustState, pool, nowMs }: AuthorityCheckInput): FreshnessView {
   const fresh = pool.freshness(nowMs)
   const claim = pool.claim(nowMs)
   return {
-    state: expired(believed, nowMs) ? 'expired' : fresh.state,
+    state: isTrustExpired(trustState, nowMs) ? 'expired' : fresh.state,
     ageMs: fresh.state === 'none' ? null : fresh.ageMs,
     claim: claim && {
       code: claim.code,
@@ -166,13 +166,13 @@ function freshnessView({ believed, pool, nowMs }: Moment): FreshnessView {
   }
 }
 
-function alarmCodes({ moment, alarms, doubled: slotClashes }: Shown): readonly string[] {
-  const { believed, nowMs, clockSkewMs } = moment
+function alarmCodes({ moment, alarms, slotClashes }: NodeSnapshot): readonly string[] {
+  const { trustState, nowMs, clockSkewMs } = moment
   const codes = new Set(alarms)
-  if (believed.fork.length > 0) codes.add('TRUST_FORK')
-  if (expired(believed, nowMs)) codes.add('TRUST_EXPIRED')
-  if ((believed.trust?.body.protoLow ?? 0) > wireVersions.high) codes.add('PROTOCOL_RANGE')
-  if (believed.releases.some((known) => equalNumbers(believed, known).length > 0)) {
+  if (trustState.fork.length > 0) codes.add('TRUST_FORK')
+  if (isTrustExpired(trustState, nowMs)) codes.add('TRUST_EXPIRED')
+  if ((trustState.trust?.body.protoLow ?? 0) > wireVersions.high) codes.add('PROTOCOL_RANGE')
+  if (trustState.releases.some((known) => conflictingReleases(trustState, known).length > 0)) {
     codes.add('EQUIVOCATION')
   }
   if (slotClashes > 0) codes.add('SLOT_CLASH')
@@ -183,10 +183,10 @@ function alarmCodes({ moment, alarms, doubled: slotClashes }: Shown): readonly s
 }
 
 /** Codes of conditions that affect the exit status even without an alarm. */
-function conditionCodes({ moment, state, decision }: Shown): readonly Code[] {
-  const { believed, pool, nowMs } = moment
+function conditionCodes({ moment, state, decision }: NodeSnapshot): readonly Code[] {
+  const { trustState, pool, nowMs } = moment
   const codes: Code[] = []
-  if (believed.trust === null) codes.push('TRUST_UNSETTLED')
+  if (trustState.trust === null) codes.push('TRUST_UNSETTLED')
   const fresh = pool.freshness(nowMs).state
   if (fresh === 'stale') codes.push('STALE')
   if (fresh === 'frozen') codes.push('FROZEN')
@@ -199,14 +199,14 @@ function conditionCodes({ moment, state, decision }: Shown): readonly Code[] {
   if (state.held) codes.push('HELD')
   const hostFailures = state.quarantine.filter(({ active, why }) => active && why === 'host')
   for (const code of ['disk', 'denied'] as const) {
-    if (hostFailures.some((entry) => entry.code === code)) codes.push(codeOf(code))
+    if (hostFailures.some((entry) => entry.code === code)) codes.push(reasonCode(code))
   }
   const phase = decision?.view.phase
   if (phase === 'halted' || phase === 'pending-halt') codes.push('HALTED')
   const { release } = decision?.view ?? { release: null }
   const isOpen = phase !== 'completed' && phase !== 'ended' && phase !== 'none'
   if (release !== null && isOpen) {
-    const isPaused = refusals(believed, release).paused.length > 0
+    const isPaused = refusals(trustState, release).paused.length > 0
     if (isPaused || pool.brakes(toHex(release), nowMs).acts) codes.push('PAUSED')
   }
   return codes

@@ -5,7 +5,7 @@ import type { Log } from '../base/ports.ts'
 export type Listener = (event: string, facts: Facts) => void
 
 /** Publishes events to the log and to listeners, and remembers the alarms raised. */
-export class Teller {
+export class EventPublisher {
   readonly #log: Log
   readonly #alarms = new Set<Code>()
   readonly #listeners = new Set<Listener>()
@@ -19,7 +19,7 @@ export class Teller {
     return [...this.#alarms]
   }
 
-  tell(event: string, facts: Facts): void {
+  publish(event: string, facts: Facts): void {
     this.#log(event, facts)
     for (const listener of this.#listeners) listener(event, facts)
   }
@@ -27,7 +27,7 @@ export class Teller {
   /** Raises an alarm that stays active until the daemon restarts. */
   alarm(code: Code, text: string): void {
     this.#alarms.add(code)
-    this.tell('alarm', { code, text })
+    this.publish('alarm', { code, text })
   }
 
   onEvent(listener: Listener): () => void {

@@ -4,16 +4,16 @@ import { SECOND } from '../base/units.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import { copyTree } from '../artifact/neighbour.ts'
 import type { Event } from '../cutover/events.ts'
-import type { Progress } from '../feed/progress.ts'
-import type { Store } from '../feed/store.ts'
+import type { DownloadProgress } from '../feed/progress.ts'
+import type { ReleaseStore } from '../feed/store.ts'
 import type { LocalTree } from '../feed/ways/ways.ts'
-import type { Machine } from '../host/machine.ts'
+import type { Deployer } from '../host/machine.ts'
 import type { SourceBuilder } from '../host/source/builder.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { isReleaseName } from '../records/pointer.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
-import { toName } from '../trust/names.ts'
-import type { Guarded } from './guards.ts'
+import { toZ32 } from '../trust/names.ts'
+import type { GuardResult } from './guards.ts'
 import type { FetchView } from './views.ts'
 
 const progressIntervalMs = SECOND
@@ -28,27 +28,27 @@ const mismatchCodes = [
   'BAD_TREE'
 ] as const
 
-export interface TreesPorts {
+export interface ReleaseFetcherDeps {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
-  readonly store: Pick<Store, 'fetchTree' | 'fetchCore' | 'blocks' | 'rebuild' | 'drop'>
+  readonly store: Pick<ReleaseStore, 'fetchTree' | 'fetchCore' | 'blocks' | 'rebuild' | 'drop'>
   /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
-  readonly machine: Pick<Machine, 'home'>
+  readonly machine: Pick<Deployer, 'home'>
   /** Other homes on this host, whose trees are copied if they verify. */
   readonly homes: readonly string[]
   readonly emit: (event: Event) => void
   /** Publishes a node event. */
-  readonly tell: (event: string, facts: Facts) => void
+  readonly publish: (event: string, facts: Facts) => void
   /** Looks up a release and its artifact for this platform. */
   readonly find: (
     name: string
   ) => { readonly known: KnownRelease; readonly artifact: Artifact } | null
   /** This platform's artifacts of all known releases. */
-  readonly known: () => readonly Artifact[]
+  readonly knownArtifacts: () => readonly Artifact[]
   /** Evaluates whether a release may proceed. */
-  readonly judge: (name: string) => Guarded
+  readonly checkRelease: (name: string) => GuardResult
 }
 
 /** The release to fetch and the versions already on disk. */
@@ -61,14 +61,14 @@ interface FetchTarget {
 /**
  * Whether the release was halted or lost its quorum. A delay such as a brake keeps the download.
  */
-function isWithdrawn(result: Guarded): boolean {
+function isWithdrawn(result: GuardResult): boolean {
   return (
     result.tag === 'halted' || (result.tag === 'withhold' && result.code === 'THRESHOLD_NOT_MET')
   )
 }
 
 /** Votes and endorsements can take days, so downloading does not wait for them. */
-function mayDownload(result: Guarded): boolean {
+function mayDownload(result: GuardResult): boolean {
   if (result.tag === 'confirmed') return true
   return result.tag === 'withhold' && ['VOTE_NOT_MET', 'NOT_ENDORSED'].includes(result.code)
 }
@@ -77,8 +77,8 @@ function mayDownload(result: Guarded): boolean {
  * Downloads, copies or builds release trees, and rebuilds their cores for seeding. A seeding
  * failure never fails an upgrade.
  */
-export class Trees {
-  readonly #deps: TreesPorts
+export class ReleaseFetcher {
+  readonly #deps: ReleaseFetcherDeps
   readonly #stop = new AbortController()
   readonly #seeding = new Set<string>()
   readonly #opened: Promise<void>
@@ -86,7 +86,7 @@ export class Trees {
   #work: Promise<void>
   #download: FetchView | null = null
 
-  constructor(deps: TreesPorts) {
+  constructor(deps: ReleaseFetcherDeps) {
     this.#deps = deps
     this.#opened = new Promise((resolve) => {
       this.#open = resolve
@@ -95,7 +95,7 @@ export class Trees {
   }
 
   /** Progress of the current download, or null. */
-  get coming(): FetchView | null {
+  get download(): FetchView | null {
     return this.#download
   }
 
@@ -160,7 +160,7 @@ export class Trees {
     const found = this.#deps.find(release)
     // Recheck before unpacking (S19). The op is dropped without quarantine, so the release is
     // requested again once nothing blocks it.
-    if (found === null || !mayDownload(this.#deps.judge(release))) {
+    if (found === null || !mayDownload(this.#deps.checkRelease(release))) {
       this.#deps.emit({ tag: 'failed', op, reason: 'held' })
       return
     }
@@ -170,11 +170,11 @@ export class Trees {
     // Reuse a tree that is still on disk; `verify` hashes it again.
     if (!versions.includes(release)) await this.#obtainWithDeadline(op, release, { ...found, versions })
     // A fetch can take hours, during which the release may lose its quorum.
-    if (isWithdrawn(this.#deps.judge(release))) {
+    if (isWithdrawn(this.#deps.checkRelease(release))) {
       this.#deps.emit({ tag: 'failed', op, reason: 'held' })
       return
     }
-    this.#deps.log('fetched', { release: toName(found.known.id), op })
+    this.#deps.log('fetched', { release: toZ32(found.known.id), op })
     this.#deps.emit({ tag: 'fetched', op })
   }
 
@@ -200,7 +200,7 @@ export class Trees {
 
   /** Builds, copies or downloads the tree, after discarding any partial one left by a crash. */
   async #obtain(op: number, release: string, target: FetchTarget, signal: AbortSignal): Promise<void> {
-    const { store, machine, tell: publish } = this.#deps
+    const { store, machine, publish } = this.#deps
     const { home } = machine
     await home.discard(op)
     if (await this.#tryBuild(op, release, target, signal)) return
@@ -211,7 +211,7 @@ export class Trees {
       into: home.work(op),
       bases,
       reuse,
-      others: this.#deps.known(),
+      others: this.#deps.knownArtifacts(),
       signal,
       onProgress: this.#progressReporter(release),
       onAlarm: ({ code, text }) => publish('alarm', { code, text })
@@ -275,7 +275,7 @@ export class Trees {
   #reportMismatch(release: string, error: OtaError): OtaError {
     const { have = null, need = null } = error.facts
     const text = error.message
-    this.#deps.tell('alarm', { code: error.code, text, release, have, need })
+    this.#deps.publish('alarm', { code: error.code, text, release, have, need })
     return new OtaError('BUILD_MISMATCH', text, { cause: error })
   }
 
@@ -292,8 +292,8 @@ export class Trees {
     return { bases, reuse }
   }
 
-  #progressReporter(release: string): (progress: Progress) => void {
-    const { clock, tell: publish } = this.#deps
+  #progressReporter(release: string): (progress: DownloadProgress) => void {
+    const { clock, publish } = this.#deps
     let lastReportMs = -Infinity
     return (progress) => {
       const { route, bytes, bytesNeeded, rate, peers, msLeft } = progress

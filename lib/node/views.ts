@@ -168,7 +168,7 @@ export interface AppView {
 }
 
 /** Approvals other than signatures. Each is null if it does not apply. */
-export interface AssentView {
+export interface ApprovalsView {
   /** Results from the nodes that ran the release in a shadow. */
   readonly shadows: { readonly ok: number; readonly failed: number; readonly unable: number } | null
   /** Operator votes by weight. `of` is the total eligible weight. */
@@ -186,7 +186,7 @@ export interface AssentView {
   readonly endorsement: { readonly given: boolean; readonly text: string } | null
 }
 
-export interface RolloutStatus extends Partial<AssentView> {
+export interface RolloutStatus extends Partial<ApprovalsView> {
   readonly release: string
   readonly label: string
   readonly phase: string
@@ -220,7 +220,7 @@ export interface WhyView {
   readonly first: string | null
   readonly conditions: readonly ConditionView[]
   /** Null if the release or its rollout order is unknown. */
-  readonly place: PlaceView | null
+  readonly place: PositionView | null
   readonly nextAtMs: number | null
   /** A newer release queued behind this one. Omitted when a specific release was requested. */
   readonly queued?: QueuedView
@@ -234,7 +234,7 @@ export interface ConditionView extends Omit<Condition, 'id'> {
 }
 
 /** This node's position in a release's rollout order, with the data needed to verify it. */
-export interface PlaceView {
+export interface PositionView {
   /** Share of the fleet ahead of this node, in ppm. */
   readonly ppm: number
   /** The raw position: eight bytes in hex. */

@@ -1,34 +1,34 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { PPM, SECOND } from '../base/units.ts'
-import { placeOf } from '../crowd/draws.ts'
-import { codeOf } from '../cutover/reasons.ts'
+import { drawPosition } from '../crowd/draws.ts'
+import { reasonCode } from '../cutover/reasons.ts'
 import type { Op } from '../cutover/state.ts'
-import { standings, type AgainstId, type Answer } from '../rollout/decide/against.ts'
-import { judgedOf } from '../rollout/decide/facts.ts'
-import { waypoints } from '../rollout/decide/waypoints.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import { runAuthorityChecks, type AuthorityCheckId, type CheckOutcome } from '../rollout/decide/against.ts'
+import { releaseAuthorization } from '../rollout/decide/facts.ts'
+import { checkUpgradePath } from '../rollout/decide/waypoints.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import { releaseSeed } from '../trust/belief/drawers.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
 import { compareOrder } from '../trust/belief/order.ts'
-import { releaseOf } from '../trust/belief/settle.ts'
-import { fromName, toName } from '../trust/names.ts'
+import { findHeldRelease } from '../trust/belief/settle.ts'
+import { fromZ32, toZ32 } from '../trust/names.ts'
 import { drawProof } from '../trust/views/draw-proof.ts'
 import { queuedView, queueText } from './queued.ts'
-import type { Shown } from './shown.ts'
-import type { ConditionView, FetchView, PlaceView, WhyView } from './views.ts'
+import type { NodeSnapshot } from './shown.ts'
+import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
 
 /**
  * Builds the result of `ota-node why`, by default for the next release. For any other release, only
  * conditions independent of rollout progress are listed.
  */
-export function whyOf(snapshot: Shown, requested: Bytes | null): WhyView {
+export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null): WhyView {
   const { decision, state } = snapshot
-  const { believed } = snapshot.moment
+  const { trustState } = snapshot.moment
   const id = requested ?? decision?.about ?? null
-  if (decision === null || id === null) return explainNoRelease(believed)
-  const release = toName(id)
-  const known = releaseOf(believed, id)
+  if (decision === null || id === null) return explainNoRelease(trustState)
+  const release = toZ32(id)
+  const known = findHeldRelease(trustState, id)
   const label = known?.body.label ?? ''
   const isNext = decision.about !== null && equal(decision.about, id)
   const evaluated = isNext ? decision.conditions : staticConditions(snapshot, known)
@@ -54,13 +54,13 @@ export function whyOf(snapshot: Shown, requested: Bytes | null): WhyView {
   }
 }
 
-function hintFor(snapshot: Shown, first: ConditionView | null): Pick<WhyView, 'hint'> {
+function hintFor(snapshot: NodeSnapshot, first: ConditionView | null): Pick<WhyView, 'hint'> {
   if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
   return isWaitingWithoutPeers(snapshot, first) ? { hint: applyHint } : {}
 }
 
 /** A node without peers may wait for its turn forever. */
-function isWaitingWithoutPeers({ wire }: Shown, first: ConditionView | null): boolean {
+function isWaitingWithoutPeers({ wire }: NodeSnapshot, first: ConditionView | null): boolean {
   return wire.peers().length === 0 && first !== null && turnConditions.includes(first.id)
 }
 
@@ -79,13 +79,13 @@ const PROGRESS_TEXT: Readonly<Partial<Record<string, string>>> = {
   cutover: 'it is taking over'
 }
 
-function progressText({ state: { op } }: Shown, release: string): string | null {
+function progressText({ state: { op } }: NodeSnapshot, release: string): string | null {
   return op?.release === release ? (PROGRESS_TEXT[op.state] ?? null) : null
 }
 
 /** Adds an unmet `ready` condition while the release is being downloaded. */
 function withDownload(
-  { state: { op }, coming: download }: Shown,
+  { state: { op }, download }: NodeSnapshot,
   release: string,
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
@@ -106,7 +106,7 @@ function percentText(download: FetchView | null): string {
 
 /** Adds the error code or the disk space shortfall to the quarantine condition. */
 function withQuarantineDetails(
-  { lacks: shortfalls, state }: Shown,
+  { shortfalls, state }: NodeSnapshot,
   release: string,
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
@@ -122,7 +122,7 @@ function withQuarantineDetails(
 
 /** Explains a release blocked by a missing required check or by its downtime (edge 27). */
 function withBlockReason(
-  { state: { op } }: Shown,
+  { state: { op } }: NodeSnapshot,
   release: string,
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
@@ -152,7 +152,7 @@ function withDowntimeBlock(
   return conditions.map((item) => (item.id === 'window' ? { id: item.id, ok: false, text } : item))
 }
 
-function explainNoRelease(believed: Believed): WhyView {
+function explainNoRelease(believed: TrustState): WhyView {
   const hasTrust = believed.trust !== null
   const sentence = hasTrust ? 'there is no release' : 'waiting for the first trust of the network'
   const none = { release: null, label: '', first: null, conditions: [], place: null }
@@ -181,22 +181,22 @@ function seedOf(known: KnownRelease): Bytes | null {
  * This node's rollout position and its proof: the draw values determine the seed, and the seed and
  * node key determine the position.
  */
-function positionView({ moment, options }: Shown, known: KnownRelease): PlaceView | null {
+function positionView({ moment, options }: NodeSnapshot, known: KnownRelease): PositionView | null {
   const seed = seedOf(known)
   if (seed === null) return null
-  const u = placeOf(seed, options.pair.key)
-  const proof = drawProof(moment.believed, known)
+  const u = drawPosition(seed, options.pair.key)
+  const proof = drawProof(moment.trustState, known)
   return {
     ppm: Number((u * BigInt(PPM)) >> 64n),
     u: u.toString(16).padStart(16, '0'),
     seed: toHex(seed),
-    nodeKey: toName(options.pair.key),
+    nodeKey: toZ32(options.pair.key),
     proof:
       proof === null
         ? null
         : proof.named.map(({ label, key, value, index, path, root }) => ({
             label,
-            key: toName(key),
+            key: toZ32(key),
             value: toHex(value),
             index,
             path: path.map(toHex),
@@ -206,13 +206,13 @@ function positionView({ moment, options }: Shown, known: KnownRelease): PlaceVie
 }
 
 /** The conditions for a release other than the next one. */
-function staticConditions(snapshot: Shown, known: KnownRelease | null): readonly ConditionView[] {
+function staticConditions(snapshot: NodeSnapshot, known: KnownRelease | null): readonly ConditionView[] {
   if (known === null) return []
   const { moment, decision, options, state } = snapshot
   const halted = decision?.halted.some((other) => equal(other, known.id)) ?? false
   const context = { first: state.pointer === null, halted }
-  const results = standings(moment, judgedOf(moment.believed, known), context)
-  const condition = (id: AgainstId): ConditionView => ({ id, ...(results[id] satisfies Answer) })
+  const results = runAuthorityChecks(moment, releaseAuthorization(moment.trustState, known), context)
+  const condition = (id: AuthorityCheckId): ConditionView => ({ id, ...(results[id] satisfies CheckOutcome) })
   const offered = known.body.artifacts.map(({ platform }) => platform)
   const isOffered = offered.includes(options.platform)
   return [
@@ -237,22 +237,22 @@ function staticConditions(snapshot: Shown, known: KnownRelease | null): readonly
   ]
 }
 
-function queueCondition(snapshot: Shown, known: KnownRelease): ConditionView {
+function queueCondition(snapshot: NodeSnapshot, known: KnownRelease): ConditionView {
   const text = queueText(snapshot, known)
   return { id: 'queue', ok: text === null, text: text ?? 'not queued' }
 }
 
-function barrierConditions({ moment, state }: Shown, { body }: KnownRelease): readonly ConditionView[] {
-  const running = state.pointer === null ? null : fromName(state.pointer.release)
-  const results = waypoints({ believed: moment.believed, running }, body.policy)
+function barrierConditions({ moment, state }: NodeSnapshot, { body }: KnownRelease): readonly ConditionView[] {
+  const running = state.pointer === null ? null : fromZ32(state.pointer.release)
+  const results = checkUpgradePath({ trustState: moment.trustState, running }, body.policy)
   return [
     { id: 'barrier', ...results.barrier },
     { id: 'dead-end', ...results['dead-end'] }
   ]
 }
 
-function requirementsCondition({ unfit }: Shown, { id }: KnownRelease): ConditionView {
-  const name = toName(id)
+function requirementsCondition({ unfit }: NodeSnapshot, { id }: KnownRelease): ConditionView {
+  const name = toZ32(id)
   const found = unfit.find(({ release }) => release === name)
   return {
     id: 'requirements',
@@ -262,10 +262,10 @@ function requirementsCondition({ unfit }: Shown, { id }: KnownRelease): Conditio
 }
 
 function operatorConditions(
-  { state, words: overrides }: Shown,
+  { state, overrides }: NodeSnapshot,
   { id }: KnownRelease
 ): readonly ConditionView[] {
-  const name = toName(id)
+  const name = toZ32(id)
   const isSkipped = overrides.skipped.includes(name)
   const isPinned = overrides.pinned !== null && overrides.pinned !== name
   const holdText = state.held ? 'held here' : isSkipped ? 'skipped' : 'no hold'
@@ -276,19 +276,19 @@ function operatorConditions(
   ]
 }
 
-function orderCondition({ moment, state }: Shown, known: KnownRelease): ConditionView {
-  const running = state.pointer && releaseOf(moment.believed, fromName(state.pointer.release))
+function orderCondition({ moment, state }: NodeSnapshot, known: KnownRelease): ConditionView {
+  const running = state.pointer && findHeldRelease(moment.trustState, fromZ32(state.pointer.release))
   const isOlder = running ? compareOrder(known.body, running.body) < 0 : false
   return { id: 'order', ok: !isOlder, text: isOlder ? 'older than the running release' : 'not older' }
 }
 
-function quarantineCondition({ state }: Shown, { id }: KnownRelease): ConditionView {
-  const name = toName(id)
+function quarantineCondition({ state }: NodeSnapshot, { id }: KnownRelease): ConditionView {
+  const name = toZ32(id)
   const found = state.quarantine.find(({ active, release }) => active && release === name)
   const text = found === undefined ? 'not quarantined' : quarantineText(found)
   return { id: 'quarantine', ok: found === undefined, text }
 }
 
-function quarantineText({ why, code }: Shown['state']['quarantine'][number]): string {
-  return `quarantined: ${why}, ${codeOf(code)}`
+function quarantineText({ why, code }: NodeSnapshot['state']['quarantine'][number]): string {
+  return `quarantined: ${why}, ${reasonCode(code)}`
 }

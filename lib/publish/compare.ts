@@ -41,7 +41,7 @@ export function compareManifests(old: Manifest | null, now: Manifest): FileChang
 }
 
 /** Lists the values that differ. A missing value is shown as `none`. */
-export function differences(from: object, to: object): readonly Difference[] {
+export function diffDocuments(from: object, to: object): readonly Difference[] {
   const old = flatten(from)
   const now = flatten(to)
   const paths = [...new Set([...old.keys(), ...now.keys()])]

@@ -1,8 +1,8 @@
 /** The dependencies and directory layout shared by all publisher operations. */
-import type { Clock, Dice, Disk } from '../base/ports.ts'
+import type { Clock, Random, Disk } from '../base/ports.ts'
 
 /** All paths are absolute. */
-export interface Places {
+export interface PublisherPaths {
   /** Encrypted keys and their signing journals. */
   readonly keys: string
   /** Accepted statements (`trusted/`), pending statements and the join string. */
@@ -19,20 +19,20 @@ export interface Places {
   readonly drafts: string
 }
 
-export interface Desk {
+export interface PublisherContext {
   readonly disk: Disk
-  readonly dice: Dice
+  readonly random: Random
   readonly clock: Clock
-  readonly places: Places
+  readonly places: PublisherPaths
 }
 
 /** Layout with everything in one folder (`--home`). */
-export function placesIn(home: string): Places {
-  return placesAt(`${home}/keys`, home)
+export function pathsInHome(home: string): PublisherPaths {
+  return publisherPaths(`${home}/keys`, home)
 }
 
 /** Layout with keys stored apart from the state. */
-export function placesAt(keys: string, home: string): Places {
+export function publisherPaths(keys: string, home: string): PublisherPaths {
   return {
     keys,
     home,

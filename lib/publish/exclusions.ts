@@ -2,13 +2,13 @@
 import { applyExclusions } from '../artifact/exclude.ts'
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { toName } from '../trust/names.ts'
-import type { Desk } from './desk.ts'
+import { toZ32 } from '../trust/names.ts'
+import type { PublisherContext } from './desk.ts'
 import { packFolder, paramsFile, type Packed } from './pack.ts'
 
 /** `packFolder` without the paths that `.otaignore` and `patterns` match. */
 export async function packIncluded(
-  publisher: Desk,
+  publisher: PublisherContext,
   folder: string,
   platform: string,
   patterns: readonly string[]
@@ -24,8 +24,8 @@ export async function packIncluded(
 }
 
 /** Stores a tree's `--exclude` patterns for `commit`; an empty list removes the record. */
-export async function keepExclude(
-  publisher: Desk,
+export async function saveExcludePatterns(
+  publisher: PublisherContext,
   digest: Bytes,
   patterns: readonly string[] = []
 ): Promise<void> {
@@ -33,11 +33,11 @@ export async function keepExclude(
   else await publisher.disk.writeDurable(pathOf(publisher, digest), fromText(patterns.join('\0')))
 }
 
-export async function knownExclude(publisher: Desk, digest: Bytes): Promise<readonly string[]> {
+export async function loadExcludePatterns(publisher: PublisherContext, digest: Bytes): Promise<readonly string[]> {
   const bytes = await publisher.disk.read(pathOf(publisher, digest))
   return bytes === null ? [] : toText(bytes).split('\0')
 }
 
-function pathOf({ places }: Desk, digest: Bytes): string {
-  return `${places.packs}/${toName(digest)}.exclude`
+function pathOf({ places }: PublisherContext, digest: Bytes): string {
+  return `${places.packs}/${toZ32(digest)}.exclude`
 }

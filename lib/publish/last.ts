@@ -1,13 +1,13 @@
 /** Finds the release and artifact to compare a new release with. */
 import type { Artifact, Release } from '../records/authority/release.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
 import { admittedReleases, compareOrder } from '../trust/belief/order.ts'
-import type { Desk } from './desk.ts'
-import { knownManifest } from './pack.ts'
+import type { PublisherContext } from './desk.ts'
+import { cachedManifest } from './pack.ts'
 
 /** The same component for the same platform in another release. */
-export function lastArtifact(
+export function matchingArtifact(
   last: KnownRelease | null,
   { platform, component }: Artifact
 ): Artifact | null {
@@ -22,22 +22,22 @@ export function lastArtifact(
  * to releases that once had a quorum. Those with local files are preferred, since the highest
  * number may come from stolen keys.
  */
-export async function lastBefore(
-  publisher: Desk,
-  trustState: Believed,
+export async function previousRelease(
+  publisher: PublisherContext,
+  trustState: TrustState,
   release: Release
 ): Promise<KnownRelease | null> {
   const admitted = admittedReleases(trustState, release.channel)
   const [newest] = admitted.filter(({ body }) => compareOrder(body, release) < 0)
   if (newest !== undefined) return newest
   const formerlyAdmitted = [...trustState.held.values()]
-    .flatMap(({ any, settled }) => (any.tag === 'release' && settled ? [any.known] : []))
+    .flatMap(({ parsed, settled }) => (parsed.tag === 'release' && settled ? [parsed.known] : []))
     .filter(({ body }) => body.channel === release.channel && compareOrder(body, release) < 0)
     .toSorted((a, b) => compareOrder(b.body, a.body))
   for (const known of formerlyAdmitted) {
     const [artifact] = known.body.artifacts
     if (artifact === undefined) continue
-    if ((await knownManifest(publisher, artifact.treeDigest)) !== null) return known
+    if ((await cachedManifest(publisher, artifact.treeDigest)) !== null) return known
   }
   return formerlyAdmitted[0] ?? null
 }

@@ -1,7 +1,7 @@
 import { equal, fromHex, type Bytes } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
 import { KIB, MIB } from '../base/units.ts'
-import { packBytes } from '../artifact/encoder.ts'
+import { compress } from '../artifact/encoder.ts'
 import type { Manifest } from '../artifact/manifest.ts'
 
 /** A file that makes downloads unnecessarily large. */
@@ -56,7 +56,7 @@ async function isIncompressible(disk: Disk, file: string, size: number): Promise
     const at = Math.floor(((size - SAMPLE_BYTES) * i) / (SAMPLES - 1))
     const sample = await disk.readAt(file, at, SAMPLE_BYTES)
     raw += sample.byteLength
-    packed += (await packBytes(sample)).bytes.byteLength
+    packed += (await compress(sample)).bytes.byteLength
   }
   return packed * 100 > raw * 97
 }

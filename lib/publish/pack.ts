@@ -1,7 +1,7 @@
 /** Packs a folder into an artifact and caches its metadata for review and commit. */
 import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { packBytesHere } from '../artifact/encoder.ts'
+import { compressOnThisThread } from '../artifact/encoder.ts'
 import { decodeManifest, encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
 import { packTree, type Pack } from '../artifact/pack.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
@@ -9,8 +9,8 @@ import { decodeParams, keepParams } from '../records/ota-json/params.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
-import { fromName, toName, toShortName } from '../trust/names.ts'
-import type { Desk } from './desk.ts'
+import { fromZ32, toZ32, toShortZ32 } from '../trust/names.ts'
+import type { PublisherContext } from './desk.ts'
 import * as json from '../records/json-format.ts'
 
 /** An artifact and the folder it was packed from. */
@@ -35,12 +35,12 @@ const PLATFORM = /^[a-z0-9]+-[a-z0-9]+$/
  * `commit` builds the tree core from the folder, which must not change until then.
  */
 export async function packFolder(
-  publisher: Desk,
+  publisher: PublisherContext,
   folder: string,
   platform: string
 ): Promise<Packed> {
   checkPlatform(platform)
-  const pack = await packTree(publisher.disk, folder, platform, packBytesHere)
+  const pack = await packTree(publisher.disk, folder, platform, compressOnThisThread)
   const otaJson = await readOtaJson(publisher, folder)
   checkProgram(otaJson.start[0] ?? '', pack.manifest.entries)
   // Catch invalid parameters before they reach nodes.
@@ -76,13 +76,13 @@ function badStart(reason: string, hint: string): OtaError {
 }
 
 /** Remembers a packed folder, so that `review` can list files and `commit` can build the core. */
-export async function keepPack(
-  publisher: Desk,
+export async function cachePack(
+  publisher: PublisherContext,
   { artifact, folder }: PackFile,
   { manifest }: Pick<Pack, 'manifest'>
 ): Promise<void> {
   const { disk, places } = publisher
-  const base = `${places.packs}/${toName(artifact.treeDigest)}`
+  const base = `${places.packs}/${toZ32(artifact.treeDigest)}`
   await disk.makeFolder(places.packs, 0o700)
   await disk.writeDurable(`${base}.manifest`, encodeManifest(manifest, artifact.platform))
   await disk.writeDurable(`${base}.folder`, fromText(folder))
@@ -94,44 +94,44 @@ export async function keepPack(
 }
 
 /** Removes a tree's cached metadata. */
-export async function forgetPack({ disk, places }: Desk, digest: Bytes): Promise<void> {
+export async function removeCachedPack({ disk, places }: PublisherContext, digest: Bytes): Promise<void> {
   for (const end of ['manifest', 'folder', 'ota', 'params']) {
-    await disk.remove(`${places.packs}/${toName(digest)}.${end}`)
+    await disk.remove(`${places.packs}/${toZ32(digest)}.${end}`)
   }
 }
 
 /** Returns the cached manifest of a packed or reviewed tree, or null. */
-export async function knownManifest(publisher: Desk, digest: Bytes): Promise<Manifest | null> {
-  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toName(digest)}.manifest`)
+export async function cachedManifest(publisher: PublisherContext, digest: Bytes): Promise<Manifest | null> {
+  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.manifest`)
   if (bytes === null || !equal(treeDigest(bytes), digest)) return null
   return decodeManifest(bytes)
 }
 
 /** Returns the cached `ota.json`, verified against the manifest. */
-export async function knownOtaJson(publisher: Desk, digest: Bytes): Promise<OtaJson | null> {
+export async function cachedOtaJson(publisher: PublisherContext, digest: Bytes): Promise<OtaJson | null> {
   const bytes = await cachedFile(publisher, digest, { path: 'ota.json', end: 'ota' })
   return bytes === null ? null : decodeOtaJson(bytes)
 }
 
 /** Returns the cached `params.json`, or null. */
-export async function knownParams(publisher: Desk, digest: Bytes): Promise<Bytes | null> {
+export async function cachedParams(publisher: PublisherContext, digest: Bytes): Promise<Bytes | null> {
   return await cachedFile(publisher, digest, { path: paramsFile, end: 'params' })
 }
 
 async function cachedFile(
-  publisher: Desk,
+  publisher: PublisherContext,
   digest: Bytes,
   { path, end }: { readonly path: string; readonly end: string }
 ): Promise<Bytes | null> {
-  const manifest = await knownManifest(publisher, digest)
+  const manifest = await cachedManifest(publisher, digest)
   const entry = manifest?.entries.find((item) => item.path === path)
-  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toName(digest)}.${end}`)
+  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.${end}`)
   return bytes !== null && entry?.tag === 'file' && equal(hash([bytes]), entry.hash) ? bytes : null
 }
 
 /** The folder a tree was packed from on this machine; null if it never was. */
-export async function knownFolder(publisher: Desk, digest: Bytes): Promise<string | null> {
-  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toName(digest)}.folder`)
+export async function packedFolder(publisher: PublisherContext, digest: Bytes): Promise<string | null> {
+  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.folder`)
   return bytes === null ? null : toText(bytes)
 }
 
@@ -140,17 +140,17 @@ export async function knownFolder(publisher: Desk, digest: Bytes): Promise<strin
  * core key is not the one in the release.
  */
 export async function matchBuild(
-  publisher: Desk,
+  publisher: PublisherContext,
   { folder, name }: { readonly folder: string; readonly name: string },
   artifact: Artifact
 ): Promise<Pack> {
-  const pack = await packTree(publisher.disk, folder, artifact.platform, packBytesHere)
+  const pack = await packTree(publisher.disk, folder, artifact.platform, compressOnThisThread)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
-    const have = toShortName(pack.treeDigest)
-    const need = toShortName(artifact.treeDigest)
+    const have = toShortZ32(pack.treeDigest)
+    const need = toShortZ32(artifact.treeDigest)
     throw new OtaError('BUILD_MISMATCH', `digest of ${name} is ${have}, the release has ${need}`, {
       hint: 'do not sign: build the same source again, or ask the drafter what differs',
-      facts: { have: toName(pack.treeDigest), need: toName(artifact.treeDigest) }
+      facts: { have: toZ32(pack.treeDigest), need: toZ32(artifact.treeDigest) }
     })
   }
   if (!equal(pack.core.key, artifact.tree.key)) {
@@ -162,7 +162,7 @@ export async function matchBuild(
 }
 
 /** Reads and validates `ota.json` as a node would. */
-export async function readOtaJson(publisher: Desk, folder: string): Promise<OtaJson> {
+export async function readOtaJson(publisher: PublisherContext, folder: string): Promise<OtaJson> {
   const path = `${folder}/ota.json`
   // A symlink would be followed here but hidden from review.
   if ((await publisher.disk.stat(path))?.type === 'link') {
@@ -178,12 +178,12 @@ export async function readOtaJson(publisher: Desk, folder: string): Promise<OtaJ
 }
 
 /** Returns null unless `params.json` is a regular file. */
-export async function readParams(publisher: Desk, folder: string): Promise<Bytes | null> {
+export async function readParams(publisher: PublisherContext, folder: string): Promise<Bytes | null> {
   const path = `${folder}/${paramsFile}`
   return (await publisher.disk.stat(path))?.type === 'file' ? await publisher.disk.read(path) : null
 }
 
-const z32 = json.converted(json.string, (name) => fromName(name), toName)
+const z32 = json.converted(json.string, (name) => fromZ32(name), toZ32)
 
 const coreFormat = json.object<CoreRef>({
   key: ['key', z32],

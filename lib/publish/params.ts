@@ -12,12 +12,12 @@ import {
   showParam
 } from '../records/ota-json/params.ts'
 import type { OtaJson, ParamValues, Restart } from '../records/ota-json/types.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import { toShortName } from '../trust/names.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import { toShortZ32 } from '../trust/names.ts'
 import { compareManifests, type Difference } from './compare.ts'
-import type { Desk } from './desk.ts'
-import { knownManifest, knownOtaJson, paramsFile } from './pack.ts'
-import { lastArtifact, lastBefore } from './last.ts'
+import type { PublisherContext } from './desk.ts'
+import { cachedManifest, cachedOtaJson, paramsFile } from './pack.ts'
+import { matchingArtifact, previousRelease } from './last.ts'
 
 export interface ParamsReview {
   /** False if the tree has no values: existing nodes keep theirs and new nodes use defaults. */
@@ -30,18 +30,18 @@ export interface ParamsReview {
 }
 
 /** A tree's `ota.json` and raw `params.json`. */
-export interface ParamsIn {
+export interface TreeParams {
   readonly otaJson: OtaJson
   readonly bytes: Bytes | null
 }
 
 /** Throws `BAD_TREE` if a value violates the tree's schema. */
-function valuesIn({ otaJson: { params }, bytes }: ParamsIn): ParamValues {
+function valuesIn({ otaJson: { params }, bytes }: TreeParams): ParamValues {
   return bytes === null ? keepParams(null, params) : decodeParams(bytes, params)
 }
 
 /** Null where the app takes no parameters. */
-export function reviewParams(last: ParamsIn | null, now: ParamsIn): ParamsReview | null {
+export function reviewParams(last: TreeParams | null, now: TreeParams): ParamsReview | null {
   const { params } = now.otaJson
   if (params.size === 0) return null
   const before = last === null ? new Map<string, never>() : valuesIn(last)
@@ -64,13 +64,13 @@ export function reviewParams(last: ParamsIn | null, now: ParamsIn): ParamsReview
  * to compare.
  */
 export async function checkParamsOnly(
-  publisher: Desk,
-  trustState: Believed,
+  publisher: PublisherContext,
+  trustState: TrustState,
   release: Release
 ): Promise<boolean> {
-  const last = await lastBefore(publisher, trustState, release)
+  const last = await previousRelease(publisher, trustState, release)
   for (const artifact of release.artifacts) {
-    const before = lastArtifact(last, artifact)
+    const before = matchingArtifact(last, artifact)
     const old = before === null ? null : await treeOf(publisher, before.treeDigest)
     const now = await treeOf(publisher, artifact.treeDigest)
     if (last === null || old === null || now === null) return false
@@ -80,7 +80,7 @@ export async function checkParamsOnly(
     }
     const other = changedCodeFile(old, now)
     if (other === null) continue
-    const text = `--kind params: "${other}" is not as in release ${toShortName(last.id)}`
+    const text = `--kind params: "${other}" is not as in release ${toShortZ32(last.id)}`
     throw new OtaError('USAGE', text, { hint: 'propose it as --kind code' })
   }
   return true
@@ -91,10 +91,10 @@ interface Tree {
   readonly otaJson: OtaJson
 }
 
-async function treeOf(publisher: Desk, digest: Bytes): Promise<Tree | null> {
+async function treeOf(publisher: PublisherContext, digest: Bytes): Promise<Tree | null> {
   const [manifest, otaJson] = [
-    await knownManifest(publisher, digest),
-    await knownOtaJson(publisher, digest)
+    await cachedManifest(publisher, digest),
+    await cachedOtaJson(publisher, digest)
   ]
   return manifest === null || otaJson === null ? null : { manifest, otaJson }
 }

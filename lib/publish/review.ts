@@ -8,31 +8,31 @@ import type { Policy } from '../records/authority/policy.ts'
 import type { Artifact, Release } from '../records/authority/release.ts'
 import { ROLE } from '../records/authority/roles.ts'
 import type { Trust } from '../records/authority/trust.ts'
-import { stateFaults } from '../records/ota-json/change.ts'
+import { stateIncompatibilities } from '../records/ota-json/change.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import type { Recipe } from '../records/recipe.ts'
 import { defaultPolicy } from '../rollout/plan/defaults.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
-import { membersOf } from '../trust/belief/quorum.ts'
-import { compareManifests, differences, type Difference, type FileChanges } from './compare.ts'
-import type { Desk } from './desk.ts'
-import { keepExclude } from './exclusions.ts'
-import { lastArtifact, lastBefore } from './last.ts'
+import { roleMembers } from '../trust/belief/quorum.ts'
+import { compareManifests, diffDocuments, type Difference, type FileChanges } from './compare.ts'
+import type { PublisherContext } from './desk.ts'
+import { saveExcludePatterns } from './exclusions.ts'
+import { matchingArtifact, previousRelease } from './last.ts'
 import {
-  keepPack,
-  knownFolder,
-  knownManifest,
-  knownOtaJson,
-  knownParams,
+  cachePack,
+  packedFolder,
+  cachedManifest,
+  cachedOtaJson,
+  cachedParams,
   matchBuild,
   readOtaJson,
   readParams
 } from './pack.ts'
-import { reviewParams, type ParamsIn, type ParamsReview } from './params.ts'
-import { knownRecipe } from './source.ts'
-import { spelled } from './spelled.ts'
-import { downloadsOf, type Downloads } from './patches/downloads.ts'
+import { reviewParams, type TreeParams, type ParamsReview } from './params.ts'
+import { cachedRecipe } from './source.ts'
+import { expandPolicy } from './spelled.ts'
+import { readDownloadSizes, type Downloads } from './patches/downloads.ts'
 import { findSecrets, type SuspectedSecret } from './secrets.ts'
 
 /** Locally available information about one artifact. */
@@ -87,7 +87,7 @@ export interface OwnBuild {
 }
 
 export interface ReviewOptions {
-  readonly believed: Believed | null
+  readonly trustState: TrustState | null
   /** Null if the trust is unknown. */
   readonly trust: Trust | null
   readonly builds: readonly OwnBuild[]
@@ -102,12 +102,12 @@ export interface ReviewOptions {
  * different digest or core key, and `USAGE` if the release lacks its platform.
  */
 export async function reviewRelease(
-  publisher: Desk,
+  publisher: PublisherContext,
   release: Release,
   options: ReviewOptions
 ): Promise<ReleaseReview> {
-  const { believed: trustState, trust } = options
-  const last = trustState === null ? null : await lastBefore(publisher, trustState, release)
+  const { trustState, trust } = options
+  const last = trustState === null ? null : await previousRelease(publisher, trustState, release)
   const builds = new Map<Artifact, OwnBuild>()
   for (const build of options.builds) {
     const artifact = artifactFor(release, build, options.here)
@@ -121,17 +121,17 @@ export async function reviewRelease(
     const build = builds.get(artifact) ?? null
     const { remember } = options
     artifacts.push(
-      await reviewArtifact(publisher, artifact, { last, build, remember, believed: trustState })
+      await reviewArtifact(publisher, artifact, { last, build, remember, trustState })
     )
   }
   return {
     release,
     last,
-    recipe: release.source === null ? null : await knownRecipe(publisher, release.source),
+    recipe: release.source === null ? null : await cachedRecipe(publisher, release.source),
     artifacts,
-    policy: differences(
-      spelled(last?.body.policy ?? baselinePolicy(release.policy)),
-      spelled(release.policy)
+    policy: diffDocuments(
+      expandPolicy(last?.body.policy ?? baselinePolicy(release.policy)),
+      expandPolicy(release.policy)
     ),
     attest: trust === null ? null : attestsNeeded(release, trust),
     isSteerable: release.drawers.length === 0,
@@ -140,7 +140,7 @@ export async function reviewRelease(
 }
 
 /** Lists the hook commands that nodes will run. */
-export function hooksOf(otaJson: OtaJson): readonly string[] {
+export function listHooks(otaJson: OtaJson): readonly string[] {
   const { migrate, check, shadow, health, state, responsibility } = otaJson
   const hooks: [string, readonly string[] | null][] = [
     ['migrate', migrate?.run ?? null],
@@ -174,7 +174,7 @@ function attestsNeeded({ policy }: Release, trust: Trust): number {
 }
 
 function drawersOf({ drawers }: Release, trust: Trust | null): readonly string[] {
-  const listed = trust === null ? [] : membersOf(trust, 'draw')
+  const listed = trust === null ? [] : roleMembers(trust, 'draw')
   return drawers.map((key) => {
     const member = listed.find((drawer) => equal(drawer.key, key))
     return member?.label ?? '?'
@@ -185,27 +185,27 @@ interface ArtifactReviewOptions {
   readonly last: KnownRelease | null
   readonly build: OwnBuild | null
   readonly remember: boolean
-  readonly believed: Believed | null
+  readonly trustState: TrustState | null
 }
 
 async function reviewArtifact(
-  publisher: Desk,
+  publisher: PublisherContext,
   artifact: Artifact,
-  { last, build, remember, believed: trustState }: ArtifactReviewOptions
+  { last, build, remember, trustState }: ArtifactReviewOptions
 ): Promise<ArtifactReview> {
   const pack = build === null ? null : await packBuild(publisher, build, artifact, remember)
-  const manifest = pack?.manifest ?? (await knownManifest(publisher, artifact.treeDigest))
+  const manifest = pack?.manifest ?? (await cachedManifest(publisher, artifact.treeDigest))
   const otaJson = await otaJsonIn(publisher, artifact, build)
-  const before = lastArtifact(last, artifact)
-  const old = before === null ? null : await knownManifest(publisher, before.treeDigest)
+  const before = matchingArtifact(last, artifact)
+  const old = before === null ? null : await cachedManifest(publisher, before.treeDigest)
   // Without the old manifest, every file appears to be new.
   const isUncompared = manifest !== null && before !== null && old === null
-  const oldJson = before === null ? null : await knownOtaJson(publisher, before.treeDigest)
+  const oldJson = before === null ? null : await cachedOtaJson(publisher, before.treeDigest)
   const bytes = await (build === null
-    ? knownParams(publisher, artifact.treeDigest)
+    ? cachedParams(publisher, artifact.treeDigest)
     : readParams(publisher, build.folder))
-  const oldBytes = before === null ? null : await knownParams(publisher, before.treeDigest)
-  const lastParams: ParamsIn | null = oldJson && { otaJson: oldJson, bytes: oldBytes }
+  const oldBytes = before === null ? null : await cachedParams(publisher, before.treeDigest)
+  const lastParams: TreeParams | null = oldJson && { otaJson: oldJson, bytes: oldBytes }
   return {
     artifact,
     secrets: await secretsIn(publisher, artifact, manifest, build),
@@ -213,15 +213,15 @@ async function reviewArtifact(
     files: manifest === null ? null : compareManifests(old, manifest),
     isUncompared,
     otaJson,
-    changes: otaJson === null || oldJson === null ? [] : differences(oldJson, otaJson),
+    changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
     params: otaJson && reviewParams(lastParams, { otaJson, bytes }),
     stateFaults: otaJson === null || oldJson === null ? [] : faultsBetween(oldJson, otaJson),
-    downloads: await downloadsOf(publisher, artifact, trustState)
+    downloads: await readDownloadSizes(publisher, artifact, trustState)
   }
 }
 
 async function packBuild(
-  publisher: Desk,
+  publisher: PublisherContext,
   build: OwnBuild,
   artifact: Artifact,
   remember: boolean
@@ -229,34 +229,34 @@ async function packBuild(
   const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
   const pack = await matchBuild({ ...publisher, disk }, build, artifact)
   if (remember) {
-    await keepPack(publisher, { artifact, folder: build.folder }, pack)
-    await keepExclude(publisher, artifact.treeDigest, build.exclude)
+    await cachePack(publisher, { artifact, folder: build.folder }, pack)
+    await saveExcludePatterns(publisher, artifact.treeDigest, build.exclude)
   }
   return pack
 }
 
 async function secretsIn(
-  publisher: Desk,
+  publisher: PublisherContext,
   { treeDigest }: Artifact,
   manifest: Manifest | null,
   build: OwnBuild | null
 ): Promise<ArtifactReview['secrets']> {
   if (manifest === null) return null
-  const folder = build?.folder ?? (await knownFolder(publisher, treeDigest))
+  const folder = build?.folder ?? (await packedFolder(publisher, treeDigest))
   return await findSecrets(publisher.disk, folder, manifest)
 }
 
 function faultsBetween({ state }: OtaJson, next: OtaJson): readonly string[] {
-  return stateFaults({ schema: state.schema, rules: state }, next.state)
+  return stateIncompatibilities({ schema: state.schema, rules: state }, next.state)
 }
 
 /** Prefers the local build, which may not be cached. */
 async function otaJsonIn(
-  publisher: Desk,
+  publisher: PublisherContext,
   artifact: Artifact,
   build: OwnBuild | null
 ): Promise<OtaJson | null> {
-  if (build === null) return await knownOtaJson(publisher, artifact.treeDigest)
+  if (build === null) return await cachedOtaJson(publisher, artifact.treeDigest)
   return await readOtaJson(publisher, build.folder)
 }
 

@@ -6,21 +6,21 @@ import { ROLE, type Member } from '../records/authority/roles.ts'
 import { encodeStatement, type Entry } from '../records/authority/statement.ts'
 import type { Trust } from '../records/authority/trust.ts'
 import { buildAnchor, drawValues, proofAt } from '../trust/draw.ts'
-import { toName } from '../trust/names.ts'
-import type { Desk } from './desk.ts'
-import { journalSignature, placesOf } from './papers/journal.ts'
+import { toZ32 } from '../trust/names.ts'
+import type { PublisherContext } from './desk.ts'
+import { journalSignature, signingSlots } from './papers/journal.ts'
 import type { KeyInfo } from './papers/key-codec.ts'
 import { listKeys, type SigningKey } from './papers/keyfile.ts'
-import { nameOf, type Draft } from './papers/request.ts'
-import { partsOf } from './tally.ts'
+import { draftName, type Draft } from './papers/request.ts'
+import { eligibleSigners } from './tally.ts'
 
 /**
  * Returns the eligible local keys, optionally limited to `label`. An unlisted key may sign a
  * release if it is the only candidate; the signature counts once a trust lists it. Throws `USAGE`
  * for an unknown label and `BAD_KEY` if no key is eligible.
  */
-export async function keysFor(
-  publisher: Desk,
+export async function selectSigningKeys(
+  publisher: PublisherContext,
   draft: Draft,
   options: { readonly trust: Trust | null; readonly label: string | null }
 ): Promise<readonly KeyInfo[]> {
@@ -32,18 +32,18 @@ export async function keysFor(
       options.label === null ? 'there is no key here' : `there is no key "${options.label}"`
     throw new OtaError('USAGE', what, { hint: 'see: ota-publish keys list' })
   }
-  const signers = partsOf(draft, options.trust)
+  const signers = eligibleSigners(draft, options.trust)
   // Eligibility is unknown without the trust, and an extra signature is harmless.
   if (signers.length === 0) return onlyOne(named)
-  const eligible = named.filter((key) => hasPart(draft, options.trust, key.key))
+  const eligible = named.filter((key) => isEligibleSigner(draft, options.trust, key.key))
   if (eligible.length > 0) return eligible
   if (draft.body.tag === 'release' && named.length === 1) return named
   throw ineligibleKeyError(draft, signers, options.label)
 }
 
 /** Whether a key counts on `draft` under `trust`, or is a drawer it names. */
-export function hasPart(draft: Draft, trust: Trust | null, key: Bytes): boolean {
-  const isListed = partsOf(draft, trust).some((member) => equal(member.key, key))
+export function isEligibleSigner(draft: Draft, trust: Trust | null, key: Bytes): boolean {
+  const isListed = eligibleSigners(draft, trust).some((member) => equal(member.key, key))
   return isListed || isNamedDrawer(draft, key)
 }
 
@@ -58,12 +58,12 @@ export function isNamedDrawer({ body }: Draft, key: Bytes): boolean {
  * references, if known.
  */
 export async function signDraft(
-  publisher: Desk,
+  publisher: PublisherContext,
   draft: Draft,
   { key, trust: named }: { readonly key: SigningKey; readonly trust: Trust | null }
 ): Promise<Entry> {
   const proof = proofFor(draft, key, named)
-  const places = placesOf(draft.network, draft.body)
+  const places = signingSlots(draft.network, draft.body)
   await journalSignature(publisher, key.label, { id: draft.id, places })
   if (draft.body.tag === 'trust') await saveTrustDraft(publisher, draft)
   const signature = await key.sign(draft.statement.canonical)
@@ -71,12 +71,12 @@ export async function signDraft(
 }
 
 /** Reads a locally signed trust, which provides labels while offline. */
-export async function readTrustDraft(publisher: Desk, id: Bytes): Promise<Bytes | null> {
-  return await publisher.disk.read(`${publisher.places.drafts}/${toName(id)}`)
+export async function readTrustDraft(publisher: PublisherContext, id: Bytes): Promise<Bytes | null> {
+  return await publisher.disk.read(`${publisher.places.drafts}/${toZ32(id)}`)
 }
 
 /** Lists locally signed trusts of all networks. */
-export async function listTrustDrafts(publisher: Desk): Promise<readonly Bytes[]> {
+export async function listTrustDrafts(publisher: PublisherContext): Promise<readonly Bytes[]> {
   const found: Bytes[] = []
   for (const name of await publisher.disk.list(publisher.places.drafts)) {
     const bytes = await publisher.disk.read(`${publisher.places.drafts}/${name}`)
@@ -86,10 +86,10 @@ export async function listTrustDrafts(publisher: Desk): Promise<readonly Bytes[]
   return found
 }
 
-async function saveTrustDraft(publisher: Desk, draft: Draft): Promise<void> {
+async function saveTrustDraft(publisher: PublisherContext, draft: Draft): Promise<void> {
   await publisher.disk.makeFolder(publisher.places.drafts, 0o700)
   const bytes = encodeStatement(draft.statement)
-  await publisher.disk.writeDurable(`${publisher.places.drafts}/${toName(draft.id)}`, bytes)
+  await publisher.disk.writeDurable(`${publisher.places.drafts}/${toZ32(draft.id)}`, bytes)
 }
 
 function proofFor(draft: Draft, key: SigningKey, named: Trust | null): Bytes | null {
@@ -129,7 +129,7 @@ function ineligibleKeyError(
   signers: readonly Member[],
   label: string | null
 ): OtaError {
-  const what = nameOf(draft)
+  const what = draftName(draft)
   const sentence =
     label === null ? `no key here has a part in ${what}` : `key "${label}" has no part in ${what}`
   return new OtaError('BAD_KEY', sentence, {

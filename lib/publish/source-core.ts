@@ -5,13 +5,13 @@ import { OtaError } from '../base/errors.ts'
 import { bundleBlockBytes } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import { findJail, type Jail } from '../host/jail/jail.ts'
-import { hashBundle, openSource, type OpenSource } from '../host/source/build.ts'
+import { hashBundle, openSource, type VerifiedSource } from '../host/source/build.ts'
 import type { CoreRef, Source } from '../records/authority/release.ts'
-import type { Desk } from './desk.ts'
+import type { PublisherContext } from './desk.ts'
 import { bundlePath } from './source.ts'
 
 /** Throws `CANNOT_BUILD` if no sandbox is available. Builds never run without one. */
-export async function needJail(): Promise<Jail> {
+export async function requireJail(): Promise<Jail> {
   const found = await findJail()
   if (found.tag === 'jail') return found.jail
   throw new OtaError('CANNOT_BUILD', `this machine makes no jail: ${found.why}`, {
@@ -24,20 +24,20 @@ export async function needJail(): Promise<Jail> {
  * `openSource`, so unbuildable sources fail early.
  */
 export async function packSource(
-  publisher: Desk,
+  publisher: PublisherContext,
   {
     bundle,
     folder,
     jail
   }: { readonly bundle: string; readonly folder: string; readonly jail: Jail }
-): Promise<{ readonly source: Source; readonly opened: OpenSource }> {
+): Promise<{ readonly source: Source; readonly opened: VerifiedSource }> {
   const opened = await openSource({ disk: publisher.disk, jail, folder }, bundle, null)
   const core = await bundleCore(publisher.disk, bundle)
   return { source: { core, ...opened.facts }, opened }
 }
 
 /** Returns the cached bundle's path if its hash still matches. */
-export async function knownBundle(publisher: Desk, source: Source): Promise<string | null> {
+export async function cachedBundle(publisher: PublisherContext, source: Source): Promise<string | null> {
   const path = bundlePath(publisher, source)
   if ((await publisher.disk.stat(path)) === null) return null
   return equal(await hashBundle(publisher.disk, path), source.bundleHash) ? path : null
@@ -45,10 +45,10 @@ export async function knownBundle(publisher: Desk, source: Source): Promise<stri
 
 /** Returns the cached bundle as input for `Store.buildTreeCore`. */
 export async function sourceCore(
-  publisher: Desk,
+  publisher: PublisherContext,
   source: Source
 ): Promise<{ readonly core: CoreRef; blocks(): AsyncIterable<Bytes> } | null> {
-  const bundle = await knownBundle(publisher, source)
+  const bundle = await cachedBundle(publisher, source)
   if (bundle === null) return null
   return { core: source.core, blocks: () => blocksOf(publisher.disk, bundle) }
 }

@@ -3,16 +3,16 @@ import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { decodeSource, encodeSource, type Source } from '../records/authority/release.ts'
 import { decodeRecipe, recipeFile, type Recipe } from '../records/recipe.ts'
 import { hash } from '../trust/hash.ts'
-import { toName } from '../trust/names.ts'
-import type { Desk } from './desk.ts'
+import { toZ32 } from '../trust/names.ts'
+import type { PublisherContext } from './desk.ts'
 import { fromLine, toLine } from './papers/line.ts'
 
 /** First word of a source file; a pack file begins with a brace. */
 const HEAD = 'upswell/source/1'
 
 /** Remembers bundle and recipe, for `review`, `commit`, `seed` and `attest --recipe` here. */
-export async function keepSource(
-  publisher: Desk,
+export async function cacheSource(
+  publisher: PublisherContext,
   source: Source,
   { bundle, tree }: { readonly bundle: string; readonly tree: string }
 ): Promise<void> {
@@ -28,11 +28,11 @@ export async function keepSource(
 }
 
 /** Removes the bundle. The recipe is kept for comparison. */
-export async function forgetSource(publisher: Desk, source: Source): Promise<void> {
+export async function removeCachedSource(publisher: PublisherContext, source: Source): Promise<void> {
   await publisher.disk.remove(bundlePath(publisher, source))
 }
 
-export async function knownRecipe(publisher: Desk, source: Source): Promise<Recipe | null> {
+export async function cachedRecipe(publisher: PublisherContext, source: Source): Promise<Recipe | null> {
   const bytes = await publisher.disk.read(recipePath(publisher, source))
   return bytes !== null && equal(hash([bytes]), source.recipeHash) ? decodeRecipe(bytes) : null
 }
@@ -49,10 +49,10 @@ export function readSourceFile(bytes: Bytes, path: string): Source | null {
   return decodeSource(fromLine(bytes.subarray(HEAD.length + 1), path))
 }
 
-export function bundlePath({ places }: Desk, { bundleHash }: Source): string {
-  return `${places.packs}/${toName(bundleHash)}.bundle`
+export function bundlePath({ places }: PublisherContext, { bundleHash }: Source): string {
+  return `${places.packs}/${toZ32(bundleHash)}.bundle`
 }
 
-function recipePath({ places }: Desk, { recipeHash }: Source): string {
-  return `${places.packs}/${toName(recipeHash)}.recipe`
+function recipePath({ places }: PublisherContext, { recipeHash }: Source): string {
+  return `${places.packs}/${toZ32(recipeHash)}.recipe`
 }

@@ -6,7 +6,7 @@ import { metricsOf, stopsOf } from '../rollout/plan/extras.ts'
 const unreadable = 'a list that cannot be read: every node holds'
 
 /** Decodes a policy's extensions for review. Votes and the endorser are displayed separately. */
-export function spelled(policy: Policy): object {
+export function expandPolicy(policy: Policy): object {
   const strata = strataOf(policy.ext)
   return {
     ...policy,

@@ -5,12 +5,12 @@ import { decodeEntry, normaliseEntries } from '../records/authority/entries.ts'
 import { ROLE, type Member } from '../records/authority/roles.ts'
 import type { Entry, Signature } from '../records/authority/statement.ts'
 import type { Trust } from '../records/authority/trust.ts'
-import { keysOf } from '../trust/belief/quorum.ts'
+import { trustKeys } from '../trust/belief/quorum.ts'
 import { checkProof } from '../trust/draw.ts'
 import { verify } from '../trust/keys.ts'
-import { nameOf, roleNumberOf, type Draft } from './papers/request.ts'
+import { draftName, roleNumberOf, type Draft } from './papers/request.ts'
 
-export interface Counting {
+export interface TallyOptions {
   /** The newest known trust, which determines the signers. */
   readonly trust: Trust | null
   /** The trust the draft references, used to validate draws. Defaults to `trust`. */
@@ -18,7 +18,7 @@ export interface Counting {
 }
 
 /** Progress towards one required quorum. */
-export interface Side {
+export interface QuorumProgress {
   /** Display qualifier such as "of its own root"; empty if there is one quorum. */
   readonly of: string
   readonly have: number
@@ -29,7 +29,7 @@ export interface Side {
 
 export interface Tally {
   /** All must be met. Empty if the trust is unknown. */
-  readonly sides: readonly Side[]
+  readonly sides: readonly QuorumProgress[]
   /** Valid entries of eligible keys, in canonical order. */
   readonly entries: readonly Entry[]
   /** Number of valid signatures from ineligible keys. */
@@ -39,7 +39,7 @@ export interface Tally {
 }
 
 /** Counts distinct eligible keys whose signature verifies over the draft (S2, S7). */
-export function tally(draft: Draft, entries: readonly Entry[], options: Counting): Tally {
+export function tally(draft: Draft, entries: readonly Entry[], options: TallyOptions): Tally {
   const { trust } = options
   const valid = entries.filter((entry) => isValid(draft, entry))
   const signatures = valid.map(decodeEntry).filter((item) => item !== null)
@@ -66,7 +66,7 @@ export function tally(draft: Draft, entries: readonly Entry[], options: Counting
 }
 
 /** Returns the quorum furthest from its threshold; null if the trust is unknown. */
-export function shortest({ sides }: Tally): Side | null {
+export function weakestQuorum({ sides }: Tally): QuorumProgress | null {
   const open = sides.toSorted((a, b) => a.have - a.need - (b.have - b.need))
   return open[0] ?? null
 }
@@ -75,10 +75,10 @@ export function shortest({ sides }: Tally): Side | null {
  * Throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE`, listing missing signers. `arg` is the request's
  * command-line name.
  */
-export function demandComplete(draft: Draft, count: Tally, arg: string): void {
-  const short = shortest(count)
+export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
+  const short = weakestQuorum(count)
   if (short === null) {
-    throw new OtaError('TRUST_GAP', `${nameOf(draft)} names a trust that is not here`, {
+    throw new OtaError('TRUST_GAP', `${draftName(draft)} names a trust that is not here`, {
       hint: 'follow its network first: ota-publish join JOIN'
     })
   }
@@ -87,25 +87,25 @@ export function demandComplete(draft: Draft, count: Tally, arg: string): void {
   if (drawer === undefined) return
   throw new OtaError(
     'DRAW_INCOMPLETE',
-    `${nameOf(draft)} lacks the draw value of ${drawer.label}`,
+    `${draftName(draft)} lacks the draw value of ${drawer.label}`,
     {
       hint: `ask ${drawer.label} to run: ota-publish sign ${arg}`
     }
   )
 }
 
-function thresholdError(draft: Draft, short: Side, arg: string): OtaError {
+function thresholdError(draft: Draft, short: QuorumProgress, arg: string): OtaError {
   const who = short.signers.length === 0 ? '' : ` (${labels(short.signers, ', ')})`
   const of = short.of === '' ? '' : ` ${short.of}`
   const have = `${short.have} of ${short.need} signatures${of}`
-  return new OtaError('THRESHOLD_NOT_MET', `${nameOf(draft)} has ${have}${who}`, {
+  return new OtaError('THRESHOLD_NOT_MET', `${draftName(draft)} has ${have}${who}`, {
     hint: `ask ${labels(short.missing, ' or ')} to run: ota-publish sign ${arg}`,
     facts: { have: short.have, need: short.need }
   })
 }
 
 /** Lists the members that may sign a draft. */
-export function partsOf(draft: Draft, trust: Trust | null): readonly Member[] {
+export function eligibleSigners(draft: Draft, trust: Trust | null): readonly Member[] {
   const members = requiredQuorums(draft, trust).flatMap((side) => side.members)
   members.push(...namedDrawers(draft, trust))
   return [...new Map(members.map((member) => [hexKey(member), member])).values()]
@@ -129,7 +129,7 @@ function requiredQuorums(draft: Draft, trust: Trust | null): readonly Group[] {
  */
 function trustQuorums(next: Trust, before: Trust | null): readonly Group[] {
   if (next.version === 1) {
-    const keys = keysOf(next)
+    const keys = trustKeys(next)
     const members = keys.map((key) => memberOf(next, key)).filter((item) => item !== null)
     return [{ of: '', need: keys.length, members }]
   }

@@ -5,7 +5,7 @@ import {
   coreBlockBytesMax,
   evidenceBytesMax,
   offlineCoresMax,
-  offlinePapersMax,
+  offlineRecordsMax,
   statementBytesMax
 } from '../base/limits.ts'
 import { decodeBody } from './authority/body.ts'
@@ -41,7 +41,7 @@ export const coreRef: Codec<CoreRef> = struct({
 
 const head: Codec<BundleHead> = struct({
   network: id,
-  papers: within(uint, { min: 0, max: offlinePapersMax, code: 'OVER_LIMIT' }),
+  papers: within(uint, { min: 0, max: offlineRecordsMax, code: 'OVER_LIMIT' }),
   cores: list(offlineCoresMax, coreRef)
 })
 
@@ -76,7 +76,7 @@ export function decodeFrameHead(bytes: Bytes): number {
 }
 
 /** A statement or evidence. `place` is its sort key, derived from its bytes. */
-export interface Paper {
+export interface SignedRecord {
   readonly tag: 'statement' | 'evidence'
   readonly bytes: Bytes
   readonly place: readonly [group: number, version: number]
@@ -90,7 +90,7 @@ const evidenceGroup = 256
  * Determines a record's kind and sort key without verifying signatures. Throws `OVER_LIMIT`,
  * `NOT_CANONICAL` or, for a trust, the errors of `decodeBody`.
  */
-export function readPaper(bytes: Bytes): Paper {
+export function readSignedRecord(bytes: Bytes): SignedRecord {
   if (bytes[0] === evidenceByte) {
     if (bytes.byteLength > evidenceBytesMax) {
       const text = `evidence: at most ${evidenceBytesMax} bytes, have ${bytes.byteLength}`
@@ -106,6 +106,6 @@ export function readPaper(bytes: Bytes): Paper {
 }
 
 /** Orders trusts by version, then other statements by type, then evidence. Ties go by bytes. */
-export function comparePapers(a: Paper, b: Paper): number {
+export function compareSignedRecords(a: SignedRecord, b: SignedRecord): number {
   return a.place[0] - b.place[0] || a.place[1] - b.place[1] || compare(a.bytes, b.bytes)
 }

@@ -93,12 +93,12 @@ export interface ExecLine {
   readonly boots: number
 }
 
-export type QuarantineWhy = 'host' | 'own' | 'fleet'
+export type QuarantineReason = 'host' | 'own' | 'fleet'
 
 export interface QuarantineLine {
   readonly tag: 'quarantine'
   readonly release: ReleaseName
-  readonly why: QuarantineWhy
+  readonly why: QuarantineReason
   readonly code: string
   readonly tries: number
   /** Time of the next automatic retry, or null for none. */
@@ -111,7 +111,7 @@ export interface QuarantineLine {
 export interface UnquarantineLine {
   readonly tag: 'unquarantine'
   readonly release: ReleaseName
-  readonly why: QuarantineWhy
+  readonly why: QuarantineReason
   readonly by: string
 }
 
@@ -244,7 +244,7 @@ function checkDraft(fields: Fields): JournalDraft {
         handover: fields.oneOf('handover', HANDOVERS),
         level: fields.level('level'),
         prevLevel: fields.level('prevLevel'),
-        restarts: fields.since('restarts', true, (key) => fields.flag(key))
+        restarts: fields.withDefault('restarts', true, (key) => fields.flag(key))
       }
     case 'note':
       return {
@@ -260,7 +260,7 @@ function checkDraft(fields: Fields): JournalDraft {
 }
 
 function checkEdge(fields: Fields): EdgeLine {
-  const slot = fields.since('slot', null, (key) => fields.oneOf(key, ['a', 'b']))
+  const slot = fields.withDefault('slot', null, (key) => fields.oneOf(key, ['a', 'b']))
   return {
     ...(slot === null ? {} : { slot }),
     tag: 'edge',
@@ -275,16 +275,16 @@ function checkEdge(fields: Fields): EdgeLine {
     observeMs: fields.count('observeMs'),
     level: fields.level('level'),
     fromLevel: fields.level('fromLevel'),
-    split: fields.since('split', false, (key) => fields.flag(key)),
-    back: fields.since('back', 'code', (key) => fields.oneOf(key, ROLLBACK_MODES)),
-    transition: fields.since('transition', false, (key) => fields.flag(key)),
-    maxPauseMs: fields.since('maxPauseMs', null, (name) => fields.orNull(name, (key) => fields.count(key))),
-    pauseMs: fields.since('pauseMs', 0, (key) => fields.count(key)),
-    restarts: fields.since('restarts', true, (key) => fields.flag(key)),
-    shadow: fields.since('shadow', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
-    phoneHome: fields.since('phoneHome', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
-    verdicts: fields.since('verdicts', null, (key) => fields.orNull(key, () => checkVerdicts(fields.raw(key)))),
-    loss: fields.since('loss', false, (key) => fields.flag(key)),
+    split: fields.withDefault('split', false, (key) => fields.flag(key)),
+    back: fields.withDefault('back', 'code', (key) => fields.oneOf(key, ROLLBACK_MODES)),
+    transition: fields.withDefault('transition', false, (key) => fields.flag(key)),
+    maxPauseMs: fields.withDefault('maxPauseMs', null, (name) => fields.orNull(name, (key) => fields.count(key))),
+    pauseMs: fields.withDefault('pauseMs', 0, (key) => fields.count(key)),
+    restarts: fields.withDefault('restarts', true, (key) => fields.flag(key)),
+    shadow: fields.withDefault('shadow', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
+    phoneHome: fields.withDefault('phoneHome', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
+    verdicts: fields.withDefault('verdicts', null, (key) => fields.orNull(key, () => checkVerdicts(fields.raw(key)))),
+    loss: fields.withDefault('loss', false, (key) => fields.flag(key)),
     warm: fields.flag('warm'),
     boots: fields.count('boots'),
     rehearsals: fields.count('rehearsals'),
@@ -358,7 +358,7 @@ class Fields {
   }
 
   /** A field that earlier versions did not write. */
-  since<T>(key: string, fallback: T, read: (key: string) => T): T {
+  withDefault<T>(key: string, fallback: T, read: (key: string) => T): T {
     return this.#fields[key] === undefined ? fallback : read(key)
   }
 

@@ -2,7 +2,7 @@
 import { OtaError } from '../base/errors.ts'
 
 /** A local folder, or a base URL that ends in a slash. */
-export type MirrorPlace = Folder | Web
+export type MirrorLocation = Folder | Web
 
 interface Folder {
   readonly tag: 'folder'
@@ -17,7 +17,7 @@ interface Web {
 }
 
 /** Accepts `http:`, `https:`, `file:` or an absolute path. Throws `CONFIG_INVALID` otherwise. */
-export function mirrorPlace(address: string): MirrorPlace {
+export function parseMirrorLocation(address: string): MirrorLocation {
   if (address.startsWith('/')) return { tag: 'folder', path: address }
   const url = URL.canParse(address) ? new URL(address) : null
   if (url?.protocol === 'file:') return { tag: 'folder', path: decodeURIComponent(url.pathname) }

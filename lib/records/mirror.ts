@@ -1,7 +1,7 @@
 /** The file formats of a mirror: its index and the block table of each core file. */
 import { concat, alloc, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { coreBlockBytesMax, offlineCoresMax, offlinePapersMax } from '../base/limits.ts'
+import { coreBlockBytesMax, offlineCoresMax, offlineRecordsMax } from '../base/limits.ts'
 import type { CoreRef } from './authority/release.ts'
 import { coreRef } from './bundle.ts'
 import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
@@ -31,8 +31,8 @@ const index: Codec<MirrorIndex> = tagged(
   tagText,
   struct({
     network: id,
-    statements: list(offlinePapersMax, authId),
-    evidence: list(offlinePapersMax, id),
+    statements: list(offlineRecordsMax, authId),
+    evidence: list(offlineRecordsMax, id),
     cores: list(offlineCoresMax, coreRef)
   })
 )
@@ -40,7 +40,7 @@ const index: Codec<MirrorIndex> = tagged(
 /** The size limit covers the tag, the network, three counts and the largest possible entries. */
 const indexOptions = {
   what: 'mirror index',
-  bytesMax: 64 + offlinePapersMax * (60 + 32) + offlineCoresMax * 50
+  bytesMax: 64 + offlineRecordsMax * (60 + 32) + offlineCoresMax * 50
 }
 
 export const mirrorIndexBytesMax = indexOptions.bytesMax

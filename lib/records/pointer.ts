@@ -55,7 +55,7 @@ export function decodePointer(bytes: Bytes): Pointer {
 }
 
 /** Like `decodePointer`, but returns null for a missing or unreadable file. */
-export function readablePointer(bytes: Bytes | null): Pointer | null {
+export function tryDecodePointer(bytes: Bytes | null): Pointer | null {
   if (bytes === null) return null
   try {
     return decodePointer(bytes)

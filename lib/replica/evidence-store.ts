@@ -2,7 +2,7 @@ import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { SerialQueue } from '../base/queue.ts'
-import type { Kept } from '../crowd/acts/types.ts'
+import type { PersistedRecord } from '../crowd/acts/types.ts'
 import type { Pool } from '../crowd/pool.ts'
 import { hash } from '../trust/hash.ts'
 
@@ -27,7 +27,7 @@ export class EvidenceStore {
   readonly #log: Log
   readonly #path: string
   readonly #pool: EvidenceStoreOptions['pool']
-  #written: readonly Kept[]
+  #written: readonly PersistedRecord[]
   readonly #queue = new SerialQueue()
   #isFailing = false
 
@@ -89,7 +89,7 @@ export class EvidenceStore {
 /**
  * Format: magic; per record a length (u16 LE), receipt time (u64 LE, unix ms) and bytes; a hash.
  */
-function encodeRecords(records: readonly Kept[]): Bytes {
+function encodeRecords(records: readonly PersistedRecord[]): Bytes {
   const parts = records.flatMap(({ wire, receivedMs }) => {
     const header = new Uint8Array(headerBytes)
     const view = new DataView(header.buffer)
@@ -102,12 +102,12 @@ function encodeRecords(records: readonly Kept[]): Bytes {
 }
 
 /** Null if the file is damaged or in another format. */
-function decodeRecords(bytes: Bytes): readonly Kept[] | null {
+function decodeRecords(bytes: Bytes): readonly PersistedRecord[] | null {
   const end = bytes.byteLength - hashBytes
   if (end < magic.byteLength || !equal(bytes.subarray(0, magic.byteLength), magic)) return null
   if (!equal(hash([bytes.subarray(0, end)]), bytes.subarray(end))) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset, end)
-  const records: Kept[] = []
+  const records: PersistedRecord[] = []
   let offset = magic.byteLength
   while (offset + headerBytes <= end) {
     const from = offset + headerBytes

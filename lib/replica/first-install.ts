@@ -1,6 +1,6 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { MINUTE } from '../base/units.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 
 const peersRequired = 4
 const feedsRequired = 2
@@ -29,7 +29,7 @@ export class FirstInstallCheck {
   }
 
   /** Time left until the check passes: 0 if it does now, null if waiting is not enough. */
-  leftMs(believed: Believed, { peers, isInstalled }: Observation, steadyMs: number): number | null {
+  leftMs(believed: TrustState, { peers, isInstalled }: Observation, steadyMs: number): number | null {
     const { trust, checkpoint, fork } = believed
     if (trust === null || fork.length > 0) return null
     if (isInstalled) return 0

@@ -2,12 +2,12 @@
 import { alloc, fromText, toText, type Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
-import type { Dice, Disk } from '../base/ports.ts'
+import type { Random, Disk } from '../base/ports.ts'
 import { decodeMembership } from '../records/authority/membership.ts'
 import { decodeInviteFile, type InviteFile } from '../records/people.ts'
 import { claimSlot } from '../trust/invites.ts'
 import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
-import { fromLongName, toName } from '../trust/names.ts'
+import { tryDecodeZ32, toZ32 } from '../trust/names.ts'
 import { wipe } from '../trust/secretbox.ts'
 
 const seedBytes = 32
@@ -32,7 +32,7 @@ const formats: Readonly<Record<'text' | 'raw', Format>> = {
     keyFile: 'node',
     damagedMembership: 'CONFIG_INVALID',
     decode: (stored, path) => decodeLine(toText(stored), path),
-    write: (disk, path, bytes) => disk.create(path, fromText(`${toName(bytes)}\n`), 0o600)
+    write: (disk, path, bytes) => disk.create(path, fromText(`${toZ32(bytes)}\n`), 0o600)
   },
   raw: {
     keyFile: 'node.key',
@@ -57,21 +57,21 @@ interface IdentityOptions {
  * outlives its invite.
  */
 export async function openIdentity(
-  ports: { readonly disk: Disk; readonly dice: Dice; readonly nowMs: number },
+  ports: { readonly disk: Disk; readonly random: Random; readonly nowMs: number },
   folder: string,
   options: IdentityOptions = {}
 ): Promise<Identity> {
-  const { disk, dice, nowMs } = ports
+  const { disk, random, nowMs } = ports
   const { invite = null, slot = null } = options
   const format = formats[options.format ?? 'text']
   await disk.makeFolder(folder, 0o700)
-  const pair = await openKeyPair(disk, dice, `${folder}/${format.keyFile}`, format)
+  const pair = await openKeyPair(disk, random, `${folder}/${format.keyFile}`, format)
   const path = `${folder}/membership`
   const stored = await readMembership(disk, path, format)
   if (stored !== null || invite === null) return { pair, membership: stored }
   const file =
     typeof invite === 'string' ? decodeInviteFile(decodeLine(invite, 'the invite')) : invite
-  const membership = claimSlot(file, dice, { pair, slot, nowMs })
+  const membership = claimSlot(file, random, { pair, slot, nowMs })
   await format.write(disk, path, membership)
   return { pair, membership }
 }
@@ -79,7 +79,7 @@ export async function openIdentity(
 /** Loads the key pair whose seed is at `path`, creating it on first use. */
 export async function openKeyPair(
   disk: Disk,
-  dice: Dice,
+  dice: Random,
   path: string,
   format: Format = formats.text
 ): Promise<KeyPair> {
@@ -110,7 +110,7 @@ async function readMembership(disk: Disk, path: string, format: Format): Promise
 }
 
 function decodeLine(text: string, source: string): Bytes {
-  const bytes = fromLongName(text)
+  const bytes = tryDecodeZ32(text)
   if (bytes !== null) return bytes
   throw new OtaError('NOT_CANONICAL', `${source} is not a line of z-base-32`, {
     hint: 'it is truncated, modified or another kind of file'

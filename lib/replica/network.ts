@@ -1,9 +1,9 @@
 import type { Authority } from '../authority/authority.ts'
-import type { Clock, Dice, Log } from '../base/ports.ts'
+import type { Clock, Random, Log } from '../base/ports.ts'
 import { MINUTE } from '../base/units.ts'
 import type { Pool } from '../crowd/pool.ts'
-import type { WireOptions } from '../gossip/options.ts'
-import { Wire } from '../gossip/wire.ts'
+import type { GossipOptions } from '../gossip/options.ts'
+import { GossipNetwork } from '../gossip/wire.ts'
 import { newestCompleted } from '../rollout/decide/completed.ts'
 import { admittedReleases } from '../trust/belief/order.ts'
 import type { Identity } from './identity.ts'
@@ -20,26 +20,26 @@ type Derived = 'network' | 'membership' | 'nodePair' | 'settleMs' | 'fleetSize' 
 
 /** Creates the gossip endpoint of a daemon, seeder, publisher or subscription, not yet open. */
 export function createNetwork(
-  { clock, dice, log }: { readonly clock: Clock; readonly dice: Dice; readonly log: Log },
+  { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Log },
   { authority, pool, identity, channel }: ReplicaState,
-  options: Omit<WireOptions, Derived>
-): Wire {
+  options: Omit<GossipOptions, Derived>
+): GossipNetwork {
   const member = identity?.membership === null ? null : identity
-  return new Wire(clock, dice, log, {
+  return new GossipNetwork(clock, random, log, {
     authority,
     pool,
     options: {
       ...options,
-      network: authority.believed.network,
+      network: authority.trustState.network,
       membership: member?.membership ?? null,
       nodePair: member?.pair ?? null,
       settleMs: () => {
-        const [newest] = channel === null ? [] : admittedReleases(authority.believed, channel)
+        const [newest] = channel === null ? [] : admittedReleases(authority.trustState, channel)
         return newest?.body.policy.gate.settleMs ?? MINUTE
       },
       fleetSize: () => pool.census(clock.wallMs()).nodes,
       newest: (name) =>
-        newestCompleted({ believed: authority.believed, pool, nowMs: clock.wallMs() }, name)
+        newestCompleted({ trustState: authority.trustState, pool, nowMs: clock.wallMs() }, name)
     }
   })
 }

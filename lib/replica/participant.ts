@@ -1,22 +1,22 @@
 import type { Authority } from '../authority/authority.ts'
-import { draftKey, type Said } from '../authority/said.ts'
+import { draftKey, type OwnEvidenceLog } from '../authority/said.ts'
 import type { Bytes } from '../base/bytes.ts'
 import { noop } from '../base/noop.ts'
 import { SerialQueue } from '../base/queue.ts'
 import type { Pool } from '../crowd/pool.ts'
-import type { Wire } from '../gossip/wire.ts'
+import type { GossipNetwork } from '../gossip/wire.ts'
 import type { EvidenceDraft } from '../records/evidence/evidence.ts'
-import { draftVote, type Ballot } from '../rollout/assent/ballot.ts'
+import { draftVote, type VoteRequest } from '../rollout/assent/ballot.ts'
 import { decide } from '../rollout/decide/decide.ts'
 import type { Decision } from '../rollout/decide/decision.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 
 interface ParticipantDeps {
-  readonly authority: Pick<Authority, 'believed'>
+  readonly authority: Pick<Authority, 'trustState'>
   readonly pool: Pool
-  readonly said: Said
-  readonly wire: Pick<Wire, 'publish'>
+  readonly said: OwnEvidenceLog
+  readonly wire: Pick<GossipNetwork, 'publish'>
   readonly nodeKey: Bytes
   /** Called synchronously by every step. Must reject unless `memory` is on disk. */
   readonly persist: (memory: RolloutMemory, nowMs: number) => Promise<void>
@@ -65,11 +65,11 @@ export class Participant {
   }
 
   /** Signs and publishes a vote; false if it repeats the current one. Throws as `draftVote`. */
-  async vote(ballot: Ballot, nowMs: number): Promise<boolean> {
+  async vote(ballot: VoteRequest, nowMs: number): Promise<boolean> {
     const { authority, pool, said, nodeKey } = this.#deps
     return await this.#queue.run(async () => {
-      const { believed } = authority
-      const draft = draftVote({ believed, pool, nodeKey, said: said.all(), nowMs }, ballot)
+      const { trustState } = authority
+      const draft = draftVote({ trustState, pool, nodeKey, said: said.all(), nowMs }, ballot)
       if (draft !== null) await this.#publish([draft], nowMs)
       return draft !== null
     })
@@ -81,7 +81,7 @@ export class Participant {
 
   async #publish(drafts: readonly EvidenceDraft[], nowMs: number): Promise<void> {
     const { said, wire } = this.#deps
-    const signed = await said.say(drafts, Math.floor(nowMs / 1_000))
+    const signed = await said.signOnce(drafts, Math.floor(nowMs / 1_000))
     for (const evidence of signed) wire.publish(evidence.wire)
   }
 }

@@ -1,11 +1,11 @@
 import type { Authority } from '../authority/authority.ts'
 import type { Bytes } from '../base/bytes.ts'
-import { inBackground, Life, type Closable } from '../base/life.ts'
+import { inBackground, Resource, type Closable } from '../base/life.ts'
 import type { Clock } from '../base/ports.ts'
 import type { Pool } from '../crowd/pool.ts'
-import type { Offer } from '../crowd/ports.ts'
-import type { Store } from '../feed/store.ts'
-import type { Wire } from '../gossip/wire.ts'
+import type { OfferResult } from '../crowd/ports.ts'
+import type { ReleaseStore } from '../feed/store.ts'
+import type { GossipNetwork } from '../gossip/wire.ts'
 
 /** First byte of a feed block that holds evidence instead of a statement. */
 const evidenceByte = 0x01
@@ -15,9 +15,9 @@ interface ReplicationDeps {
   readonly authority: Authority
   readonly pool: Pool
   /** Already open; null to take part in gossip only. */
-  readonly store: Pick<Store, 'openFeeds' | 'onBlock' | 'replicate'> | null
+  readonly store: Pick<ReleaseStore, 'openFeeds' | 'onBlock' | 'replicate'> | null
   /** Null when offline. */
-  readonly wire: Pick<Wire, 'publish' | 'onStream' | 'onChange'> | null
+  readonly wire: Pick<GossipNetwork, 'publish' | 'onStream' | 'onChange'> | null
 }
 
 interface ReplicationHooks {
@@ -25,7 +25,7 @@ interface ReplicationHooks {
   readonly onChange: () => void
   /** A feed delivered a statement that was not refused, possibly a known one. */
   readonly onFeedStatement?: (feed: Bytes, id: Bytes) => void
-  readonly onFeedEvidence?: (offer: Offer) => void
+  readonly onFeedEvidence?: (offer: OfferResult) => void
   /** The `from` field of log events about a feed's statements. Default: `feed`. */
   readonly sourceName?: (feed: Bytes) => string
   /** Runs a feed update. By default it starts at once, and the next change retries a failure. */
@@ -35,15 +35,15 @@ interface ReplicationHooks {
 /** Keeps the pool validating evidence against the authority's current statements. */
 export function trackAuthority(pool: Pool, authority: Authority): Closable {
   const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
-  pool.setContext({ believed: authority.believed, hadDigest })
-  return { close: authority.onChange((believed) => pool.setContext({ believed })) }
+  pool.setContext({ trustState: authority.trustState, hadDigest })
+  return { close: authority.onChange((believed) => pool.setContext({ trustState: believed })) }
 }
 
 /**
  * Replicates the store over peer connections, follows the feeds that the trust lists, and routes
  * their blocks to the authority or the evidence pool.
  */
-export class Replication extends Life {
+export class Replication extends Resource {
   readonly #deps: ReplicationDeps
   readonly #hooks: ReplicationHooks
 
@@ -73,7 +73,7 @@ export class Replication extends Life {
 
   async #openFeeds(): Promise<void> {
     const { authority, store } = this.#deps
-    if (this.closing === null) await store?.openFeeds(authority.believed.trust?.body.feeds ?? [])
+    if (this.closing === null) await store?.openFeeds(authority.trustState.trust?.body.feeds ?? [])
   }
 
   /** Whether the block was useful. Duplicates are, or a feed read again would count as junk. */

@@ -1,7 +1,7 @@
 import { toHex } from '../base/bytes.ts'
 import { HOUR, MINUTE } from '../base/units.ts'
 import type { PoolView } from '../crowd/pool-view.ts'
-import type { Wire } from '../gossip/wire.ts'
+import type { GossipNetwork } from '../gossip/wire.ts'
 
 /** How long beacons may be missing before the alarm and the search start (S37). */
 const overdueMs = HOUR
@@ -21,11 +21,11 @@ export function beaconAlarm(pool: Beacons, nowMs: number): 'STALE' | 'FROZEN' | 
 /** Widens the peer search while beacons are overdue or name missing statements (S37, S39, S40). */
 export class SearchTrigger {
   readonly #pool: Beacons
-  readonly #wire: Pick<Wire, 'search'>
+  readonly #wire: Pick<GossipNetwork, 'search'>
   #isSearching = false
   #minorityClaim: { readonly digest: string; readonly sinceMs: number } | null = null
 
-  constructor(pool: Beacons, wire: Pick<Wire, 'search'>) {
+  constructor(pool: Beacons, wire: Pick<GossipNetwork, 'search'>) {
     this.#pool = pool
     this.#wire = wire
   }

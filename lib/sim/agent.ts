@@ -1,14 +1,14 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
-import type { Act, Decision } from '../rollout/decide/decision.ts'
+import type { RolloutAction, Decision } from '../rollout/decide/decision.ts'
 import type {
   DecideInput,
   NodeFacts,
-  Restarted,
-  Shadowed,
+  ControlRestart,
+  ShadowRunResult,
   Treatment
 } from '../rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
-import { earlier, never, type Failure, type Fate } from './fate.ts'
+import { earlierFailure, noFailure, type ScheduledFailure, type FailureModel } from './fate.ts'
 
 /**
  * A simulated machine. It carries out rollout decisions and reports the facts a real host would.
@@ -32,14 +32,14 @@ export class Agent {
   #fetching: { readonly release: Bytes; readonly atMs: number } | null = null
   #starting: { readonly release: Bytes; readonly atMs: number } | null = null
   #shadowing: { readonly release: Bytes; readonly atMs: number } | null = null
-  #shadowed: Shadowed | null = null
+  #shadowed: ShadowRunResult | null = null
   /** When a control's restart of its current version completes. */
   #restartMs = Infinity
-  #restarted: Restarted | null = null
+  #restarted: ControlRestart | null = null
   #treatment: Treatment | null = null
   #quarantine: NodeFacts['quarantine'] = []
-  #newFailure: Failure = never
-  #oldFailure: Failure = never
+  #newFailure: ScheduledFailure = noFailure
+  #oldFailure: ScheduledFailure = noFailure
   #loopedMs: number | null = null
   #untilMs = Infinity
 
@@ -50,12 +50,12 @@ export class Agent {
   }
 
   /** Advances the machine to `nowMs` and returns its state. */
-  facts(nowMs: number, model: Fate): NodeFacts {
+  facts(nowMs: number, model: FailureModel): NodeFacts {
     this.#advance(nowMs, model)
     if (this.#oldFailure.atMs <= nowMs) {
       // The supervisor restarts the old version.
       if (model.happens(this.#oldFailure)) this.#loopedMs = nowMs
-      this.#oldFailure = never
+      this.#oldFailure = noFailure
     }
     return {
       running: this.running,
@@ -72,24 +72,24 @@ export class Agent {
   }
 
   /** Carries out a decision and records when the next one is due. */
-  follow(decision: Decision, input: Pick<DecideInput, 'nowMs'>, model: Fate): void {
+  applyDecision(decision: Decision, input: Pick<DecideInput, 'nowMs'>, model: FailureModel): void {
     const { nowMs } = input
     this.memory = decision.memory
     this.#untilMs = decision.untilMs ?? Infinity
     for (const { body, stage } of decision.say) {
       if (body.tag !== 'enrol' || body.enrol.arm !== 'control') continue
-      this.#oldFailure = earlier(this.#oldFailure, model.oldFails(this.index, stage, nowMs))
+      this.#oldFailure = earlierFailure(this.#oldFailure, model.oldFails(this.index, stage, nowMs))
     }
     this.#perform(decision.act, nowMs, model)
   }
 
   /** The time of the next local event or requested decision. */
   get dueMs(): number {
-    return Math.min(this.#untilMs, this.#fetching?.atMs ?? Infinity, this.handsMs)
+    return Math.min(this.#untilMs, this.#fetching?.atMs ?? Infinity, this.nextEventMs)
   }
 
   /** The time of the next start or failure. A finished download needs no wake-up. */
-  get handsMs(): number {
+  get nextEventMs(): number {
     const atMs = (this.#starting ?? this.#shadowing)?.atMs ?? Infinity
     return Math.min(atMs, this.#restartMs, this.#newFailure.atMs, this.#oldFailure.atMs)
   }
@@ -120,7 +120,7 @@ export class Agent {
     this.starts = 1
   }
 
-  #perform(action: Act, nowMs: number, model: Fate): void {
+  #perform(action: RolloutAction, nowMs: number, model: FailureModel): void {
     switch (action.tag) {
       case 'wait':
         return
@@ -153,7 +153,7 @@ export class Agent {
     }
   }
 
-  #advance(nowMs: number, model: Fate): void {
+  #advance(nowMs: number, model: FailureModel): void {
     if (this.#fetching !== null && this.#fetching.atMs <= nowMs) {
       this.#staged = this.#fetching.release
       this.#fetching = null
@@ -167,7 +167,7 @@ export class Agent {
     }
     if (this.#newFailure.atMs > nowMs) return
     if (model.happens(this.#newFailure)) this.#fail(nowMs)
-    else this.#newFailure = never
+    else this.#newFailure = noFailure
   }
 
   #busyWith(): Bytes | null {
@@ -176,13 +176,13 @@ export class Agent {
   }
 
   /** Completes a restart of the old version, which may itself cause a failure. */
-  #restart(nowMs: number, model: Fate): void {
+  #restart(nowMs: number, model: FailureModel): void {
     this.#restartMs = Infinity
     this.#restarted = { atMs: nowMs, state: 'running', cause: 'none' }
     const stage = this.#controlStage()
     const failure = model.restartFails(this.index, stage, nowMs)
     const later = { ...failure, atMs: Math.max(failure.atMs, nowMs + 1) }
-    this.#oldFailure = earlier(this.#oldFailure, later)
+    this.#oldFailure = earlierFailure(this.#oldFailure, later)
   }
 
   /** The newest stage in which it is a control. */
@@ -191,7 +191,7 @@ export class Agent {
     return enrolments.findLast(({ arm }) => arm === 'control')?.stage ?? 0
   }
 
-  #switch(release: Bytes, nowMs: number, model: Fate): void {
+  #switch(release: Bytes, nowMs: number, model: FailureModel): void {
     const current = this.#treatment
     const tries = current !== null && equal(current.release, release) ? current.tries : 0
     const run = this.memory.runs[toHex(release)]
@@ -199,7 +199,7 @@ export class Agent {
     this.#starting = null
     this.#previous = this.running
     this.running = release
-    this.#oldFailure = never
+    this.#oldFailure = noFailure
     this.#treatment = {
       release,
       resume: run?.resume ?? 0,
@@ -212,7 +212,7 @@ export class Agent {
   }
 
   /** Records a shadow's result. A failure quarantines the release on this node. */
-  #endShadow(release: Bytes, result: Shadowed['result']): void {
+  #endShadow(release: Bytes, result: ShadowRunResult['result']): void {
     const resume = this.memory.runs[toHex(release)]?.resume ?? 0
     this.#shadowing = null
     this.#shadowed = { release, resume, result, cause: result === 'fail' ? 'crash-loop' : 'none' }
@@ -227,7 +227,7 @@ export class Agent {
   /** A local failure rolls back immediately, regardless of the fleet's verdict. */
   #fail(nowMs: number): void {
     const treatment = this.#treatment
-    this.#newFailure = never
+    this.#newFailure = noFailure
     if (treatment === null || treatment.startedMs > nowMs) return
     const { release, tries } = treatment
     this.failures++
@@ -237,7 +237,7 @@ export class Agent {
   }
 
   #rollBack(): void {
-    this.#newFailure = never
+    this.#newFailure = noFailure
     if (this.#previous === null) return
     this.running = this.#previous
     this.#previous = null

@@ -2,23 +2,23 @@ import { toHex, type Bytes } from '../base/bytes.ts'
 import { HOUR } from '../base/units.ts'
 import { stageOf, type Tiers } from '../crowd/bands.ts'
 import {
-  censusLine,
+  censusCutoff,
   censusSalt,
   jitterMs,
-  placeOf,
-  placesOf,
+  drawPosition,
+  drawPositions,
   prefetchMs,
   reporterRanks,
   ticketsBelow,
-  verdictLine,
+  verdictCutoff,
   verdictRanks
 } from '../crowd/draws.ts'
-import { lagIn, type Rollout } from '../crowd/rollouts.ts'
+import { stageLag, type Rollout } from '../crowd/rollouts.ts'
 import { censusMax } from '../crowd/sets/census.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import { shadowTicks } from '../rollout/stages/shadow.ts'
 import type { Agent } from './agent.ts'
-import { tierOf, type Fleet } from './fleet.ts'
+import { tierOf, type SimFleet } from './fleet.ts'
 
 type Run = RolloutMemory['runs'][string]
 type Enrolment = Run['mine'][number]
@@ -29,10 +29,10 @@ type Enrolment = Run['mine'][number]
  * or are in this hour's census are woken, using the same draws as real nodes. A test checks that
  * waking every node gives the same result.
  */
-export class Attention {
+export class WakePlanner {
   readonly #rollout: Rollout
   readonly #network: Bytes
-  readonly #fleet: Fleet
+  readonly #fleet: SimFleet
   /**
    * By node index: the stage in which it upgrades (0: on completion). The arrays below are flags.
    */
@@ -46,7 +46,7 @@ export class Attention {
   constructor(
     rollout: Rollout,
     network: Bytes,
-    { fleet, tiers }: { readonly fleet: Fleet; readonly tiers: Tiers }
+    { fleet, tiers }: { readonly fleet: SimFleet; readonly tiers: Tiers }
   ) {
     const { lottery, bands } = rollout
     const { size } = fleet
@@ -57,11 +57,11 @@ export class Attention {
     this.#votes = new Uint8Array(size)
     this.#controls = new Uint8Array(size)
     this.#inCensus = new Uint8Array(size)
-    const cutoff = verdictLine(bands.nodes)
+    const cutoff = verdictCutoff(bands.nodes)
     const voters: number[] = []
     const isFlat = tiers[1] + tiers[2] === 0
-    const lagOf = (key: Bytes) => lagIn(rollout, { lag: tierOf(toHex(key), tiers) })
-    const positionOf = placesOf(lottery.seed)
+    const lagOf = (key: Bytes) => stageLag(rollout, { lag: tierOf(toHex(key), tiers) })
+    const positionOf = drawPositions(lottery.seed)
     for (let i = 0; i < size; i++) {
       const key = fleet.key(i)
       const u = positionOf(key)
@@ -77,7 +77,7 @@ export class Attention {
   }
 
   /** Opens a stage and returns its treated nodes and reporting controls. */
-  open(stage: number): readonly number[] {
+  openStage(stage: number): readonly number[] {
     const { lottery, bands } = this.#rollout
     const cutoff = bands.list[stage - 1]?.lineMoreC ?? 0n
     const rankOf = reporterRanks(lottery, stage)
@@ -93,11 +93,11 @@ export class Attention {
   }
 
   /** The stage 1 nodes that may run a shadow, each with its delay in settle periods (S115). */
-  shadowers(): readonly { readonly index: number; readonly ticks: number }[] {
+  shadowCandidates(): readonly { readonly index: number; readonly ticks: number }[] {
     const nodes: { readonly index: number; readonly ticks: number }[] = []
     for (let index = 0; index < this.#fleet.size; index++) {
       if (this.#stages[index] !== 1) continue
-      const u = placeOf(this.#rollout.lottery.seed, this.#fleet.key(index))
+      const u = drawPosition(this.#rollout.lottery.seed, this.#fleet.key(index))
       nodes.push({ index, ticks: shadowTicks(this.#rollout, u) })
     }
     return nodes
@@ -111,16 +111,16 @@ export class Attention {
   }
 
   /** The hold-back: nodes that have not upgraded after the last stage. */
-  rest(): readonly number[] {
+  remainingNodes(): readonly number[] {
     const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) if (!this.#fleet.hasStarted(i)) nodes.push(i)
     return nodes
   }
 
   /** Starts a census interval and returns the nodes drawn for it, possibly with a few extra. */
-  hour(interval: number): readonly number[] {
+  startCensus(interval: number): readonly number[] {
     const salt = censusSalt(this.#network, this.#rollout.id, interval)
-    const isDrawn = ticketsBelow(salt, censusLine(censusMax, this.#rollout.bands.nodes))
+    const isDrawn = ticketsBelow(salt, censusCutoff(censusMax, this.#rollout.bands.nodes))
     const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {
       const isCounted = isDrawn(this.#fleet.key(i))
@@ -172,7 +172,7 @@ export class Attention {
   sleepsUntilMs(agent: Agent, run: Run): number {
     const { policy, id } = this.#rollout
     const { checkpointsMs } = policy.gate
-    let untilMs = agent.handsMs
+    let untilMs = agent.nextEventMs
     for (const enrolment of this.#enrolments(agent)) {
       if (enrolment.over || needsRestart(enrolment)) continue
       const sinceMs = enrolment.arm === 'treated' ? agent.startedMs : (enrolment.sinceMs ?? enrolment.enrolMs)
@@ -193,7 +193,7 @@ function needsRestart({ restarts, sinceMs, over }: Enrolment): boolean {
 }
 
 /** The memory of a waking node: the watcher's rollout progress plus the node's own fields. */
-export function caughtUp(agent: Agent, watcher: Agent, hex: string): Agent['memory'] {
+export function catchUpMemory(agent: Agent, watcher: Agent, hex: string): Agent['memory'] {
   const { memory } = agent
   const observed = watcher.memory.runs[hex]
   if (observed === undefined) return memory

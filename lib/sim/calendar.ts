@@ -3,7 +3,7 @@ import { SimClock } from './clock.ts'
 import { simEpochMs } from './network.ts'
 
 /** The work of one tick: agents that requested it, and indices of nodes whose turn has come. */
-export interface Due {
+export interface TickWork {
   readonly agents: Agent[]
   readonly turns: number[]
   /** Nodes due to run a shadow, if the shadow phase is still on. */
@@ -14,13 +14,13 @@ export interface Due {
  * Schedules work in ticks counted from the release. Empty ticks are skipped, so idle simulated time
  * costs nothing.
  */
-export class Calendar {
+export class TickScheduler {
   readonly tickMs: number
-  readonly #onTick: (work: Due, nowMs: number) => void
+  readonly #onTick: (work: TickWork, nowMs: number) => void
   readonly #clock = new SimClock(simEpochMs)
-  readonly #ticks = new Map<number, Due>()
+  readonly #ticks = new Map<number, TickWork>()
 
-  constructor(tickMs: number, onTick: (work: Due, nowMs: number) => void) {
+  constructor(tickMs: number, onTick: (work: TickWork, nowMs: number) => void) {
     this.tickMs = tickMs
     this.#onTick = onTick
   }
@@ -40,11 +40,11 @@ export class Calendar {
   }
 
   /** Schedules the tick for `atMs` and returns its work lists, for the caller to add to. */
-  at(atMs: number): Due {
+  at(atMs: number): TickWork {
     const tick = this.tickAt(atMs)
     const existing = this.#ticks.get(tick)
     if (existing !== undefined) return existing
-    const work: Due = { agents: [], turns: [], shadows: [] }
+    const work: TickWork = { agents: [], turns: [], shadows: [] }
     this.#ticks.set(tick, work)
     this.#clock.after(tick - this.#clock.wallMs(), () => {
       this.#ticks.delete(tick)

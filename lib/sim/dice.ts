@@ -1,5 +1,5 @@
 import type { Bytes } from '../base/bytes.ts'
-import type { Dice } from '../base/ports.ts'
+import type { Random } from '../base/ports.ts'
 
 const uint32Range = 4_294_967_296
 
@@ -7,7 +7,7 @@ const uint32Range = 4_294_967_296
  * A seeded generator with 128 bits of state. It uses only integer operations, so the sequence is
  * the same on every machine. Not cryptographically secure; for simulation only.
  */
-export class SimDice implements Dice {
+export class SeededRandom implements Random {
   #a: number
   #b: number
   #c: number
@@ -40,7 +40,7 @@ export class SimDice implements Dice {
 }
 
 /** Independent random streams, so that adding a draw for one purpose changes no other. */
-export const draws = {
+export const randomStreams = {
   fetch: 1,
   start: 2,
   fails: 3,
@@ -63,7 +63,7 @@ export const draws = {
  * A number in [0, 1) for one node, purpose and round. It is a hash, so the result does not depend
  * on the order in which nodes are evaluated.
  */
-export function chance(seed: number, node: number, purpose: number, round: number): number {
+export function randomFor(seed: number, node: number, purpose: number, round: number): number {
   let word = mix(seed ^ 0x5bd1e995)
   word = mix(word ^ node)
   word = mix(word ^ Math.imul(purpose, 0x27d4eb2f))

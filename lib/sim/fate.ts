@@ -1,11 +1,11 @@
 import { PPM } from '../base/units.ts'
 import type { Rollout } from '../crowd/rollouts.ts'
-import { inBakeOf } from '../crowd/sets/room.ts'
-import type { Measured } from '../rollout/decide/input.ts'
+import { checkpointsInBake } from '../crowd/sets/room.ts'
+import type { MetricMeasurements } from '../rollout/decide/input.ts'
 import { marginBuckets } from '../rollout/gate/ladder.ts'
 import { metricsOf } from '../rollout/plan/extras.ts'
-import { chance, draws } from './dice.ts'
-import type { ShadowFate } from './options.ts'
+import { randomFor, randomStreams } from './dice.ts'
+import type { ShadowFaults } from './options.ts'
 
 /** The effect of the new release on the nodes that run it. */
 export type Effect =
@@ -21,24 +21,24 @@ export type Effect =
 const groupCount = 8
 
 function groupOf(seed: number, node: number): number {
-  return 1 + Math.floor(groupCount * chance(seed, node, draws.group, 0))
+  return 1 + Math.floor(groupCount * randomFor(seed, node, randomStreams.group, 0))
 }
 
 /** A machine's labels, for plans that stratify by label. */
-export function labelsOf(seed: number, node: number): Readonly<Record<string, string>> {
+export function simulatedLabels(seed: number, node: number): Readonly<Record<string, string>> {
   return { group: String(groupOf(seed, node)) }
 }
 
 /** A scheduled failure: its time, its stage, and the bake of that stage it falls in. */
-export interface Failure {
+export interface ScheduledFailure {
   readonly atMs: number
   readonly stage: number
   readonly bake: number
 }
 
-export const never: Failure = { atMs: Infinity, stage: 0, bake: 0 }
+export const noFailure: ScheduledFailure = { atMs: Infinity, stage: 0, bake: 0 }
 
-export function earlier(a: Failure, b: Failure): Failure {
+export function earlierFailure(a: ScheduledFailure, b: ScheduledFailure): ScheduledFailure {
   return b.atMs < a.atMs ? b : a
 }
 
@@ -53,7 +53,7 @@ const bakesMax = 4
  * adjusted by the effect if it runs the new version, at a uniform time within the observed window.
  * Failures continue while a stage is held, and a control gets a new draw in each stage.
  */
-export class Fate {
+export class FailureModel {
   readonly #seed: number
   readonly #rollout: Rollout
   readonly #baseRate: number
@@ -64,7 +64,7 @@ export class Fate {
   readonly #metricCount: number
   readonly #latencyBuckets: number
   readonly #isCurrentStage: (stage: number) => boolean
-  readonly #shadows: ShadowFate | null
+  readonly #shadows: ShadowFaults | null
 
   constructor(
     seed: number,
@@ -72,9 +72,9 @@ export class Fate {
     options: {
       readonly basePpm: number
       readonly effect: Effect
-      readonly shadows?: ShadowFate | null
+      readonly shadows?: ShadowFaults | null
       /** Whether the stage is currently baking or held. */
-      readonly isStill: (stage: number) => boolean
+      readonly isCurrentStage: (stage: number) => boolean
     }
   ) {
     this.#seed = seed
@@ -84,7 +84,7 @@ export class Fate {
     const times = options.effect.tag === 'crash' ? options.effect.times : 1
     this.#newRate = Math.min(1, this.#baseRate * times + this.#restartRate)
     this.#group = options.effect.tag === 'crash' ? (options.effect.group ?? null) : null
-    this.#isCurrentStage = options.isStill
+    this.#isCurrentStage = options.isCurrentStage
     this.#shadows = options.shadows ?? null
     this.#metricCount = metricsOf(rollout.policy)?.length ?? 0
     const { effect } = options
@@ -95,36 +95,36 @@ export class Fate {
   newFails(
     node: number,
     { stage, tries, nowMs }: { readonly stage: number; readonly tries: number; nowMs: number }
-  ): Failure {
+  ): ScheduledFailure {
     // A release that fails in the node's shadow also fails its real start.
     if (this.shadow(node) === 'fail') return { atMs: nowMs, stage, bake: 0 }
     const isAffected = this.#group === null || this.#group === groupOf(this.#seed, node)
     const rate = isAffected ? this.#newRate : this.#baseRate
-    return this.#drawFailure(node, rate, { stage, nowMs, which: draws.fails, round: tries })
+    return this.#drawFailure(node, rate, { stage, nowMs, stream: randomStreams.fails, round: tries })
   }
 
   /** When the old version fails on a control that enrols now. */
-  oldFails(node: number, stage: number, nowMs: number): Failure {
-    return this.#drawFailure(node, this.#baseRate, { stage, nowMs, which: draws.old, round: stage })
+  oldFails(node: number, stage: number, nowMs: number): ScheduledFailure {
+    return this.#drawFailure(node, this.#baseRate, { stage, nowMs, stream: randomStreams.old, round: stage })
   }
 
   /** When the old version fails as a result of a control's restart. */
-  restartFails(node: number, stage: number, nowMs: number): Failure {
-    return this.#drawFailure(node, this.#restartRate, { stage, nowMs, which: draws.restart, round: stage })
+  restartFails(node: number, stage: number, nowMs: number): ScheduledFailure {
+    return this.#drawFailure(node, this.#restartRate, { stage, nowMs, stream: randomStreams.restart, round: stage })
   }
 
   /** A failure drawn for a later bake happens only if its stage is still current. */
-  happens({ stage, bake, atMs }: Failure): boolean {
+  happens({ stage, bake, atMs }: ScheduledFailure): boolean {
     return atMs < Infinity && (bake === 0 || this.#isCurrentStage(stage))
   }
 
   /** A node's readings of the policy's metrics. A latency effect applies to the first. */
-  measured(node: number, isNew: boolean): Measured | null {
+  measured(node: number, isNew: boolean): MetricMeasurements | null {
     if (this.#metricCount === 0) return null
     // A node's readings vary by about ten per cent from hour to hour.
     const buckets = Array.from({ length: this.#metricCount }, (_, metric) => {
       let noise = -2
-      for (let i = 0; i < 4; i++) noise += chance(this.#seed, node, draws.noise, 4 * metric + i)
+      for (let i = 0; i < 4; i++) noise += randomFor(this.#seed, node, randomStreams.noise, 4 * metric + i)
       return Math.round(noise * noiseBuckets) + (isNew && metric === 0 ? this.#latencyBuckets : 0)
     })
     return { before: (1 << this.#metricCount) - 1, buckets }
@@ -134,7 +134,7 @@ export class Fate {
   shadow(node: number): 'ok' | 'fail' | 'unable' {
     if (this.#shadows === null) return 'ok'
     const { sharePpm, how } = this.#shadows
-    if (chance(this.#seed, node, draws.shadow, 0) * PPM >= sharePpm) return 'ok'
+    if (randomFor(this.#seed, node, randomStreams.shadow, 0) * PPM >= sharePpm) return 'ok'
     return how === 'failed' ? 'fail' : 'unable'
   }
 
@@ -145,12 +145,12 @@ export class Fate {
 
   /** A download takes one to sixty seconds. */
   fetchMs(node: number, starts: number): number {
-    return 1_000 + 59_000 * chance(this.#seed, node, draws.fetch, starts)
+    return 1_000 + 59_000 * randomFor(this.#seed, node, randomStreams.fetch, starts)
   }
 
   /** The new version starts in two to twenty seconds. */
   startMs(node: number, starts: number): number {
-    return 2_000 + 18_000 * chance(this.#seed, node, draws.start, starts)
+    return 2_000 + 18_000 * randomFor(this.#seed, node, randomStreams.start, starts)
   }
 
   #drawFailure(
@@ -159,28 +159,28 @@ export class Fate {
     params: {
       readonly stage: number
       readonly nowMs: number
-      readonly which: number
+      readonly stream: number
       readonly round: number
     }
-  ): Failure {
-    const { stage, nowMs, which, round } = params
+  ): ScheduledFailure {
+    const { stage, nowMs, stream, round } = params
     const { bands } = this.#rollout
     const band = bands.list[stage - 1]
     const isOnce = bands.small || band === undefined
     for (let bake = 0; bake < (isOnce ? 1 : bakesMax); bake++) {
       const draw = round + 1_000 * bake
-      if (chance(this.#seed, node, which, draw) >= rate) continue
-      const age = this.#windowMs(stage) * chance(this.#seed, node, which + 1, draw)
+      if (randomFor(this.#seed, node, stream, draw) >= rate) continue
+      const age = this.#windowMs(stage) * randomFor(this.#seed, node, stream + 1, draw)
       return { atMs: nowMs + bake * (band?.bakeMs ?? 0) + age, stage, bake }
     }
-    return never
+    return noFailure
   }
 
   #windowMs(stage: number): number {
     const { bands, policy } = this.#rollout
     const { checkpointsMs } = policy.gate
     const band = bands.list[stage - 1]
-    const last = bands.small || band === undefined ? 2 : inBakeOf(this.#rollout, band.bakeMs)
+    const last = bands.small || band === undefined ? 2 : checkpointsInBake(this.#rollout, band.bakeMs)
     return checkpointsMs[last - 1] ?? 0
   }
 }

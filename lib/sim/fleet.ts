@@ -5,13 +5,13 @@ import type { PoolSeat } from '../crowd/sets/seats.ts'
 import { hash } from '../trust/hash.ts'
 import { Agent } from './agent.ts'
 import type { SimNetwork } from './network.ts'
-import type { Headcount } from './story.ts'
+import type { FleetCounts } from './story.ts'
 
 /**
  * The simulated machines. An agent is instantiated when first needed and freed when it is done, so
  * an idle machine costs only a 32-byte key and one byte of state.
  */
-export class Fleet {
+export class SimFleet {
   readonly size: number
   readonly #keys: Bytes
   readonly #network: SimNetwork
@@ -48,7 +48,7 @@ export class Fleet {
   }
 
   /** Frees an agent that runs the new release and has nothing left to do or report. */
-  putAway(agent: Agent): void {
+  free(agent: Agent): void {
     this.#agents.delete(agent.index)
     this.#upgraded[agent.index] = 1
   }
@@ -66,7 +66,7 @@ export class Fleet {
   }
 
   /** Runs `work` and updates the fleet's counters. Wrap every change to an agent in this. */
-  watch<T>(agent: Agent, work: () => T): T {
+  track<T>(agent: Agent, work: () => T): T {
     const { starts, failures } = agent
     const before = this.#runsNewRelease(agent)
     const result = work()
@@ -80,12 +80,12 @@ export class Fleet {
     return equal(running, this.#network.release) ? 1 : 0
   }
 
-  headcount(): Headcount {
+  headcount(): FleetCounts {
     return { exposed: this.#exposed, upgraded: this.#running, failed: this.#failed }
   }
 }
 
-export function keyOf(salt: Bytes, index: number): Bytes {
+export function simNodeKey(salt: Bytes, index: number): Bytes {
   return keyGenerator(salt)(index)
 }
 
@@ -104,8 +104,8 @@ function keyGenerator(salt: Bytes): (index: number, output?: Bytes) => Bytes {
 /**
  * Creates the evidence pool of one partition. Every node but the watcher has a long-standing seat.
  */
-export function poolOf(
-  { believed: trustState, seatedMs }: SimNetwork,
+export function createSimPool(
+  { trustState, seatedMs }: SimNetwork,
   options: { readonly watcher: Bytes; readonly tiers: Tiers }
 ): Pool {
   const seats = ([0, 1, 2] as const).map((lag): PoolSeat => ({

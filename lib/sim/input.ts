@@ -1,32 +1,32 @@
 import { PPM } from '../base/units.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
 import type { Agent } from './agent.ts'
-import { labelsOf } from './fate.ts'
+import { simulatedLabels } from './fate.ts'
 import { simChannel, simPlatform, type SimNetwork } from './network.ts'
-import type { WorldOptions } from './options.ts'
-import type { Side } from './side.ts'
-import { awayFor } from './weather.ts'
+import type { SimulationOptions } from './options.ts'
+import type { PartitionSide } from './side.ts'
+import { absentHours } from './weather.ts'
 
 /** Settings shared by all nodes for the whole simulation. */
-export interface Scene {
+export interface SimContext {
   readonly network: SimNetwork
-  readonly options: WorldOptions
+  readonly options: SimulationOptions
   readonly tickMs: number
   /** Whether the plan stratifies by label, so nodes need labels. */
-  readonly isDivided: boolean
+  readonly hasLabels: boolean
 }
 
 /** Builds the input to `decide` for a simulated node, except for its machine's facts. */
-export function inputOf(
-  { network, options, tickMs, isDivided }: Scene,
+export function buildDecideInput(
+  { network, options, tickMs, hasLabels }: SimContext,
   agent: Agent,
-  side: Side,
+  side: PartitionSide,
   nowMs: number
 ): Omit<DecideInput, 'node'> {
   const isWatcher = agent === side.watcher
   return {
     nowMs,
-    believed: network.believed,
+    trustState: network.trustState,
     pool: side.shared,
     self: {
       nodeKey: agent.key,
@@ -39,8 +39,8 @@ export function inputOf(
       pinned: null,
       skipped: [],
       applied: [],
-      absentFor: awayFor(options, agent),
-      ...(isDivided ? { labels: labelsOf(options.seed, agent.index) } : {})
+      absentFor: absentHours(options, agent),
+      ...(hasLabels ? { labels: simulatedLabels(options.seed, agent.index) } : {})
     },
     network: {
       peers: options.nodes - 1,

@@ -5,13 +5,13 @@ import type { Rollout } from '../crowd/rollouts.ts'
 import { censusInterval } from '../crowd/sets/census.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import type { Agent } from './agent.ts'
-import type { Fate } from './fate.ts'
-import type { Ending } from './story.ts'
+import type { FailureModel } from './fate.ts'
+import type { SimulationEnding } from './story.ts'
 
 type Run = RolloutMemory['runs'][string]
 
 /** Marks this hour's census as done, for a node that was not drawn for it. */
-export function countedOut(memory: RolloutMemory, rollout: Rollout, nowMs: number): RolloutMemory {
+export function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: number): RolloutMemory {
   const { hex } = rollout
   const interval = censusInterval(nowMs)
   const census = { anchor: hex, interval, dueMs: nowMs, said: true, told: [hex] }
@@ -21,7 +21,7 @@ export function countedOut(memory: RolloutMemory, rollout: Rollout, nowMs: numbe
 /**
  * Time to simulate after the end, for rollbacks after a halt or the last upgrades on completion.
  */
-export function restTimeMs({ bands, policy }: Rollout, ending: Ending, tickMs: number): number {
+export function windDownMs({ bands, policy }: Rollout, ending: SimulationEnding, tickMs: number): number {
   const lastBakeMs = bands.list[bands.list.length - 1]?.bakeMs ?? 0
   if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
   return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
@@ -29,17 +29,17 @@ export function restTimeMs({ bands, policy }: Rollout, ending: Ending, tickMs: n
 
 interface PrefetchContext {
   readonly rollout: Rollout
-  readonly fate: Fate
+  readonly model: FailureModel
   readonly run: Run
-  readonly grid: (atMs: number) => number
+  readonly roundToTick: (atMs: number) => number
   readonly nowMs: number
 }
 
 /** Backdates the prefetch that the node would have started before it was instantiated. */
-export function assumeBytes(agent: Agent, { rollout, fate, run, grid, nowMs }: PrefetchContext): void {
+export function backdatePrefetch(agent: Agent, { rollout, model, run, roundToTick, nowMs }: PrefetchContext): void {
   if (agent.starts > 0) return
   const { policy, id } = rollout
-  const requestedMs = grid(run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
+  const requestedMs = roundToTick(run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
   if (requestedMs >= nowMs) return
-  agent.fetched(id, requestedMs + fate.fetchMs(agent.index, 0))
+  agent.fetched(id, requestedMs + model.fetchMs(agent.index, 0))
 }

@@ -1,9 +1,9 @@
 import { PPM } from '../base/units.ts'
 import type { EvidenceDraft } from '../records/evidence/evidence.ts'
-import { chance, draws } from './dice.ts'
+import { randomFor, randomStreams } from './dice.ts'
 
 /** Makes a share of the nodes report falsely. */
-export interface Lie {
+export interface Misreporting {
   readonly sharePpm: number
   /**
    * The kind of misreporting:
@@ -17,19 +17,19 @@ export interface Lie {
 }
 
 /** Alters the reports of dishonest nodes and passes all others through. */
-export class Liars {
+export class ReportFalsifier {
   readonly #seed: number
-  readonly #config: Lie | null
+  readonly #config: Misreporting | null
   /** Nodes stop after one false failure per stage, as a second would be equivocation. */
   readonly #reportedFailure = new Set<string>()
 
-  constructor(seed: number, config: Lie | null) {
+  constructor(seed: number, config: Misreporting | null) {
     this.#seed = seed
     this.#config = config
   }
 
   /** Returns the report to publish, or null if the node withholds it. */
-  twist(node: number, draft: EvidenceDraft): EvidenceDraft | null {
+  apply(node: number, draft: EvidenceDraft): EvidenceDraft | null {
     const config = this.#config
     const { body, stage } = draft
     if (config === null || body.tag !== 'outcome' || !this.#isDishonest(node, config)) return draft
@@ -49,7 +49,7 @@ export class Liars {
     return { ...draft, body: { tag: 'outcome', outcome: failed } }
   }
 
-  #isDishonest(node: number, { sharePpm }: Lie): boolean {
-    return chance(this.#seed, node, draws.liar, 0) * PPM < sharePpm
+  #isDishonest(node: number, { sharePpm }: Misreporting): boolean {
+    return randomFor(this.#seed, node, randomStreams.liar, 0) * PPM < sharePpm
   }
 }

@@ -1,7 +1,7 @@
 /** Creates the signed trust and releases that a simulation starts from. */
 import { assert } from '../base/assert.ts'
 import { alloc, type Bytes } from '../base/bytes.ts'
-import type { Dice } from '../base/ports.ts'
+import type { Random } from '../base/ports.ts'
 import { DAY, HOUR } from '../base/units.ts'
 import { encodeBody, type KnownBody } from '../records/authority/body.ts'
 import type { Policy } from '../records/authority/policy.ts'
@@ -9,9 +9,9 @@ import type { Release } from '../records/authority/release.ts'
 import { ROLE, type Role, type RoleName } from '../records/authority/roles.ts'
 import { encodeCanonical, type Statement } from '../records/authority/statement.ts'
 import type { Trust } from '../records/authority/trust.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import { believeNothing } from '../trust/belief/settle.ts'
-import { networkOfFirst, statementId } from '../trust/ids.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import { emptyTrustState } from '../trust/belief/settle.ts'
+import { zeroNetworkId, statementId } from '../trust/ids.ts'
 import { admit } from '../trust/intake/admit.ts'
 import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
 import { signStatement } from '../trust/sign.ts'
@@ -30,8 +30,8 @@ export const simChannel = channel
 export interface SimNetwork {
   readonly id: Bytes
   /** The trust state before and after the new release is admitted. */
-  readonly before: Believed
-  readonly believed: Believed
+  readonly before: TrustState
+  readonly trustState: TrustState
   /** Ids of the old and the new release. */
   readonly old: Bytes
   readonly release: Bytes
@@ -40,19 +40,19 @@ export interface SimNetwork {
 }
 
 /** Generates a network and signs both releases under `policy`, with real signatures. */
-export function foundNetwork(random: Dice, policy: Policy): SimNetwork {
+export function createSimNetwork(random: Random, policy: Policy): SimNetwork {
   const pair = keyPairFromSeed(random.fill(alloc(32)))
   const trust = buildTrust(pair, random.fill(alloc(32)))
-  const first = signBody(networkOfFirst, { tag: 'trust', trust }, pair)
+  const first = signBody(zeroNetworkId, { tag: 'trust', trust }, pair)
   const id = statementId(first.canonical)
-  const context = { network: id, pair, policy, dice: random }
+  const context = { network: id, pair, policy, random }
   const old = buildRelease(context, { seq: 1, issuedMs: simEpochMs - 60 * DAY })
   const release = buildRelease(context, { seq: 2, issuedMs: simEpochMs })
-  const before = mustAdmit(mustAdmit(believeNothing(id), first), old)
+  const before = mustAdmit(mustAdmit(emptyTrustState(id), first), old)
   return {
     id,
     before,
-    believed: mustAdmit(before, release),
+    trustState: mustAdmit(before, release),
     old: statementId(old.canonical),
     release: statementId(release.canonical),
     seatedMs: simEpochMs - ageMs
@@ -83,11 +83,11 @@ interface ReleaseContext {
   readonly network: Bytes
   readonly pair: KeyPair
   readonly policy: Policy
-  readonly dice: Dice
+  readonly random: Random
 }
 
 function buildRelease(
-  { network, pair, policy, dice: random }: ReleaseContext,
+  { network, pair, policy, random }: ReleaseContext,
   { seq, issuedMs }: { readonly seq: number; readonly issuedMs: number }
 ): Statement {
   const release: Release = {
@@ -127,8 +127,8 @@ function signBody(network: Bytes, body: KnownBody, pair: KeyPair): Statement {
   return { network, type, body: bytes, canonical, entries: [signStatement(canonical, pair)] }
 }
 
-function mustAdmit(trustState: Believed, statement: Statement): Believed {
+function mustAdmit(trustState: TrustState, statement: Statement): TrustState {
   const verdict = admit(trustState, statement, simEpochMs)
   assert(verdict.tag === 'admitted', `a generated statement is admitted, not ${verdict.tag}`)
-  return verdict.believed
+  return verdict.trustState
 }

@@ -3,9 +3,9 @@ import type { Tiers } from '../crowd/bands.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import type { Evidence } from '../records/evidence/evidence.ts'
 import type { Effect } from './fate.ts'
-import type { Lie } from './liars.ts'
+import type { Misreporting } from './liars.ts'
 
-export interface WorldOptions {
+export interface SimulationOptions {
   /** An integer from 0 to 2³² − 1. */
   readonly seed: number
   readonly nodes: number
@@ -16,15 +16,15 @@ export interface WorldOptions {
   /** Share of the nodes that are switched off for half of each day, in ppm. */
   readonly offlinePpm?: number
   /** Nodes that have been offline for a month and return after the release. */
-  readonly away?: Away | null
+  readonly away?: Absence | null
   /** Relative numbers of leaf, normal and critical nodes. Default: all are leaves. */
   readonly tiers?: Tiers
   /** A share of the nodes is cut off from the others for a time. */
   readonly partition?: Partition | null
   /** Nodes that report falsely. */
-  readonly lie?: Lie | null
+  readonly lie?: Misreporting | null
   /** Shadows that do not pass. By default all pass, as a shadow misses failures under load. */
-  readonly shadows?: ShadowFate | null
+  readonly shadows?: ShadowFaults | null
   /** Runs `decide` on every node at every event, like a real fleet. Same result, but slower. */
   readonly asksAll?: boolean
   /** Maximum simulated time, in ms. */
@@ -34,13 +34,13 @@ export interface WorldOptions {
 }
 
 /** The share of nodes whose shadow (and real start) fails, or that cannot run a shadow. */
-export interface ShadowFate {
+export interface ShadowFaults {
   readonly sharePpm: number
   readonly how: 'failed' | 'unable'
 }
 
 /** The share of nodes that are absent, and when they return, in ms after the release. */
-export interface Away {
+export interface Absence {
   readonly sharePpm: number
   readonly backMs: number
 }

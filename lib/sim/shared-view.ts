@@ -1,22 +1,22 @@
 import type { Bytes } from '../base/bytes.ts'
-import type { Attestations, Brakes, Claim, Endorsement, Freshness } from '../crowd/acts/types.ts'
+import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness } from '../crowd/acts/types.ts'
 import type { Tiers } from '../crowd/bands.ts'
-import type { Shadows } from '../crowd/panel/shadows.ts'
-import type { Votes } from '../crowd/panel/votes.ts'
+import type { ShadowSummary } from '../crowd/panel/shadows.ts'
+import type { VoteTally } from '../crowd/panel/votes.ts'
 import type { PoolView } from '../crowd/pool-view.ts'
 import type { Pool } from '../crowd/pool.ts'
 import type { Rollout } from '../crowd/rollouts.ts'
 import type { CensusEstimate } from '../crowd/sets/census-book.ts'
-import type { Member } from '../crowd/sets/census.ts'
-import type { Fold } from '../crowd/sets/fold.ts'
+import type { CensusMember } from '../crowd/sets/census.ts'
+import type { Aggregate } from '../crowd/sets/fold.ts'
 import type { Reporter } from '../crowd/sets/reporter.ts'
 import type { PoolSeat } from '../crowd/sets/seats.ts'
-import type { Reading } from '../crowd/sets/verdicts.ts'
+import type { MajorityVerdict } from '../crowd/sets/verdicts.ts'
 
 /** The cached query results for one rollout. */
 interface RolloutCache {
-  readonly fold: Fold
-  readonly reading: Reading
+  readonly fold: Aggregate
+  readonly reading: MajorityVerdict
   reporters: readonly Reporter[] | null
 }
 
@@ -24,12 +24,12 @@ interface RolloutCache {
  * A pool view shared by all simulated nodes. The pool does not change within a tick, so fleet-wide
  * queries are computed once. Node-specific queries are passed through.
  */
-export class SharedView implements PoolView {
+export class CachedPoolView implements PoolView {
   readonly isOpen: boolean
   readonly #pool: Pool
   readonly #seats = new Map<Bytes, PoolSeat | null>()
   #caches = new Map<string, RolloutCache>()
-  #members: readonly Member[] | null = null
+  #members: readonly CensusMember[] | null = null
   #census: CensusEstimate | null = null
 
   constructor(pool: Pool) {
@@ -38,7 +38,7 @@ export class SharedView implements PoolView {
   }
 
   /** Call after new evidence and on every tick, since some results depend on the time. */
-  look(): void {
+  invalidate(): void {
     this.#caches = new Map()
     this.#members = null
     this.#census = null
@@ -48,7 +48,7 @@ export class SharedView implements PoolView {
     return this.#pool.rollout(hex)
   }
 
-  fold(hex: string): Fold {
+  fold(hex: string): Aggregate {
     return this.#cacheFor(hex).fold
   }
 
@@ -57,11 +57,11 @@ export class SharedView implements PoolView {
     return (cache.reporters ??= this.#pool.reporters(hex))
   }
 
-  verdicts(hex: string): Reading {
+  verdicts(hex: string): MajorityVerdict {
     return this.#cacheFor(hex).reading
   }
 
-  members(nowMs: number): readonly Member[] {
+  members(nowMs: number): readonly CensusMember[] {
     return (this.#members ??= this.#pool.members(nowMs))
   }
 
@@ -97,7 +97,7 @@ export class SharedView implements PoolView {
     return this.#pool.lacksVerdict(...args)
   }
 
-  shadows(hex: string): Shadows {
+  shadows(hex: string): ShadowSummary {
     return this.#pool.shadows(hex)
   }
 
@@ -105,7 +105,7 @@ export class SharedView implements PoolView {
     return this.#pool.lacksShadow(...args)
   }
 
-  votes(hex: string): Votes | null {
+  votes(hex: string): VoteTally | null {
     return this.#pool.votes(hex)
   }
 
@@ -125,7 +125,7 @@ export class SharedView implements PoolView {
     return this.#pool.freshness(nowMs)
   }
 
-  claim(nowMs: number): Claim | null {
+  claim(nowMs: number): WithholdingClaim | null {
     return this.#pool.claim(nowMs)
   }
 

@@ -6,33 +6,33 @@ import type { Evidence } from '../records/evidence/evidence.ts'
 import type { Decision, RolloutView } from '../rollout/decide/decision.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import { Agent } from './agent.ts'
-import { Attention } from './attention.ts'
-import { keyOf, poolOf, type Fleet } from './fleet.ts'
+import { WakePlanner } from './attention.ts'
+import { simNodeKey, createSimPool, type SimFleet } from './fleet.ts'
 import type { SimNetwork } from './network.ts'
-import { SharedView } from './shared-view.ts'
-import type { Ending } from './story.ts'
+import { CachedPoolView } from './shared-view.ts'
+import type { SimulationEnding } from './story.ts'
 
 type Run = RolloutMemory['runs'][string]
 
-export interface SideParts {
-  readonly fleet: Fleet
+export interface PartitionSideDeps {
+  readonly fleet: SimFleet
   readonly salt: Bytes
   readonly tiers: Tiers
 }
 
 /** The nodes that share one view of the evidence: the whole fleet, or one side of a partition. */
-export class Side {
+export class PartitionSide {
   readonly pool: Pool
-  readonly shared: SharedView
+  readonly shared: CachedPoolView
   /** A passive agent that tracks the rollout's phase without upgrading or reporting. */
   readonly watcher: Agent
-  readonly attention: Attention
+  readonly planner: WakePlanner
   /** Agents that run `decide` on every event. */
   readonly followers = new Set<Agent>()
   /** Evidence to deliver on the next tick. */
   outbox: Evidence[] = []
   /** Evidence from the other side, to deliver when the partition heals. */
-  owed: Evidence[] = []
+  delayed: Evidence[] = []
   view: RolloutView | null = null
   readonly #rollout: Rollout
   readonly #hex: string
@@ -43,18 +43,18 @@ export class Side {
   #shadowsMs = 0
   #fingerprint = ''
 
-  constructor(rollout: Rollout, network: SimNetwork, deps: SideParts) {
-    const key = keyOf(deps.salt, deps.fleet.size)
+  constructor(rollout: Rollout, network: SimNetwork, deps: PartitionSideDeps) {
+    const key = simNodeKey(deps.salt, deps.fleet.size)
     this.watcher = new Agent(deps.fleet.size, key, network.old)
-    this.pool = poolOf(network, { watcher: key, tiers: deps.tiers })
-    this.shared = new SharedView(this.pool)
-    this.attention = new Attention(rollout, network.id, deps)
+    this.pool = createSimPool(network, { watcher: key, tiers: deps.tiers })
+    this.shared = new CachedPoolView(this.pool)
+    this.planner = new WakePlanner(rollout, network.id, deps)
     this.#rollout = rollout
     this.#hex = toHex(network.release)
   }
 
   /** Delivers the outbox to the pool. Returns whether any record was new. */
-  hear(nowMs: number): boolean {
+  deliver(nowMs: number): boolean {
     let hasNew = false
     const records = this.outbox
     this.outbox = []
@@ -75,13 +75,13 @@ export class Side {
     if (run?.phase !== 'shadow' || this.#shadowsMs === run.startMs) return []
     this.#shadowsMs = run.startMs
     const { settleMs } = this.#rollout.policy.gate
-    return this.attention
-      .shadowers()
+    return this.planner
+      .shadowCandidates()
       .map(({ index, ticks }) => ({ index, atMs: run.startMs + ticks * settleMs }))
   }
 
   /** Returns the run once each time a stage opens or restarts, and null otherwise. */
-  opened(): Run | null {
+  takeOpenedStage(): Run | null {
     const { run } = this
     if (run === undefined || run.stage < 1) return null
     if (run.stage === this.#openedStage && run.startMs === this.#openedMs) return null
@@ -90,13 +90,13 @@ export class Side {
     return run
   }
 
-  get ending(): Ending | null {
+  get ending(): SimulationEnding | null {
     const phase = this.view?.phase
     return phase === 'halted' || phase === 'completed' || phase === 'stalled' ? phase : null
   }
 
   /** Records the watcher's decision and returns whether the shared rollout state changed. */
-  note({ view, memory }: Decision): boolean {
+  recordDecision({ view, memory }: Decision): boolean {
     const run = memory.runs[this.#hex]
     const fingerprint = [
       view.phase,

@@ -1,23 +1,23 @@
 import { PPM } from '../base/units.ts'
 import type { Evidence } from '../records/evidence/evidence.ts'
-import { chance, draws } from './dice.ts'
+import { randomFor, randomStreams } from './dice.ts'
 import { simEpochMs } from './network.ts'
-import type { WorldOptions } from './options.ts'
-import type { Side } from './side.ts'
+import type { SimulationOptions } from './options.ts'
+import type { PartitionSide } from './side.ts'
 
 /** Routes evidence between simulated nodes, delaying it across a network partition. */
-export class Sides {
+export class Topology {
   /** The larger side. */
-  readonly main: Side
-  readonly all: readonly Side[]
-  readonly #other: Side | null
+  readonly main: PartitionSide
+  readonly all: readonly PartitionSide[]
+  readonly #other: PartitionSide | null
   readonly #seed: number
   readonly #sharePpm: number
   readonly #fromMs: number
   readonly #untilMs: number
   #isHealed = false
 
-  constructor({ seed, partition }: WorldOptions, createSide: () => Side) {
+  constructor({ seed, partition }: SimulationOptions, createSide: () => PartitionSide) {
     this.main = createSide()
     this.#other = partition ? createSide() : null
     this.all = this.#other === null ? [this.main] : [this.main, this.#other]
@@ -28,19 +28,19 @@ export class Sides {
   }
 
   /** A node's side, which is fixed. Outside the partition both sides receive the same evidence. */
-  of(index: number): Side {
+  sideOf(index: number): PartitionSide {
     if (this.#other === null) return this.main
-    const isCutOff = chance(this.#seed, index, draws.side, 0) * PPM < this.#sharePpm
+    const isCutOff = randomFor(this.#seed, index, randomStreams.side, 0) * PPM < this.#sharePpm
     return isCutOff ? this.#other : this.main
   }
 
   /** Queues evidence for the next tick or, across an active partition, until it heals. */
-  say(index: number, evidence: Evidence, nowMs: number): void {
-    const origin = this.of(index)
+  broadcast(index: number, evidence: Evidence, nowMs: number): void {
+    const origin = this.sideOf(index)
     const isPartitioned = nowMs >= this.#fromMs && nowMs < this.#untilMs
     for (const side of this.all) {
       if (side === origin || !isPartitioned) side.outbox.push(evidence)
-      else side.owed.push(evidence)
+      else side.delayed.push(evidence)
     }
   }
 
@@ -49,8 +49,8 @@ export class Sides {
     if (this.#isHealed || nowMs < this.#untilMs) return
     this.#isHealed = true
     for (const side of this.all) {
-      side.outbox.push(...side.owed)
-      side.owed = []
+      side.outbox.push(...side.delayed)
+      side.delayed = []
     }
   }
 }

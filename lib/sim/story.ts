@@ -1,14 +1,14 @@
 /** The result of a simulation: its outcome, phase changes and progress curve. */
 import { MINUTE } from '../base/units.ts'
-import type { Shadows } from '../crowd/panel/shadows.ts'
+import type { ShadowSummary } from '../crowd/panel/shadows.ts'
 import type { RolloutView } from '../rollout/decide/decision.ts'
 import type { Phase } from '../rollout/decide/memory.ts'
 
 /** How a rollout ended; `unfinished` if it reached the simulation's time limit. */
-export type Ending = 'halted' | 'completed' | 'stalled' | 'unfinished'
+export type SimulationEnding = 'halted' | 'completed' | 'stalled' | 'unfinished'
 
 /** A snapshot of the fleet at a change of phase or stage. */
-export interface Moment {
+export interface PhaseSnapshot {
   /** Since the release was issued, in ms. */
   readonly atMs: number
   readonly phase: Phase | 'none'
@@ -28,10 +28,10 @@ export interface Moment {
 }
 
 /** The result of one simulation run. */
-export interface Story {
+export interface SimulationResult {
   readonly seed: number
   readonly nodes: number
-  readonly ending: Ending
+  readonly ending: SimulationEnding
   /** Stage it ended in, and the number of stages. */
   readonly stage: number
   readonly stages: number
@@ -43,13 +43,13 @@ export interface Story {
   readonly restedMs: number
   readonly upgraded: number
   /** Results of the shadow runs before the first cutover. */
-  readonly shadows: Shadows
-  readonly moments: readonly Moment[]
-  readonly curve: readonly Point[]
+  readonly shadows: ShadowSummary
+  readonly moments: readonly PhaseSnapshot[]
+  readonly curve: readonly CurvePoint[]
 }
 
 /** The fleet's counts at a time, in ms since the release. */
-export interface Point extends Headcount {
+export interface CurvePoint extends FleetCounts {
   readonly atMs: number
 }
 
@@ -57,12 +57,12 @@ export interface Point extends Headcount {
 const pointsMax = 400
 
 /** The fleet's progress over time, downsampled for plotting. */
-export class Curve {
-  points: readonly Point[] = []
+export class ProgressCurve {
+  points: readonly CurvePoint[] = []
   #stepMs = MINUTE
   #lastMs = -Infinity
 
-  note(atMs: number, counts: Headcount): void {
+  record(atMs: number, counts: FleetCounts): void {
     if (atMs < this.#lastMs + this.#stepMs) return
     this.#lastMs = atMs
     this.points = [...this.points, { atMs, ...counts }]
@@ -73,13 +73,13 @@ export class Curve {
 }
 
 /** The actual numbers of machines, as opposed to reported ones. */
-export interface Headcount {
+export interface FleetCounts {
   readonly exposed: number
   readonly upgraded: number
   readonly failed: number
 }
 
-export function momentOf(atMs: number, view: RolloutView, counts: Headcount): Moment {
+export function toPhaseSnapshot(atMs: number, view: RolloutView, counts: FleetCounts): PhaseSnapshot {
   return {
     atMs,
     phase: view.phase,

@@ -1,10 +1,10 @@
 import { PPM } from '../base/units.ts'
-import type { Ending, Story } from './story.ts'
+import type { SimulationEnding, SimulationResult } from './story.ts'
 
 /** Statistics over several simulation runs of one plan. */
-export interface Summary {
+export interface SimulationSummary {
   readonly runs: number
-  readonly endings: Readonly<Record<Ending, number>>
+  readonly endings: Readonly<Record<SimulationEnding, number>>
   /** Median share of the fleet exposed when it halted, in ppm; null if none did. */
   readonly exposedPpm: number | null
   /** Median time until the rollout ended, in ms. */
@@ -13,7 +13,7 @@ export interface Summary {
 }
 
 /** Counts the endings and computes lower medians. */
-export function summarise(results: readonly Story[]): Summary {
+export function summariseRuns(results: readonly SimulationResult[]): SimulationSummary {
   const endings = { halted: 0, completed: 0, stalled: 0, unfinished: 0 }
   for (const { ending } of results) endings[ending]++
   const halted = results.filter(({ ending }) => ending === 'halted')

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts'
 import { alloc, equal, toHex } from '../base/bytes.ts'
 import { DAY, HOUR, SECOND } from '../base/units.ts'
 import { noTiers } from '../crowd/bands.ts'
-import { undoMs } from '../crowd/draws.ts'
+import { rollbackDelayMs } from '../crowd/draws.ts'
 import type { Pool } from '../crowd/pool.ts'
 import { rolloutsOf, type Rollout } from '../crowd/rollouts.ts'
 import { censusInterval } from '../crowd/sets/census.ts'
@@ -11,20 +11,20 @@ import type { EvidenceDraft } from '../records/evidence/evidence.ts'
 import { decide } from '../rollout/decide/decide.ts'
 import type { Decision } from '../rollout/decide/decision.ts'
 import type { Agent } from './agent.ts'
-import { caughtUp } from './attention.ts'
-import { Calendar, type Due } from './calendar.ts'
-import { SimDice } from './dice.ts'
-import { Fate } from './fate.ts'
-import { Fleet } from './fleet.ts'
-import { inputOf, type Scene } from './input.ts'
-import { Liars } from './liars.ts'
-import type { WorldOptions } from './options.ts'
-import { foundNetwork, simEpochMs, type SimNetwork } from './network.ts'
-import { assumeBytes, countedOut, restTimeMs } from './latecomer.ts'
-import { Side } from './side.ts'
-import { Sides } from './sides.ts'
-import { awayFor, offUntilMs } from './weather.ts'
-import { Curve, momentOf, type Headcount, type Moment, type Story } from './story.ts'
+import { catchUpMemory } from './attention.ts'
+import { TickScheduler, type TickWork } from './calendar.ts'
+import { SeededRandom } from './dice.ts'
+import { FailureModel } from './fate.ts'
+import { SimFleet } from './fleet.ts'
+import { buildDecideInput, type SimContext } from './input.ts'
+import { ReportFalsifier } from './liars.ts'
+import type { SimulationOptions } from './options.ts'
+import { createSimNetwork, simEpochMs, type SimNetwork } from './network.ts'
+import { backdatePrefetch, skipCensus, windDownMs } from './latecomer.ts'
+import { PartitionSide } from './side.ts'
+import { Topology } from './sides.ts'
+import { absentHours, offlineUntilMs } from './weather.ts'
+import { ProgressCurve, toPhaseSnapshot, type FleetCounts, type PhaseSnapshot, type SimulationResult } from './story.ts'
 
 /** Long enough for a stall, which takes a week to be declared. */
 const limitMsDefault = 60 * DAY
@@ -39,44 +39,44 @@ const emptySignature = alloc(64)
  * the times it requests and whenever the rollout's phase changes. Its evidence reaches the other
  * nodes on its side of any partition one tick later.
  */
-export class World {
+export class Simulation {
   readonly network: SimNetwork
-  readonly #options: WorldOptions
-  readonly #scheduler: Calendar
-  readonly #context: Scene
-  readonly #failureModel: Fate
-  readonly #fleet: Fleet
-  readonly #falsifier: Liars
+  readonly #options: SimulationOptions
+  readonly #scheduler: TickScheduler
+  readonly #context: SimContext
+  readonly #failureModel: FailureModel
+  readonly #fleet: SimFleet
+  readonly #falsifier: ReportFalsifier
   readonly #rollout: Rollout
   readonly #hex: string
-  readonly #topology: Sides
+  readonly #topology: Topology
   /** Whether every node is evaluated, as a small plan requires because its nodes go by rank. */
   readonly #wakesAll: boolean
-  readonly #snapshots: Moment[] = []
-  readonly #curve = new Curve()
+  readonly #snapshots: PhaseSnapshot[] = []
+  readonly #curve = new ProgressCurve()
 
-  constructor(options: WorldOptions) {
-    const random = new SimDice(options.seed)
+  constructor(options: SimulationOptions) {
+    const random = new SeededRandom(options.seed)
     const { policy, nodes, seed } = options
     this.#options = options
-    this.network = foundNetwork(random, policy)
+    this.network = createSimNetwork(random, policy)
     this.#hex = toHex(this.network.release)
-    const rollout = rolloutsOf(this.network.believed).get(this.#hex)
+    const rollout = rolloutsOf(this.network.trustState).get(this.#hex)
     assert(rollout !== undefined, 'the release that was signed has a rollout')
     this.#rollout = rollout
     const isCurrentStage = (stage: number) => this.#topology.main.view?.stage === stage
-    this.#failureModel = new Fate(seed, rollout, { ...options, isStill: isCurrentStage })
-    this.#falsifier = new Liars(seed, options.lie ?? null)
+    this.#failureModel = new FailureModel(seed, rollout, { ...options, isCurrentStage })
+    this.#falsifier = new ReportFalsifier(seed, options.lie ?? null)
     const salt = random.fill(alloc(32))
-    this.#fleet = new Fleet(nodes, salt, this.network)
+    this.#fleet = new SimFleet(nodes, salt, this.network)
     const sideDeps = { fleet: this.#fleet, salt, tiers: options.tiers ?? noTiers }
-    this.#topology = new Sides(options, () => new Side(rollout, this.network, sideDeps))
+    this.#topology = new Topology(options, () => new PartitionSide(rollout, this.network, sideDeps))
     this.#wakesAll = options.asksAll === true || rollout.bands.small
     const { settleMs, checkpointsMs } = policy.gate
     const finest = Math.min(tickMsMax, settleMs / 2, (checkpointsMs[0] ?? tickMsMax) / 4)
     const tickMs = Math.max(tickMsMin, Math.floor(finest))
-    this.#scheduler = new Calendar(tickMs, (due, nowMs) => this.#tick(due, nowMs))
-    this.#context = { network: this.network, options, tickMs, isDivided: rollout.strata.length > 0 }
+    this.#scheduler = new TickScheduler(tickMs, (due, nowMs) => this.#tick(due, nowMs))
+    this.#context = { network: this.network, options, tickMs, hasLabels: rollout.strata.length > 0 }
   }
 
   /** The evidence pool of the larger side. */
@@ -85,7 +85,7 @@ export class World {
   }
 
   /** Runs the rollout to its end and through the wind-down. Call once per instance. */
-  run(): Story {
+  run(): SimulationResult {
     const steps = this.play()
     for (;;) {
       const next = steps.next()
@@ -94,7 +94,7 @@ export class World {
   }
 
   /** Like `run`, but yields the ms since the release after each simulated hour. */
-  *play(): Generator<number, Story> {
+  *play(): Generator<number, SimulationResult> {
     const limitMs = simEpochMs + (this.#options.limitMs ?? limitMsDefault)
     const scheduler = this.#scheduler
     const { main } = this.#topology
@@ -108,7 +108,7 @@ export class World {
     const ending = main.ending ?? 'unfinished'
     const endedMs = scheduler.nowMs
     const { exposed, failed } = this.headcount()
-    const restMs = endedMs + restTimeMs(this.#rollout, ending, scheduler.tickMs)
+    const restMs = endedMs + windDownMs(this.#rollout, ending, scheduler.tickMs)
     while (scheduler.step(restMs));
     return {
       seed: this.#options.seed,
@@ -127,25 +127,25 @@ export class World {
     }
   }
 
-  headcount(): Headcount {
+  headcount(): FleetCounts {
     return this.#fleet.headcount()
   }
 
   /** Delivers evidence, updates the watchers and runs the agents that are due. */
-  #tick(due: Due, nowMs: number): void {
+  #tick(due: TickWork, nowMs: number): void {
     const { tickMs } = this.#scheduler
     const { all } = this.#topology
     this.#topology.heal(nowMs)
     for (const side of all) {
-      const hasNewEvidence = side.hear(nowMs)
-      side.shared.look()
+      const hasNewEvidence = side.deliver(nowMs)
+      side.shared.invalidate()
       this.#runWatcher(side, nowMs, hasNewEvidence)
     }
     if ((nowMs - simEpochMs) % HOUR < tickMs) this.#startCensus(nowMs)
-    const isShadowPhase = (index: number) => this.#topology.of(index).view?.phase === 'shadow'
+    const isShadowPhase = (index: number) => this.#topology.sideOf(index).view?.phase === 'shadow'
     for (const index of [...due.shadows.filter(isShadowPhase), ...due.turns]) this.#wake(index, nowMs)
     for (const agent of due.agents) if (agent.nextMs === nowMs) this.#step(agent, nowMs)
-    this.#curve.note(nowMs - simEpochMs, this.headcount())
+    this.#curve.record(nowMs - simEpochMs, this.headcount())
     if (all.some(({ outbox }) => outbox.length > 0)) this.#scheduler.at(nowMs + tickMs)
   }
 
@@ -153,23 +153,23 @@ export class World {
   #startCensus(nowMs: number): void {
     if (this.#wakesAll) return
     for (const side of this.#topology.all) {
-      const drawn = side.attention.hour(censusInterval(nowMs))
+      const drawn = side.planner.startCensus(censusInterval(nowMs))
       if (side === this.#topology.main) for (const index of drawn) this.#wake(index, nowMs)
     }
     this.#scheduler.at(nowMs - ((nowMs - simEpochMs) % HOUR) + HOUR)
   }
 
   /** Runs a side's watcher if there is new evidence or it is due. */
-  #runWatcher(side: Side, nowMs: number, hasNewEvidence: boolean): void {
+  #runWatcher(side: PartitionSide, nowMs: number, hasNewEvidence: boolean): void {
     const { watcher } = side
     if (!hasNewEvidence && watcher.nextMs > nowMs) return
     const before = side.view
-    const hasChanged = side.note(this.#decide(watcher, side, nowMs))
+    const hasChanged = side.recordDecision(this.#decide(watcher, side, nowMs))
     const { view } = side
     if (view === null) return
     const isMain = side === this.#topology.main
     if (isMain && (view.phase !== before?.phase || view.stage !== before.stage)) {
-      this.#snapshots.push(momentOf(nowMs - simEpochMs, view, this.headcount()))
+      this.#snapshots.push(toPhaseSnapshot(nowMs - simEpochMs, view, this.headcount()))
     }
     if (this.#wakesAll) {
       if (hasChanged || (hasNewEvidence && this.#rollout.bands.small)) this.#stepAll(nowMs)
@@ -186,33 +186,33 @@ export class World {
   }
 
   /** Schedules the nodes that take part in a newly opened or restarted stage. */
-  #scheduleStage(side: Side, nowMs: number): void {
+  #scheduleStage(side: PartitionSide, nowMs: number): void {
     for (const { index, atMs } of side.shadowTurns()) {
-      if (this.#topology.of(index) !== side) continue
+      if (this.#topology.sideOf(index) !== side) continue
       if (atMs <= nowMs) this.#wake(index, nowMs)
       else this.#scheduler.at(atMs).shadows.push(index)
     }
-    const run = side.opened()
+    const run = side.takeOpenedStage()
     if (run === null) return
-    const { attention } = side
-    for (const index of attention.open(run.stage)) {
-      if (this.#topology.of(index) !== side) continue
+    const { planner } = side
+    for (const index of planner.openStage(run.stage)) {
+      if (this.#topology.sideOf(index) !== side) continue
       // In solo mode every node of the stage checks at once whether it goes first.
-      const atMs = run.solo ? nowMs : attention.turnMs(index, run.stage, run.startMs)
+      const atMs = run.solo ? nowMs : planner.turnMs(index, run.stage, run.startMs)
       this.#scheduler.at(Math.max(atMs, nowMs + 1)).turns.push(index)
     }
   }
 
   /** Schedules the remaining upgrades after completion, or the rollbacks after a halt. */
-  #scheduleWindDown(side: Side, nowMs: number): void {
+  #scheduleWindDown(side: PartitionSide, nowMs: number): void {
     const isHalt = side.ending === 'halted'
-    const list = isHalt ? this.#fleet.upgraded() : side.attention.rest()
+    const list = isHalt ? this.#fleet.upgraded() : side.planner.remainingNodes()
     const { id, policy } = this.#rollout
     for (const index of list) {
-      if (this.#topology.of(index) !== side) continue
+      if (this.#topology.sideOf(index) !== side) continue
       // Each node has its own rollback delay and is idle until then.
       const spreadMs = isHalt ? policy.halt.undoSpreadMs : 0
-      const atMs = nowMs + undoMs(id, this.#fleet.key(index), spreadMs)
+      const atMs = nowMs + rollbackDelayMs(id, this.#fleet.key(index), spreadMs)
       this.#scheduler.at(Math.max(atMs, nowMs + 1)).turns.push(index)
     }
   }
@@ -226,31 +226,31 @@ export class World {
 
   /** Gives a newly instantiated agent the state it would have by now. */
   #catchUp(agent: Agent, nowMs: number): void {
-    const side = this.#topology.of(agent.index)
+    const side = this.#topology.sideOf(agent.index)
     const { run } = side
     if (run === undefined || this.#wakesAll) return
     agent.sleeps = true
-    if (!side.attention.isCounted(agent.index) && awayFor(this.#options, agent) === 0) {
-      agent.memory = countedOut(agent.memory, this.#rollout, nowMs)
+    if (!side.planner.isCounted(agent.index) && absentHours(this.#options, agent) === 0) {
+      agent.memory = skipCensus(agent.memory, this.#rollout, nowMs)
     }
     const roundToTick = (atMs: number): number => this.#scheduler.tickAt(atMs)
-    assumeBytes(agent, { rollout: this.#rollout, fate: this.#failureModel, run, grid: roundToTick, nowMs })
+    backdatePrefetch(agent, { rollout: this.#rollout, model: this.#failureModel, run, roundToTick, nowMs })
   }
 
   #step(agent: Agent, nowMs: number): void {
-    const backMs = offUntilMs(this.#options, agent.index, nowMs)
+    const backMs = offlineUntilMs(this.#options, agent.index, nowMs)
     if (backMs > nowMs) {
       agent.nextMs = this.#scheduler.tickAt(backMs)
       this.#scheduler.at(backMs).agents.push(agent)
       return
     }
-    const side = this.#topology.of(agent.index)
-    if (!this.#wakesAll && side.ending === null && side.attention.isQuiet(agent)) {
-      this.#fleet.watch(agent, () => agent.facts(nowMs, this.#failureModel))
+    const side = this.#topology.sideOf(agent.index)
+    if (!this.#wakesAll && side.ending === null && side.planner.isQuiet(agent)) {
+      this.#fleet.track(agent, () => agent.facts(nowMs, this.#failureModel))
       side.followers.delete(agent)
       agent.follows = false
       agent.sleeps = true
-      this.#scheduleAgent(agent, agent.handsMs, nowMs)
+      this.#scheduleAgent(agent, agent.nextEventMs, nowMs)
     } else {
       const { say } = this.#decide(agent, side, nowMs)
       for (const draft of say) this.#publish(agent, draft, nowMs)
@@ -258,31 +258,31 @@ export class World {
     const isDone = agent.nextMs === Infinity && !agent.follows
     if (!isDone || this.#wakesAll || !equal(agent.running, this.network.release)) return
     if (agent.memory.runs[this.#hex]?.mine.every(({ over, reserve }) => over && reserve !== true)) {
-      this.#fleet.putAway(agent)
+      this.#fleet.free(agent)
     }
   }
 
-  #decide(agent: Agent, side: Side, nowMs: number): Decision {
-    if (agent.sleeps) agent.memory = caughtUp(agent, side.watcher, this.#hex)
-    const input = inputOf(this.#context, agent, side, nowMs)
-    const decision = this.#fleet.watch(agent, () => {
+  #decide(agent: Agent, side: PartitionSide, nowMs: number): Decision {
+    if (agent.sleeps) agent.memory = catchUpMemory(agent, side.watcher, this.#hex)
+    const input = buildDecideInput(this.#context, agent, side, nowMs)
+    const decision = this.#fleet.track(agent, () => {
       const fullInput = { ...input, node: agent.facts(nowMs, this.#failureModel) }
       const result = decide(fullInput)
-      agent.follow(result, fullInput, this.#failureModel)
+      agent.applyDecision(result, fullInput, this.#failureModel)
       return result
     })
     const isWatcher = agent === side.watcher
     // After rolling back from a halt, only voters have work left.
     const { act } = decision
     const hasRolledBack = side.ending === 'halted' && act.tag === 'undo' && act.atMs <= nowMs
-    const isDone = hasRolledBack && !this.#wakesAll && !side.attention.isVoter(agent.index)
+    const isDone = hasRolledBack && !this.#wakesAll && !side.planner.isVoter(agent.index)
     agent.follows = isWatcher || (!isDone && this.#follows(agent, side, nowMs))
     agent.sleeps = !agent.follows
     if (!isWatcher && agent.follows) side.followers.add(agent)
     else side.followers.delete(agent)
-    const { run, attention } = side
+    const { run, planner } = side
     const isAsleep = agent.sleeps && run !== undefined
-    const atMs = isAsleep ? attention.sleepsUntilMs(agent, run) : agent.dueMs
+    const atMs = isAsleep ? planner.sleepsUntilMs(agent, run) : agent.dueMs
     this.#scheduleAgent(agent, hasRolledBack && !this.#wakesAll ? Infinity : atMs, nowMs)
     return decision
   }
@@ -293,20 +293,20 @@ export class World {
   }
 
   /** Whether an agent follows every event. All do once the rollout has ended. */
-  #follows(agent: Agent, side: Side, nowMs: number): boolean {
+  #follows(agent: Agent, side: PartitionSide, nowMs: number): boolean {
     const { run } = side
     if (this.#wakesAll || run === undefined || side.ending !== null) return true
-    return side.attention.isAwake(agent, run, nowMs)
+    return side.planner.isAwake(agent, run, nowMs)
   }
 
   #publish(agent: Agent, original: EvidenceDraft, nowMs: number): void {
-    const draft = this.#falsifier.twist(agent.index, original)
+    const draft = this.#falsifier.apply(agent.index, original)
     if (draft === null) return
     const tsS = Math.floor(nowMs / 1_000)
     const encoded = encodeEvidence(this.network.id, agent.key, tsS, draft)
     const evidence = sealEvidence(encoded, emptySignature)
     this.#options.onSaid?.(evidence)
-    this.#topology.say(agent.index, evidence, nowMs)
+    this.#topology.broadcast(agent.index, evidence, nowMs)
   }
 
   #scheduleStart(): void {
@@ -316,6 +316,6 @@ export class World {
       agents.push(watcher)
     }
     if (this.#wakesAll) for (let i = 0; i < this.#fleet.size; i++) turns.push(i)
-    else turns.push(...this.#topology.main.attention.voters)
+    else turns.push(...this.#topology.main.planner.voters)
   }
 }

@@ -1,18 +1,18 @@
 import type { Pool } from '../crowd/pool.ts'
 import { isClockOff } from '../rollout/decide/against.ts'
 import type { EraFacts } from '../rollout/decide/input.ts'
-import { unheard } from '../rollout/eras/signal.ts'
+import { noBacking } from '../rollout/eras/signal.ts'
 import { stepEras, type EraState } from '../rollout/eras/step.ts'
-import { dateText, erasOf } from '../rollout/eras/table.ts'
-import { backingOf, eraBitsOf } from '../rollout/eras/word.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import type { Events } from './events.ts'
-import type { Memory } from './memory.ts'
+import { dateText, eraPlans } from '../rollout/eras/table.ts'
+import { eraBacking, eraBitsOf } from '../rollout/eras/word.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import type { EventStream } from './events.ts'
+import type { SubscriptionStateFile } from './memory.ts'
 import type { EraInfo } from './subscription.ts'
 
 /** Inputs for evaluating eras. */
 interface EraContext {
-  readonly believed: Believed
+  readonly trustState: TrustState
   readonly pool: Pick<Pool, 'eraHeard' | 'seatOf'>
   readonly clockSkewMs: number | null
   /** The initial sync with peers has finished. */
@@ -21,13 +21,13 @@ interface EraContext {
 }
 
 /** Tracks eras for a subscription, persisting each change and emitting it once. */
-export class Eras {
-  readonly #events: Events
+export class SubscriptionEras {
+  readonly #events: EventStream
   readonly #supported: readonly string[]
   readonly #counters: Record<string, number> = {}
   #states: readonly EraState[] = []
 
-  constructor(events: Events, supported: readonly string[]) {
+  constructor(events: EventStream, supported: readonly string[]) {
     this.#events = events
     this.#supported = supported
   }
@@ -42,18 +42,18 @@ export class Eras {
   }
 
   /** Advances the eras. Returns the decision inputs and the time of the next update (unix ms). */
-  look(
-    memory: Memory,
+  update(
+    memory: SubscriptionStateFile,
     context: EraContext
   ): { readonly facts: EraFacts; readonly untilMs: number | null } {
-    const { believed, pool, clockSkewMs, isSettled, nowMs } = context
+    const { trustState, pool, clockSkewMs, isSettled, nowMs } = context
     const step = stepEras({
-      plans: believed.trust === null ? null : erasOf(believed),
+      plans: trustState.trust === null ? null : eraPlans(trustState),
       memory: memory.value.eras,
       nowMs,
       isClockOff: isClockOff(clockSkewMs),
       counters: this.#counters,
-      backing: (plan) => (isSettled ? backingOf(pool, plan, nowMs) : unheard)
+      backing: (plan) => (isSettled ? eraBacking(pool, plan, nowMs) : noBacking)
     })
     memory.set({ eras: step.memory })
     const before = new Map(this.#states.map((state) => [state.plan.name, this.#describe(state)]))
@@ -66,7 +66,7 @@ export class Eras {
     return { facts: this.#facts(memory, nowMs), untilMs: step.untilMs }
   }
 
-  #facts(memory: Memory, nowMs: number): EraFacts {
+  #facts(memory: SubscriptionStateFile, nowMs: number): EraFacts {
     const supports = (name: string): boolean => this.#supported.includes(name)
     const inactive = this.#states.filter(({ phase }) => phase !== 'active')
     const dates = inactive.flatMap(({ plan: { name, date } }) =>

@@ -14,7 +14,7 @@ type Listener<E> = (event: E) => void
  * Delivers events to listeners and async iterators. The first iterator also receives the events
  * buffered since construction; later ones start from when they are created.
  */
-export class Events<E extends Tagged = SubscriptionEvent> {
+export class EventStream<E extends Tagged = SubscriptionEvent> {
   readonly #listeners = new Map<string, Set<Listener<E>>>()
   readonly #queues = new Set<EventQueue<E>>()
   /** Buffer for the first iterator; null once it has been handed out. */

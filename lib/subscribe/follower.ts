@@ -1,40 +1,40 @@
 import type { Bytes } from '../base/bytes.ts'
 import { errorMessage, isOtaError, OtaError } from '../base/errors.ts'
 import { MINUTE } from '../base/units.ts'
-import { inBackground, Life } from '../base/life.ts'
+import { inBackground, Resource } from '../base/life.ts'
 import { Authority } from '../authority/authority.ts'
-import { Said } from '../authority/said.ts'
+import { OwnEvidenceLog } from '../authority/said.ts'
 import { Pool } from '../crowd/pool.ts'
-import type { Store } from '../feed/store.ts'
-import type { Wire } from '../gossip/wire.ts'
+import type { ReleaseStore } from '../feed/store.ts'
+import type { GossipNetwork } from '../gossip/wire.ts'
 import { EvidenceStore } from '../replica/evidence-store.ts'
 import { FirstInstallCheck } from '../replica/first-install.ts'
 import { openIdentity, type Identity } from '../replica/identity.ts'
 import { Participant } from '../replica/participant.ts'
 import { Replication, trackAuthority } from '../replica/replication.ts'
 import { SearchTrigger } from '../replica/search-trigger.ts'
-import type { Choice } from '../rollout/assent/ballot.ts'
+import type { VoteChoice } from '../rollout/assent/ballot.ts'
 import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
 import { admittedReleases } from '../trust/belief/order.ts'
 import { parseJoin } from '../trust/join.ts'
-import { toName, fromName } from '../trust/names.ts'
+import { toZ32, fromZ32 } from '../trust/names.ts'
 import { resumeNumber } from '../trust/views/permission.ts'
 import { signedDateMs } from '../trust/views/signed-date.ts'
-import { Eras } from './eras.ts'
-import type { Events } from './events.ts'
-import { gaugeOf } from './gauge.ts'
-import { describe, treeFor } from './info.ts'
-import { inputOf } from './input.ts'
-import { Memory } from './memory.ts'
-import { freshnessOf, Outlook } from './outlook.ts'
-import { readParams, valuesOf, withParams, type ParamsOf } from './params.ts'
-import { makeStore, makeWire, type Machine } from './parts.ts'
-import { peerInfo, PeerTeller } from './peers.ts'
-import { permitted } from './permitted.ts'
-import { Soonest } from './soonest.ts'
-import { Teller } from './teller.ts'
+import { SubscriptionEras } from './eras.ts'
+import type { EventStream } from './events.ts'
+import { createProgressReporter } from './gauge.ts'
+import { toReleaseInfo, requireArtifact } from './info.ts'
+import { buildSubscriptionInput } from './input.ts'
+import { SubscriptionStateFile } from './memory.ts'
+import { currentFreshness, EvidenceEvents } from './outlook.ts'
+import { readParams, parseStoredParams, withParams, type ReleaseParams } from './params.ts'
+import { createSubscriptionStore, createSubscriptionNetwork, type SubscriptionIo } from './parts.ts'
+import { peerInfo, PeerEvents } from './peers.ts'
+import { requirePermitted } from './permitted.ts'
+import { CoalescingTimer } from './soonest.ts'
+import { DecisionEvents } from './teller.ts'
 import { afterFailed, afterRunning } from './trial.ts'
 import type {
   EraInfo,
@@ -56,11 +56,11 @@ const fetchRetryMs = MINUTE
 /** Components that exist once the subscription is open. */
 interface Components {
   readonly identity: Identity
-  readonly memory: Memory
+  readonly memory: SubscriptionStateFile
   readonly authority: Authority
   readonly pool: Pool
-  readonly store: Store
-  readonly wire: Wire
+  readonly store: ReleaseStore
+  readonly wire: GossipNetwork
   readonly participant: Participant
   readonly search: SearchTrigger
 }
@@ -70,57 +70,57 @@ interface Components {
  * decisions as a daemon, but emits events instead of installing. It reports its results to the
  * fleet only if it has an invite.
  */
-export class Follower extends Life {
-  readonly #io: Machine
+export class SubscriptionNode extends Resource {
+  readonly #io: SubscriptionIo
   readonly #options: SubscribeOptions
   readonly #platform: string
-  readonly #events: Events
+  readonly #events: EventStream
   readonly #firstInstall = new FirstInstallCheck()
-  readonly #decisionEvents: Teller
-  readonly #evidenceEvents: Outlook
-  readonly #peerEvents: PeerTeller
-  readonly #eras: Eras
+  readonly #decisionEvents: DecisionEvents
+  readonly #evidenceEvents: EvidenceEvents
+  readonly #peerEvents: PeerEvents
+  readonly #eras: SubscriptionEras
   #components: Components | null = null
   #staged: Bytes | null = null
   #halted: readonly Bytes[] = []
-  readonly #timer: Soonest
+  readonly #timer: CoalescingTimer
 
-  constructor(io: Machine, options: SubscribeOptions, deps: Given) {
+  constructor(io: SubscriptionIo, options: SubscribeOptions, deps: SubscriptionNodeDeps) {
     super()
     this.#io = io
     this.#options = options
     this.#platform = deps.platform
     this.#events = deps.events
-    this.#decisionEvents = new Teller(deps.events, deps.platform)
-    this.#evidenceEvents = new Outlook(deps.events, deps.platform)
-    this.#peerEvents = new PeerTeller(deps.events)
-    this.#eras = new Eras(deps.events, options.eras ?? [])
-    this.#timer = new Soonest(io.clock, () => this.#reconcile())
+    this.#decisionEvents = new DecisionEvents(deps.events, deps.platform)
+    this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
+    this.#peerEvents = new PeerEvents(deps.events)
+    this.#eras = new SubscriptionEras(deps.events, options.eras ?? [])
+    this.#timer = new CoalescingTimer(io.clock, () => this.#reconcile())
   }
 
   protected override async start(): Promise<void> {
-    const { clock, dice, disk, log } = this.#io
+    const { clock, random, disk, log } = this.#io
     const { folder, network, running, invite, slot } = this.#options
     for (const name of ['', '/trusted', '/pending']) await disk.makeFolder(folder + name, 0o700)
-    const identity = await openIdentity({ disk, dice, nowMs: clock.wallMs() }, folder, {
+    const identity = await openIdentity({ disk, random, nowMs: clock.wallMs() }, folder, {
       format: 'raw',
       invite,
       slot
     })
-    const memory = this.own(await Memory.open(disk, log, folder))
+    const memory = this.own(await SubscriptionStateFile.open(disk, log, folder))
     if (running !== undefined && memory.value.running === null) memory.set({ running })
     const nowMs = (): number => clock.wallMs()
     const authority = await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs })
-    const pool = new Pool(authority.believed, { channel: this.#channel, own: identity.pair.key })
+    const pool = new Pool(authority.trustState, { channel: this.#channel, own: identity.pair.key })
     this.own(trackAuthority(pool, authority))
     const evidence = await this.#openEvidence(pool, memory)
-    const store = this.own(makeStore(this.#io, this.#options))
+    const store = this.own(createSubscriptionStore(this.#io, this.#options))
     await store.ready()
     const replica = { authority, pool, identity, running: () => memory.value.running }
-    const wire = this.own(makeWire(this.#io, this.#options, replica))
+    const wire = this.own(createSubscriptionNetwork(this.#io, this.#options, replica))
     const { pair } = identity
-    const said = await Said.open(disk, `${folder}/said`, {
-      network: authority.believed.network,
+    const said = await OwnEvidenceLog.open(disk, `${folder}/said`, {
+      network: authority.trustState.network,
       pair
     })
     const persist = async (rollout: RolloutMemory): Promise<void> => {
@@ -137,7 +137,7 @@ export class Follower extends Life {
   }
 
   /** Runs before any peer connects, so that a brake keeps its original receipt time (S104). */
-  async #openEvidence(pool: Pool, memory: Memory): Promise<EvidenceStore> {
+  async #openEvidence(pool: Pool, memory: SubscriptionStateFile): Promise<EvidenceStore> {
     const { clock, disk, log } = this.#io
     const nowMs = clock.wallMs()
     const path = `${this.#options.folder}/evidence`
@@ -152,7 +152,7 @@ export class Follower extends Life {
       { clock: this.#io.clock, authority, pool, store, wire },
       {
         onChange: () => this.#scheduleReconcile(debounceMs),
-        sourceName: (feed) => `feed ${toName(feed)}`,
+        sourceName: (feed) => `feed ${toZ32(feed)}`,
         onFeedStatement: (feed, id) => this.#firstInstall.fromFeed(feed, id)
       }
     )
@@ -162,7 +162,7 @@ export class Follower extends Life {
 
   releases(): readonly ReleaseInfo[] {
     if (this.#components === null) return []
-    return this.#admitted().map((known) => describe(known, this.#platform))
+    return this.#admitted().map((known) => toReleaseInfo(known, this.#platform))
   }
 
   eras(): readonly EraInfo[] {
@@ -175,9 +175,9 @@ export class Follower extends Life {
   }
 
   /** Returns false if it repeats the current vote. Throws as `draftVote`. */
-  async vote(release: string, choice: Choice, reason: string): Promise<boolean> {
+  async vote(release: string, choice: VoteChoice, reason: string): Promise<boolean> {
     const { participant } = this.#requireOpen()
-    return await participant.vote({ release: fromName(release), choice, reason }, this.#nowMs())
+    return await participant.vote({ release: fromZ32(release), choice, reason }, this.#nowMs())
   }
 
   runs(): string | null {
@@ -188,68 +188,68 @@ export class Follower extends Life {
     return this.#components === null ? [] : this.#components.wire.peers().map(peerInfo)
   }
 
-  params(): ParamsOf {
+  params(): ReleaseParams {
     const state = this.#components?.memory.value
-    return valuesOf(state?.params[state.running ?? ''])
+    return parseStoredParams(state?.params[state.running ?? ''])
   }
 
   /** Suspends or resumes all network activity. */
-  async sleep(isSuspended: boolean): Promise<void> {
+  async setSuspended(isSuspended: boolean): Promise<void> {
     const { wire } = this.#requireOpen()
     await (isSuspended ? wire.suspend() : wire.resume())
   }
 
   freshness(): Freshness {
     if (this.#components === null) return { state: 'none', ageMs: null, withheld: false }
-    return freshnessOf(this.#components.pool, this.#nowMs())
+    return currentFreshness(this.#components.pool, this.#nowMs())
   }
 
   /** Records the running release. Throws `USAGE` for an invalid id. */
   running(release: string | null): void {
-    if (release !== null) fromName(release)
+    if (release !== null) fromZ32(release)
     const { memory } = this.#requireOpen()
     if (release === memory.value.running) return
     memory.set(afterRunning(memory.value, release, this.#trialContext(release)))
-    this.#decisionEvents.turnAgain(null)
+    this.#decisionEvents.resetTurn(null)
     this.#scheduleReconcile(0)
   }
 
   /** Records that a release failed. Throws `USAGE` for an invalid id. */
   failed(release: string, cause: FailureCause): void {
     const { memory } = this.#requireOpen()
-    const id = fromName(release)
+    const id = fromZ32(release)
     memory.set(afterFailed(memory.value, { release, cause }, this.#trialContext(release)))
-    this.#decisionEvents.turnAgain(id)
+    this.#decisionEvents.resetTurn(id)
     this.#scheduleReconcile(0)
   }
 
   #trialContext(release: string | null): { readonly nowMs: number; readonly resume: number } {
-    const { believed } = this.#requireOpen().authority
-    const resume = release === null ? 0 : resumeNumber(believed, fromName(release))
+    const { trustState } = this.#requireOpen().authority
+    const resume = release === null ? 0 : resumeNumber(trustState, fromZ32(release))
     return { nowMs: this.#nowMs(), resume }
   }
 
   async fetch(name: string, folder: string, options: FetchOptions): Promise<void> {
     const { authority, store } = this.#requireOpen()
-    const { believed } = authority
-    const context = { believed, admitted: this.#admitted(), halted: this.#halted }
-    const known = permitted(name, context)
-    const artifact = treeFor(known, this.#platform)
+    const { trustState } = authority
+    const context = { trustState, admitted: this.#admitted(), halted: this.#halted }
+    const known = requirePermitted(name, context)
+    const artifact = requireArtifact(known, this.#platform)
     const { signal, reuse } = options
     try {
       await store.fetchTree(artifact, {
         into: folder,
         reuse: reuse ?? [],
-        onProgress: gaugeOf(this.#io.clock, this.#events, describe(known, this.#platform)),
+        onProgress: createProgressReporter(this.#io.clock, this.#events, toReleaseInfo(known, this.#platform)),
         ...(signal === undefined ? {} : { signal })
       })
       await this.#readParams(name, folder)
     } catch (error) {
-      this.#decisionEvents.turnAgain(known.id)
+      this.#decisionEvents.resetTurn(known.id)
       this.#scheduleReconcile(fetchRetryMs)
       throw error
     }
-    this.#events.emit({ tag: 'fetched', release: describe(known, this.#platform), folder })
+    this.#events.emit({ tag: 'fetched', release: toReleaseInfo(known, this.#platform), folder })
     // Start seeding from the fetched files in the background.
     store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
   }
@@ -281,7 +281,7 @@ export class Follower extends Life {
 
   #admitted(): readonly KnownRelease[] {
     const { authority } = this.#requireOpen()
-    return admittedReleases(authority.believed, this.#channel)
+    return admittedReleases(authority.trustState, this.#channel)
   }
 
   get #channel(): string {
@@ -298,26 +298,26 @@ export class Follower extends Life {
   }
 
   #scheduleReconcile(delayMs: number): void {
-    if (this.#components !== null && !this.closing) this.#timer.in(delayMs)
+    if (this.#components !== null && !this.closing) this.#timer.schedule(delayMs)
   }
 
   #reconcile(): void {
     if (this.closing) return
     const nowMs = this.#nowMs()
     const { authority, memory, pool, wire, participant, search } = this.#requireOpen()
-    const { believed } = authority
+    const { trustState } = authority
     const clockSkewMs = wire.clockSkewMs()
     const isSettled = wire.settled(0)
-    const eras = this.#eras.look(memory, { believed, pool, clockSkewMs, isSettled, nowMs })
+    const eras = this.#eras.update(memory, { trustState, pool, clockSkewMs, isSettled, nowMs })
     const { decision, published } = participant.step(this.#input(nowMs, eras.facts))
     // Events do not wait for the write: the app must learn of an abort even on a full disk.
     published.catch((error: unknown) => this.#writeFailed(error))
     this.#halted = decision.halted
-    this.#evidenceEvents.look(pool, this.#admitted(), nowMs)
-    this.#peerEvents.look(wire.peers())
+    this.#evidenceEvents.update(pool, this.#admitted(), nowMs)
+    this.#peerEvents.update(wire.peers())
     search.update(nowMs)
     const { previous } = memory.value
-    this.#decisionEvents.tell(decision, this.#admitted(), { nowMs, previous })
+    this.#decisionEvents.update(decision, this.#admitted(), { nowMs, previous })
     const { act } = decision
     if (act.tag === 'fetch') {
       // The app fetches on `turn`, so treat the release as already staged.
@@ -332,17 +332,17 @@ export class Follower extends Life {
   /** Wall time, never earlier than the newest quorum-signed date (S47). */
   #nowMs(): number {
     const { authority } = this.#requireOpen()
-    return Math.max(this.#io.clock.wallMs(), signedDateMs(authority.believed))
+    return Math.max(this.#io.clock.wallMs(), signedDateMs(authority.trustState))
   }
 
   #input(nowMs: number, eras: EraFacts): DecideInput {
     const { identity, memory, authority, pool, wire } = this.#requireOpen()
-    const { believed } = authority
+    const { trustState } = authority
     const steadyMs = this.#io.clock.steadyMs()
     const observed = { peers: wire.peers(), isInstalled: memory.value.running !== null }
     const state = {
       identity,
-      believed,
+      trustState,
       pool,
       wire,
       remembered: memory.value,
@@ -350,13 +350,13 @@ export class Follower extends Life {
       eras,
       platform: this.#platform,
       channel: this.#channel,
-      trustSettled: this.#firstInstall.leftMs(believed, observed, steadyMs) === 0
+      trustSettled: this.#firstInstall.leftMs(trustState, observed, steadyMs) === 0
     }
-    return inputOf(state, { nowMs, steadyMs })
+    return buildSubscriptionInput(state, { nowMs, steadyMs })
   }
 }
 
-export interface Given {
+export interface SubscriptionNodeDeps {
   readonly platform: string
-  readonly events: Events
+  readonly events: EventStream
 }

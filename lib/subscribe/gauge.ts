@@ -1,15 +1,15 @@
 import type { Clock } from '../base/ports.ts'
 import { SECOND } from '../base/units.ts'
-import type { Progress } from '../feed/progress.ts'
-import type { Events } from './events.ts'
+import type { DownloadProgress } from '../feed/progress.ts'
+import type { EventStream } from './events.ts'
 import type { ReleaseInfo } from './subscription.ts'
 
 /** Returns a callback that emits `progress` at most once a second, and on completion. */
-export function gaugeOf(
+export function createProgressReporter(
   clock: Clock,
-  events: Events,
+  events: EventStream,
   release: ReleaseInfo
-): (progress: Progress) => void {
+): (progress: DownloadProgress) => void {
   let lastReportMs = -Infinity
   return ({ blocks, blocksNeeded, bytes, bytesNeeded, rate, peers, msLeft }) => {
     const nowMs = clock.steadyMs()

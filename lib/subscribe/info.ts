@@ -1,17 +1,17 @@
 /** Platform-specific views of a release. */
 import { OtaError } from '../base/errors.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { offerFor } from '../rollout/decide/offer.ts'
+import { selectArtifact } from '../rollout/decide/offer.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
-import { toName } from '../trust/names.ts'
+import { toZ32 } from '../trust/names.ts'
 import type { ReleaseInfo } from './subscription.ts'
 
 /** Converts a release to its public form. */
-export function describe({ id, body }: KnownRelease, platform: string): ReleaseInfo {
+export function toReleaseInfo({ id, body }: KnownRelease, platform: string): ReleaseInfo {
   const { channel, epoch, seq, label, notes, kind } = body
-  const { artifact } = offerFor(body.artifacts, platform)
+  const { artifact } = selectArtifact(body.artifacts, platform)
   return {
-    id: toName(id),
+    id: toZ32(id),
     channel,
     epoch,
     seq,
@@ -26,18 +26,18 @@ export function describe({ id, body }: KnownRelease, platform: string): ReleaseI
  * The release's artifact for a platform. Throws `NOT_ELIGIBLE` if there is none (S49), or
  * `INCOMPLETE` if a component is missing for it (S51).
  */
-export function treeFor({ id, body }: KnownRelease, platform: string): Artifact {
-  const { artifact, code, text } = offerFor(body.artifacts, platform)
+export function requireArtifact({ id, body }: KnownRelease, platform: string): Artifact {
+  const { artifact, code, text } = selectArtifact(body.artifacts, platform)
   if (artifact !== null) return artifact
   const available = body.artifacts.map((candidate) => candidate.platform).join(', ') || 'none'
   const facts = { wanted: platform, has: available }
-  if (code === 'INCOMPLETE') throw new OtaError(code, `release ${toName(id)}: ${text}`, { facts })
-  throw new OtaError('NOT_ELIGIBLE', `release ${toName(id)} is not for ${platform}, has ${available}`, {
+  if (code === 'INCOMPLETE') throw new OtaError(code, `release ${toZ32(id)}: ${text}`, { facts })
+  throw new OtaError('NOT_ELIGIBLE', `release ${toZ32(id)} is not for ${platform}, has ${available}`, {
     facts
   })
 }
 
 /** The index by which attestations refer to that artifact; -1 if there is none. */
-export function indexFor({ body }: KnownRelease, platform: string): number {
+export function artifactIndex({ body }: KnownRelease, platform: string): number {
   return body.artifacts.findIndex((candidate) => candidate.component === '' && candidate.platform === platform)
 }

@@ -1,20 +1,20 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Pool } from '../crowd/pool.ts'
-import type { Wire } from '../gossip/wire.ts'
+import type { GossipNetwork } from '../gossip/wire.ts'
 import type { Identity } from '../replica/identity.ts'
 import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
 import { absentFor } from '../rollout/say/absence.ts'
-import type { Believed } from '../trust/belief/believed.ts'
-import { fromName } from '../trust/names.ts'
-import type { Remembered } from './memory.ts'
-import { treatmentOf } from './trial.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
+import { fromZ32 } from '../trust/names.ts'
+import type { SubscriptionState } from './memory.ts'
+import { toTreatment } from './trial.ts'
 
 interface DecisionState {
   readonly identity: Identity
-  readonly believed: Believed
+  readonly trustState: TrustState
   readonly pool: Pool
-  readonly wire: Wire
-  readonly remembered: Remembered
+  readonly wire: GossipNetwork
+  readonly remembered: SubscriptionState
   readonly staged: Bytes | null
   readonly eras: EraFacts
   readonly platform: string
@@ -23,16 +23,16 @@ interface DecisionState {
 }
 
 /** Builds the input for a subscription's rollout decision. */
-export function inputOf(
+export function buildSubscriptionInput(
   state: DecisionState,
   { nowMs, steadyMs }: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput {
-  const { identity, believed, pool, wire, remembered, eras } = state
+  const { identity, trustState, pool, wire, remembered, eras } = state
   const { running, previous, failed, rollout } = remembered
   const { key } = identity.pair
   return {
     nowMs,
-    believed,
+    trustState,
     pool,
     self: {
       nodeKey: key,
@@ -50,12 +50,12 @@ export function inputOf(
       eras
     },
     node: {
-      running: running === null ? null : fromName(running),
-      previous: previous === null ? null : fromName(previous),
-      quarantine: failed.map((name) => ({ release: fromName(name), why: 'own', retryAtMs: null })),
+      running: running === null ? null : fromZ32(running),
+      previous: previous === null ? null : fromZ32(previous),
+      quarantine: failed.map((name) => ({ release: fromZ32(name), why: 'own', retryAtMs: null })),
       staged: state.staged,
       busy: null,
-      treatment: treatmentOf(remembered)
+      treatment: toTreatment(remembered)
     },
     network: {
       peers: wire.peers().length,

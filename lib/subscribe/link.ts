@@ -2,9 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { OtaError } from '../base/errors.ts'
 import { inBackground } from '../base/life.ts'
 import { noop } from '../base/noop.ts'
-import { callDaemon, hearDaemon } from '../control/client.ts'
+import { callDaemon, streamDaemonEvents } from '../control/client.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
-import { Events } from './events.ts'
+import { EventStream } from './events.ts'
 import type { VoteChoice } from './subscription.ts'
 import type { ConnectOptions, NodeEvent, NodeLink, NodeStatus, NodeWhy } from './link-types.ts'
 
@@ -24,7 +24,7 @@ export function connect({ home, signal }: ConnectOptions): NodeLink {
 
 class DaemonLink implements NodeLink {
   readonly #home: string
-  readonly #events = new Events<NodeEvent>()
+  readonly #events = new EventStream<NodeEvent>()
   readonly #abort = new AbortController()
 
   constructor(home: string) {
@@ -108,7 +108,7 @@ class DaemonLink implements NodeLink {
       }
     }
     while (!signal.aborted) {
-      await hearDaemon(this.#socket, listener, signal)
+      await streamDaemonEvents(this.#socket, listener, signal)
       setConnected(false)
       // This timer keeps the process alive for callers that wait for events.
       await sleep(reconnectDelayMs, undefined, { signal }).catch(noop)

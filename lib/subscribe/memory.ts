@@ -3,18 +3,18 @@ import { isOtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { inBackground } from '../base/life.ts'
 import { SerialQueue } from '../base/queue.ts'
-import type { Kept } from '../crowd/acts/types.ts'
+import type { PersistedRecord } from '../crowd/acts/types.ts'
 import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
 import { noEras, type EraMemory } from '../rollout/eras/step.ts'
-import { fromName, toName } from '../trust/names.ts'
-import type { KnownParams } from './params.ts'
+import { fromZ32, toZ32 } from '../trust/names.ts'
+import type { ParamsByRelease } from './params.ts'
 import type { Trial } from './trial.ts'
 import * as json from '../records/json-format.ts'
 import { rolloutMemoryFormat, treatmentFormat } from '../rollout/decide/memory-format.ts'
 import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
 
 /** The subscription state that survives restarts. */
-export interface Remembered {
+export interface SubscriptionState {
   /** The z32 ids of the running and previous releases. */
   readonly running: string | null
   readonly previous: string | null
@@ -23,16 +23,16 @@ export interface Remembered {
   /** The z32 ids of releases that failed here, newest last. They get no further `turn` event. */
   readonly failed: readonly string[]
   /** Parameters of the most recently fetched releases. */
-  readonly params: KnownParams
+  readonly params: ParamsByRelease
   /** Active and upcoming eras. */
   readonly eras: EraMemory
   /** State carried between rollout decisions. */
   readonly rollout: RolloutMemory
   /** Evidence stored here by earlier versions; moved to the `evidence` file at start. */
-  readonly kept: readonly Kept[]
+  readonly kept: readonly PersistedRecord[]
 }
 
-const emptyState: Remembered = {
+const emptyState: SubscriptionState = {
   running: null,
   previous: null,
   trial: null,
@@ -46,16 +46,16 @@ const emptyState: Remembered = {
 /** `fromName` throws for an invalid id. */
 const release = json.converted(
   json.string,
-  (name) => toName(fromName(name)),
+  (name) => toZ32(fromZ32(name)),
   (name) => name
 )
-const evidence = json.converted<[Bytes, number], Kept>(
+const evidence = json.converted<[Bytes, number], PersistedRecord>(
   json.tuple(json.hex, json.number),
-  ([wire, receivedMs]): Kept => ({ wire, receivedMs }),
+  ([wire, receivedMs]): PersistedRecord => ({ wire, receivedMs }),
   ({ wire, receivedMs }) => [wire, receivedMs]
 )
 
-const fileFormat = json.object<Remembered>(
+const fileFormat = json.object<SubscriptionState>(
   {
     running: ['running', json.nullable(release)],
     previous: ['previous', json.nullable(release)],
@@ -72,15 +72,15 @@ const fileFormat = json.object<Remembered>(
 /**
  * Manages `memory.json`. Losing it repeats a stage's evaluation but never admits a wrong release.
  */
-export class Memory {
+export class SubscriptionStateFile {
   readonly #disk: Disk
   readonly #path: string
-  #value: Remembered
+  #value: SubscriptionState
   /** The file's content; null after a failed write. */
   #text: string | null
   readonly #queue = new SerialQueue()
 
-  private constructor(disk: Disk, path: string, value: Remembered) {
+  private constructor(disk: Disk, path: string, value: SubscriptionState) {
     this.#disk = disk
     this.#path = path
     this.#value = value
@@ -88,25 +88,25 @@ export class Memory {
   }
 
   /** Loads the file. Invalid content is logged and replaced with the empty state. */
-  static async open(disk: Disk, log: Log, folder: string): Promise<Memory> {
+  static async open(disk: Disk, log: Log, folder: string): Promise<SubscriptionStateFile> {
     const path = `${folder}/memory.json`
     const bytes = await disk.read(path)
-    if (bytes === null) return new Memory(disk, path, emptyState)
+    if (bytes === null) return new SubscriptionStateFile(disk, path, emptyState)
     try {
-      return new Memory(disk, path, json.parse(fileFormat, toText(bytes), path))
+      return new SubscriptionStateFile(disk, path, json.parse(fileFormat, toText(bytes), path))
     } catch (error) {
       if (!isOtaError(error)) throw error
       log('subscribe.memory-lost', { file: path })
-      return new Memory(disk, path, emptyState)
+      return new SubscriptionStateFile(disk, path, emptyState)
     }
   }
 
-  get value(): Remembered {
+  get value(): SubscriptionState {
     return this.#value
   }
 
   /** Updates the state and saves it in the background. Writes are serialized. */
-  set(change: Partial<Remembered>): void {
+  set(change: Partial<SubscriptionState>): void {
     this.#value = { ...this.#value, ...change }
     this.flush().catch(inBackground)
   }

@@ -6,13 +6,13 @@ import { decodeParams, encodeParams, keepParams } from '../records/ota-json/para
 import type { ParamValue } from '../records/ota-json/types.ts'
 
 /** Parameter JSON by release id, newest last. */
-export type KnownParams = Readonly<Record<string, string>>
+export type ParamsByRelease = Readonly<Record<string, string>>
 
 /** The running, previous and newly fetched releases, plus one spare. */
 const releasesKept = 4
 
 /** Parameter values by name. */
-export type ParamsOf = Readonly<Record<string, ParamValue>>
+export type ReleaseParams = Readonly<Record<string, ParamValue>>
 
 /**
  * The effective parameters of the release in `folder`, as JSON: its `params.json`, or else the
@@ -33,13 +33,13 @@ export async function readParams(
   return toText(encodeParams(own === null ? keepParams(current, params) : decodeParams(own, params)))
 }
 
-export function withParams(cache: KnownParams, release: string, text: string | null): KnownParams {
+export function withParams(cache: ParamsByRelease, release: string, text: string | null): ParamsByRelease {
   const others = Object.entries(cache).filter(([name]) => name !== release)
   const own = text === null ? [] : [[release, text] as const]
   return Object.fromEntries([...others, ...own].slice(-releasesKept))
 }
 
 /** The text was validated before it was stored. */
-export function valuesOf(text: string | undefined): ParamsOf {
-  return text === undefined ? {} : (JSON.parse(text) as ParamsOf)
+export function parseStoredParams(text: string | undefined): ReleaseParams {
+  return text === undefined ? {} : (JSON.parse(text) as ReleaseParams)
 }

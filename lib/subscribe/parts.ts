@@ -1,32 +1,32 @@
 /** Creates a subscription's store and gossip network from its options. */
-import type { Clock, Dice, Disk, Log } from '../base/ports.ts'
+import type { Clock, Random, Disk, Log } from '../base/ports.ts'
 import type { Authority } from '../authority/authority.ts'
 import type { Pool } from '../crowd/pool.ts'
-import { Store } from '../feed/store.ts'
+import { ReleaseStore } from '../feed/store.ts'
 import { parseHostPort } from '../gossip/door/address.ts'
-import type { WireOptions } from '../gossip/options.ts'
-import { runningOf } from '../gossip/versions/running.ts'
-import type { Wire } from '../gossip/wire.ts'
+import type { GossipOptions } from '../gossip/options.ts'
+import { describeRunningRelease } from '../gossip/versions/running.ts'
+import type { GossipNetwork } from '../gossip/wire.ts'
 import type { Identity } from '../replica/identity.ts'
 import { createNetwork } from '../replica/network.ts'
 import type { SubscribeOptions } from './subscription.ts'
 
 /** Injected I/O. */
-export interface Machine {
+export interface SubscriptionIo {
   readonly clock: Clock
-  readonly dice: Dice
+  readonly random: Random
   readonly disk: Disk
   readonly log: Log
 }
 
 /** Uses the app's corestore, or creates one in `folder`. */
-export function makeStore(
-  { clock, dice, disk, log }: Machine,
+export function createSubscriptionStore(
+  { clock, random, disk, log }: SubscriptionIo,
   { folder, store }: SubscribeOptions
-): Store {
+): ReleaseStore {
   const shared = store === undefined ? {} : { corestore: store }
   const options = { disk, folder: `${folder}/store`, cache: true, ...shared }
-  return new Store(clock, dice, log, options)
+  return new ReleaseStore(clock, random, log, options)
 }
 
 interface ReplicaState {
@@ -38,11 +38,11 @@ interface ReplicaState {
 }
 
 /** Uses the app's hyperswarm, or creates one. The result is not yet open. */
-export function makeWire(
-  io: Machine,
+export function createSubscriptionNetwork(
+  io: SubscriptionIo,
   { channel = 'stable', bootstrap, peers, host, port, swarm }: SubscribeOptions,
   { authority, pool, identity, running }: ReplicaState
-): Wire {
+): GossipNetwork {
   const state = { authority, pool, identity, channel }
   return createNetwork(io, state, {
     keyPair: null,
@@ -51,13 +51,13 @@ export function makeWire(
     peers: peers ?? [],
     bootstrap: parseBootstrap(bootstrap),
     rendezvous: false,
-    running: () => runningOf(authority.believed, running()),
+    running: () => describeRunningRelease(authority.trustState, running()),
     ...(swarm === undefined ? {} : { swarm })
   })
 }
 
 /** An empty list disables the DHT, leaving only the configured peers. */
-function parseBootstrap(bootstrap: readonly string[] | undefined): WireOptions['bootstrap'] {
+function parseBootstrap(bootstrap: readonly string[] | undefined): GossipOptions['bootstrap'] {
   if (bootstrap === undefined) return 'public'
   return bootstrap.length === 0 ? 'none' : bootstrap.map(parseHostPort)
 }

@@ -1,18 +1,18 @@
 import type { PeerView } from '../gossip/options.ts'
-import { toName } from '../trust/names.ts'
-import type { Events } from './events.ts'
+import { toZ32 } from '../trust/names.ts'
+import type { EventStream } from './events.ts'
 import type { PeerInfo } from './subscription.ts'
 
 /** Emits a `peer` event whenever a peer's verdict changes. */
-export class PeerTeller {
-  readonly #events: Pick<Events, 'emit'>
+export class PeerEvents {
+  readonly #events: Pick<EventStream, 'emit'>
   #verdicts = new Map<string, PeerInfo['verdict']>()
 
-  constructor(events: Pick<Events, 'emit'>) {
+  constructor(events: Pick<EventStream, 'emit'>) {
     this.#events = events
   }
 
-  look(peers: readonly PeerView[]): void {
+  update(peers: readonly PeerView[]): void {
     const verdicts = new Map<string, PeerInfo['verdict']>()
     for (const peer of peers) {
       const info = peerInfo(peer)
@@ -27,5 +27,5 @@ export class PeerTeller {
 
 /** Converts a peer to its public form. */
 export function peerInfo({ key, running, verdict, ready }: PeerView): PeerInfo {
-  return { key: toName(key), running, verdict: ready ? verdict : 'none' }
+  return { key: toZ32(key), running, verdict: ready ? verdict : 'none' }
 }

@@ -1,12 +1,12 @@
 import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import type { Believed } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/belief/believed.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
-import { fromName } from '../trust/names.ts'
+import { fromZ32 } from '../trust/names.ts'
 import { permission, refusals } from '../trust/views/permission.ts'
 
 interface PermissionContext {
-  readonly believed: Believed
+  readonly trustState: TrustState
   /** The channel's admitted releases. */
   readonly admitted: readonly KnownRelease[]
   /** Ids of halted releases. */
@@ -17,22 +17,22 @@ interface PermissionContext {
  * Returns the release if it may be fetched under the current trust (S19). Throws
  * `THRESHOLD_NOT_MET`, or `HALTED` if the fleet or a quorum stopped it.
  */
-export function permitted(name: string, { believed, admitted, halted }: PermissionContext): KnownRelease {
-  const id = fromName(name)
+export function requirePermitted(name: string, { trustState, admitted, halted }: PermissionContext): KnownRelease {
+  const id = fromZ32(name)
   const known = admitted.find((candidate) => equal(candidate.id, id))
   if (known === undefined) {
     throw new OtaError('THRESHOLD_NOT_MET', `release ${name} is not admitted here`, {
       hint: 'wait for its release event'
     })
   }
-  const { have, need } = permission(believed, known)
+  const { have, need } = permission(trustState, known)
   if (have < need) {
     const facts = { have, need }
     const text = `release ${name} has ${have} of ${need} signatures of current keys`
     throw new OtaError('THRESHOLD_NOT_MET', text, { facts })
   }
   const isHalted = halted.some((candidate) => equal(candidate, id))
-  if (isHalted || refusals(believed, id).aborted.length > 0) {
+  if (isHalted || refusals(trustState, id).aborted.length > 0) {
     throw new OtaError('HALTED', `release ${name} was halted and must not be started`)
   }
   return known

@@ -1,7 +1,7 @@
 import type { Clock } from '../base/ports.ts'
 
 /** A timer that fires once, at the earliest of the times requested. */
-export class Soonest {
+export class CoalescingTimer {
   readonly #clock: Clock
   readonly #callback: () => void
   #cancel: (() => void) | null = null
@@ -13,7 +13,7 @@ export class Soonest {
   }
 
   /** Fires after `delayMs`, unless already scheduled to fire sooner. */
-  in(delayMs: number): void {
+  schedule(delayMs: number): void {
     const atMs = this.#clock.steadyMs() + delayMs
     if (this.#cancel !== null && this.#atMs <= atMs) return
     this.#cancel?.()

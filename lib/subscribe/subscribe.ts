@@ -1,14 +1,14 @@
 import { OtaError, type Facts } from '../base/errors.ts'
 import { inBackground } from '../base/life.ts'
 import { realClock } from '../host/clock.ts'
-import { realDice } from '../host/dice.ts'
+import { realRandom } from '../host/dice.ts'
 import { realDisk } from '../host/disk.ts'
 import type { ParamValue } from '../records/ota-json/types.ts'
 import { parseJoin } from '../trust/join.ts'
-import { toName } from '../trust/names.ts'
-import { Events } from './events.ts'
-import { Follower } from './follower.ts'
-import type { Machine } from './parts.ts'
+import { toZ32 } from '../trust/names.ts'
+import { EventStream } from './events.ts'
+import { SubscriptionNode } from './follower.ts'
+import type { SubscriptionIo } from './parts.ts'
 import type {
   EraInfo,
   FailureCause,
@@ -34,17 +34,17 @@ export function subscribe(options: SubscribeOptions): Subscription {
 
 class NetworkSubscription implements Subscription {
   readonly network: string
-  readonly #events = new Events()
-  readonly #node: Follower
+  readonly #events = new EventStream()
+  readonly #node: SubscriptionNode
   readonly #opened: Promise<void>
   readonly #abort = new AbortController()
 
   constructor(options: SubscribeOptions) {
-    this.network = toName(parseJoin(options.network).network)
+    this.network = toZ32(parseJoin(options.network).network)
     if (options.folder === '') throw new OtaError('USAGE', 'subscribe needs a folder')
     const platform = options.platform ?? `${process.platform}-${process.arch}`
     const deps = { platform, events: this.#events }
-    this.#node = new Follower(createIo(options), options, deps)
+    this.#node = new SubscriptionNode(createIo(options), options, deps)
     this.#opened = this.#node.ready()
     this.#opened.catch((error: unknown) => this.#events.end(error))
     this.#closeOnAbort(options.signal)
@@ -112,11 +112,11 @@ class NetworkSubscription implements Subscription {
   }
 
   async suspend(): Promise<void> {
-    await this.#node.sleep(true)
+    await this.#node.setSuspended(true)
   }
 
   async resume(): Promise<void> {
-    await this.#node.sleep(false)
+    await this.#node.setSuspended(false)
   }
 
   async close(): Promise<void> {
@@ -139,7 +139,7 @@ class NetworkSubscription implements Subscription {
   }
 }
 
-function createIo({ log }: SubscribeOptions): Machine {
+function createIo({ log }: SubscribeOptions): SubscriptionIo {
   const forward = (event: string, facts?: Facts): void => log?.(event, facts)
-  return { clock: realClock(), dice: realDice(), disk: realDisk(), log: forward }
+  return { clock: realClock(), random: realRandom(), disk: realDisk(), log: forward }
 }

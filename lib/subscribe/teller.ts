@@ -1,8 +1,8 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import type { Decision } from '../rollout/decide/decision.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
-import type { Events } from './events.ts'
-import { describe } from './info.ts'
+import type { EventStream } from './events.ts'
+import { toReleaseInfo } from './info.ts'
 
 interface DecisionContext {
   readonly nowMs: number
@@ -11,22 +11,22 @@ interface DecisionContext {
 }
 
 /** Emits `release`, `turn` and `halted` events from rollout decisions, without duplicates. */
-export class Teller {
-  readonly #events: Events
+export class DecisionEvents {
+  readonly #events: EventStream
   readonly #platform: string
   readonly #emitted = new Set<string>()
   readonly #turns = new Set<string>()
 
-  constructor(events: Events, platform: string) {
+  constructor(events: EventStream, platform: string) {
     this.#events = events
     this.#platform = platform
   }
 
   /** `admitted` holds the channel's releases, newest first. Events are emitted oldest first. */
-  tell({ halted, act }: Decision, admitted: readonly KnownRelease[], context: DecisionContext): void {
+  update({ halted, act }: Decision, admitted: readonly KnownRelease[], context: DecisionContext): void {
     for (const known of admitted.toReversed()) {
       const hex = toHex(known.id)
-      const release = describe(known, this.#platform)
+      const release = toReleaseInfo(known, this.#platform)
       if (this.#isNew(`release ${hex}`)) this.#events.emit({ tag: 'release', release })
       const isHalted = halted.some((id) => equal(id, known.id))
       if (isHalted && this.#isNew(`halted ${hex}`)) {
@@ -42,7 +42,7 @@ export class Teller {
   }
 
   /** Allows `turn` to be emitted again for one release, or for all if `id` is null. */
-  turnAgain(id: Bytes | null): void {
+  resetTurn(id: Bytes | null): void {
     if (id === null) this.#turns.clear()
     else this.#turns.delete(toHex(id))
   }
@@ -51,12 +51,12 @@ export class Teller {
     const hex = toHex(known.id)
     if (this.#turns.has(hex)) return
     this.#turns.add(hex)
-    this.#events.emit({ tag: 'turn', release: describe(known, this.#platform), first })
+    this.#events.emit({ tag: 'turn', release: toReleaseInfo(known, this.#platform), first })
   }
 
   #emitUndo(known: KnownRelease, back: string | null): void {
     if (!this.#isNew(`undo ${toHex(known.id)}`)) return
-    const release = describe(known, this.#platform)
+    const release = toReleaseInfo(known, this.#platform)
     this.#events.emit({ tag: 'halted', release, undo: true, back })
   }
 

@@ -1,7 +1,7 @@
 /** Updates the subscription state when the app reports an upgrade or a failure. */
 import type { Treatment } from '../rollout/decide/input.ts'
-import { fromName } from '../trust/names.ts'
-import type { Remembered } from './memory.ts'
+import { fromZ32 } from '../trust/names.ts'
+import type { SubscriptionState } from './memory.ts'
 import type { FailureCause } from './subscription.ts'
 
 /** The stored result of an upgrade. `release` is a z32 id. */
@@ -17,10 +17,10 @@ interface TrialContext {
   readonly resume: number
 }
 
-type Change = Partial<Remembered>
+type Change = Partial<SubscriptionState>
 
 /** Records that `release` is running. A first install is not a trial, since it has no baseline. */
-export function afterRunning(before: Remembered, release: string | null, context: TrialContext): Change {
+export function afterRunning(before: SubscriptionState, release: string | null, context: TrialContext): Change {
   const { running, previous, trial } = before
   const base = { running: release, previous: running ?? previous }
   if (release === null) return base
@@ -35,7 +35,7 @@ export function afterRunning(before: Remembered, release: string | null, context
 
 /** Records a failure. If `release` was running, the previous release takes its place. */
 export function afterFailed(
-  before: Remembered,
+  before: SubscriptionState,
   { release, cause }: { readonly release: string; readonly cause: FailureCause },
   context: TrialContext
 ): Change {
@@ -57,6 +57,6 @@ export function afterFailed(
 }
 
 /** Converts the trial to the form that rollout decisions use. */
-export function treatmentOf({ trial }: Remembered): Treatment | null {
-  return trial && { ...trial, release: fromName(trial.release) }
+export function toTreatment({ trial }: SubscriptionState): Treatment | null {
+  return trial && { ...trial, release: fromZ32(trial.release) }
 }

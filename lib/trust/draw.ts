@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts'
 import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { hash } from './hash.ts'
-import { ManyHashes } from './many/hashes.ts'
+import { BatchHasher } from './many/hashes.ts'
 import { wipe } from './secretbox.ts'
 
 /** Levels of an anchor's Merkle tree. */
@@ -63,10 +63,10 @@ export function draw64(tag: string, fields: readonly (Bytes | number)[]): bigint
 }
 
 /** A faster `draw64` for many inputs that differ only in a final 32-byte key. */
-export function draws64(tag: string, fields: readonly (Bytes | number)[]): (key: Bytes) => bigint {
+export function batchDraw64(tag: string, fields: readonly (Bytes | number)[]): (key: Bytes) => bigint {
   const encoded = encodeFields(tag, [...fields, alloc(32)])
-  const hashes = new ManyHashes(encoded.subarray(0, -32), { size: 32 })
-  return (key) => hashes.of(key).getBigUint64(0, false)
+  const hashes = new BatchHasher(encoded.subarray(0, -32), { size: 32 })
+  return (key) => hashes.digest(key).getBigUint64(0, false)
 }
 
 /** Buffers reused by `draw64` to avoid allocation. They never hold secrets. */
@@ -88,7 +88,7 @@ function tagBytes(tag: string): Bytes {
 const tagCache = new Map<string, Bytes>()
 
 /** The commitment of a drawer to 4 096 one-time values; `levels[0]` are the leaves. */
-export interface Anchor {
+export interface DrawAnchor {
   readonly key: Bytes
   readonly secret: Bytes
   readonly root: Bytes
@@ -99,7 +99,7 @@ export interface Anchor {
  * Builds a drawer's anchor from 32 fresh secret bytes, in about 50 ms. An anchor must be replaced
  * when its key changes hands (S100). Derived values are wiped; the caller wipes `secret`.
  */
-export function buildAnchor(key: Bytes, secret: Bytes): Anchor {
+export function buildAnchor(key: Bytes, secret: Bytes): DrawAnchor {
   assert(secret.byteLength === 32, 'the secret of an anchor has 32 bytes')
   let level: readonly Bytes[] = Array.from({ length: drawValues }, (_, index) => {
     const value = valueAt(secret, index)
@@ -118,7 +118,7 @@ export function buildAnchor(key: Bytes, secret: Bytes): Anchor {
 }
 
 /** The proof for a drawer's signature entry: the value at `index` (0 to 4095) and its path. */
-export function proofAt(anchor: Anchor, index: number): Bytes {
+export function proofAt(anchor: DrawAnchor, index: number): Bytes {
   assert(index >= 0 && index < drawValues, 'the draw index is within the anchor')
   const parts = [valueAt(anchor.secret, index)]
   for (let bit = 0; bit < depth; bit++) {
@@ -159,7 +159,7 @@ export function checkProof(proof: Bytes, claim: DrawClaim): Bytes | null {
  * The rollout seed: a hash of the release id and its drawers' values in key order. With no drawers
  * it depends on the id alone, which the release's author can influence (S59).
  */
-export function seedOf(releaseId: Bytes, values: readonly Bytes[]): Bytes {
+export function deriveSeed(releaseId: Bytes, values: readonly Bytes[]): Bytes {
   return drawHash('seed', [releaseId, ...values])
 }
 

@@ -1,7 +1,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { escapeText } from '../cli/frame/text.ts'
-import { toName } from './names.ts'
+import { toZ32 } from './names.ts'
 
 const MIN_PREFIX_LENGTH = 6
 
@@ -9,8 +9,8 @@ const MIN_PREFIX_LENGTH = 6
  * Finds the candidate whose z-base-32 id starts with `text` (six characters or more). Throws
  * `USAGE` unless exactly one matches. `kind`, such as "release", is used in errors.
  */
-export function findByName(text: string, candidates: readonly Bytes[], kind: string): Bytes {
-  const names = new Map(candidates.map((bytes) => [toName(bytes), bytes] as const))
+export function findByIdPrefix(text: string, candidates: readonly Bytes[], kind: string): Bytes {
+  const names = new Map(candidates.map((bytes) => [toZ32(bytes), bytes] as const))
   const exact = names.get(text)
   if (exact !== undefined) return exact
   if (text.length < MIN_PREFIX_LENGTH) {

@@ -5,7 +5,7 @@ import type { Evidence } from '../records/evidence/evidence.ts'
 import { hash } from './hash.ts'
 
 /** The network field of trust 1. Its own id is the network id, so it cannot contain it. */
-export const networkOfFirst: Bytes = alloc(32)
+export const zeroNetworkId: Bytes = alloc(32)
 
 /** Id of a statement: BLAKE2b-256 of its canonical bytes; signatures are not covered. */
 export function statementId(canonical: Bytes): Bytes {
@@ -17,7 +17,7 @@ export function statementId(canonical: Bytes): Bytes {
  * whatever field the statement carries (S25, S94).
  */
 export function networkIdOf({ body }: Pick<Statement, 'body'>): Bytes {
-  return statementId(encodeCanonical(networkOfFirst, STATEMENT.trust, body))
+  return statementId(encodeCanonical(zeroNetworkId, STATEMENT.trust, body))
 }
 
 /** Id of an evidence record, used for deduplication. The signature is not covered. */

@@ -1,18 +1,18 @@
 /** Validates invite files and issues a node's membership from one. */
 import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import type { Dice } from '../base/ports.ts'
+import type { Random } from '../base/ports.ts'
 import { encodeCertificate, encodeMembership } from '../records/authority/membership.ts'
 import type { InviteFile } from '../records/people.ts'
 import { keyPairFromSeed, sign, verify, type KeyPair } from './keys.ts'
-import type { NoSeat } from './membership.ts'
+import type { MembershipRefusal } from './membership.ts'
 import { wipe } from './secretbox.ts'
 
 /**
  * Checks an invite's signature and that its secret matches its key; returns null if both are valid.
  * The caller checks network and expiry.
  */
-export function inviteFault({ invite, seed }: InviteFile): NoSeat | null {
+export function findInviteError({ invite, seed }: InviteFile): MembershipRefusal | null {
   if (!verify(invite.canonical, invite.signature, invite.enrol)) {
     return { tag: 'refused', code: 'BAD_SIGNATURE', message: 'no enrol key signed the invite' }
   }
@@ -32,7 +32,7 @@ export function checkInvite(
   file: InviteFile,
   { slot, nowMs }: { readonly slot: number | null; readonly nowMs: number }
 ): void {
-  const error = inviteFault(file)
+  const error = findInviteError(file)
   if (error !== null) {
     throw new OtaError(error.code, `the invite cannot be used: ${error.message}`, {
       hint: 'ask for the file again: it may have been truncated or modified in transit'
@@ -57,7 +57,7 @@ export function checkInvite(
  */
 export function claimSlot(
   file: InviteFile,
-  random: Dice,
+  random: Random,
   options: { readonly pair: KeyPair; readonly slot: number | null; readonly nowMs: number }
 ): Bytes {
   checkInvite(file, options)

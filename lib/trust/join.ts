@@ -1,7 +1,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Checkpoint } from './belief/chain.ts'
-import { fromName, toName } from './names.ts'
+import { fromZ32, toZ32 } from './names.ts'
 
 /** A parsed join string: the network id and, optionally, the minimum trust to accept. */
 export interface Join {
@@ -11,8 +11,8 @@ export interface Join {
 
 /** `network@version:trustId`, or the bare network id without a checkpoint. */
 export function formatJoin(network: Bytes, checkpoint: Checkpoint | null = null): string {
-  if (checkpoint === null) return toName(network)
-  return `${toName(network)}@${checkpoint.version}:${toName(checkpoint.id)}`
+  if (checkpoint === null) return toZ32(network)
+  return `${toZ32(network)}@${checkpoint.version}:${toZ32(checkpoint.id)}`
 }
 
 /** Parses a join string, ignoring whitespace. Throws `USAGE` if it is malformed. */
@@ -24,6 +24,6 @@ export function parseJoin(text: string): Join {
       hint: 'expected NETWORK or NETWORK@VERSION:TRUSTID, as printed by ota-publish join'
     })
   }
-  const checkpoint = version === undefined ? null : { version: Number(version), id: fromName(id) }
-  return { network: fromName(network), checkpoint }
+  const checkpoint = version === undefined ? null : { version: Number(version), id: fromZ32(id) }
+  return { network: fromZ32(network), checkpoint }
 }

@@ -4,7 +4,7 @@ import type { Code } from '../base/codes.ts'
 import { MINUTE } from '../base/units.ts'
 import type { Certificate, Invite, Membership } from '../records/authority/membership.ts'
 import { isCritical } from '../records/codec/lists.ts'
-import type { Believed } from './belief/believed.ts'
+import type { TrustState } from './belief/believed.ts'
 import { hash } from './hash.ts'
 import { isKey, verify } from './keys.ts'
 import { hasKey } from './belief/quorum.ts'
@@ -19,7 +19,7 @@ export interface Seat {
 }
 
 /** The reason a membership is invalid. The node can still download statements and releases. */
-export interface NoSeat {
+export interface MembershipRefusal {
   readonly tag: 'refused'
   readonly code: Code
   readonly message: string
@@ -36,12 +36,12 @@ export function certificateId({ canonical }: Pick<Certificate, 'canonical'>): By
  * not expire, but one dated more than five minutes after `nowMs` is not valid yet.
  */
 export function verifyMembership(
-  trustState: Believed,
+  trustState: TrustState,
   membership: Membership,
   nowMs: number
-): Seat | NoSeat {
+): Seat | MembershipRefusal {
   const { invite, certificate } = membership
-  const refusal = seatLack(trustState, membership)
+  const refusal = checkMembershipTerms(trustState, membership)
   if (refusal !== null) return refusal
   if (certificate.issuedMs > nowMs + 5 * MINUTE) {
     return refused('CLOCK_SKEW', 'the certificate is dated in the future')
@@ -57,7 +57,7 @@ export function verifyMembership(
 }
 
 /** The checks that need no cryptography. Repeated whenever the trust or the revokes change. */
-export function seatLack(trustState: Believed, { invite, certificate }: Membership): NoSeat | null {
+export function checkMembershipTerms(trustState: TrustState, { invite, certificate }: Membership): MembershipRefusal | null {
   const { network, trust, revokes } = trustState
   if (!equal(invite.network, network) || !equal(certificate.network, network)) {
     return refused('WRONG_NETWORK', 'the membership belongs to another network')
@@ -84,6 +84,6 @@ export function slotIdOf({ invite, certificate }: Membership): string {
   return `${toHex(invite.invite)}:${certificate.slot}`
 }
 
-function refused(code: Code, message: string): NoSeat {
+function refused(code: Code, message: string): MembershipRefusal {
   return { tag: 'refused', code, message }
 }

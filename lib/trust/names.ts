@@ -4,17 +4,17 @@ import { plain, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 
 /** Encodes an id or key. 32 bytes become 52 characters. */
-export function toName(bytes: Bytes): string {
+export function toZ32(bytes: Bytes): string {
   return z32.encode(bytes)
 }
 
 /** The first eight characters, for terminals. */
-export function toShortName(bytes: Bytes): string {
-  return toName(bytes).slice(0, 8)
+export function toShortZ32(bytes: Bytes): string {
+  return toZ32(bytes).slice(0, 8)
 }
 
 /** Reads 32 bytes of z-base-32; throws `USAGE` for any other text. */
-export function fromName(text: string): Bytes {
+export function fromZ32(text: string): Bytes {
   let bytes: Bytes
   try {
     bytes = plain(z32.decode(text))
@@ -31,7 +31,7 @@ export function fromName(text: string): Bytes {
  * Decodes z-base-32 of any length, ignoring whitespace added by pasting. Returns null for empty or
  * invalid text.
  */
-export function fromLongName(text: string): Bytes | null {
+export function tryDecodeZ32(text: string): Bytes | null {
   const compact = text.replaceAll(/\s/g, '')
   if (compact === '') return null
   try {

@@ -1,14 +1,14 @@
 import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
 import type { Invite, Membership } from '../records/authority/membership.ts'
-import type { Believed } from './belief/believed.ts'
-import { seatLack, slotIdOf, verifyMembership, type NoSeat, type Seat } from './membership.ts'
+import type { TrustState } from './belief/believed.ts'
+import { checkMembershipTerms, slotIdOf, verifyMembership, type MembershipRefusal, type Seat } from './membership.ts'
 
 /** The result of adding a membership. A clash proves that two keys claim one slot (S103). */
-export type Seated =
+export type SlotClaimResult =
   | { readonly tag: 'added'; readonly seat: Seat }
   | { readonly tag: 'known'; readonly seat: Seat }
   | { readonly tag: 'clash'; readonly slotId: string; readonly proof: readonly Membership[] }
-  | NoSeat
+  | MembershipRefusal
 
 /** Two claims already disable a slot, so further ones are not stored. */
 const maxClaims = 2
@@ -17,23 +17,23 @@ const maxClaims = 2
  * Tracks which node holds each invite slot. Slots bound the number of reporters per invite: a slot
  * claimed by two node keys counts for neither, regardless of arrival order.
  */
-export class Slots {
-  #trustState: Believed
+export class SlotRegistry {
+  #trustState: TrustState
   readonly #claims = new Map<string, readonly Claim[]>()
   readonly #byNode = new Map<string, readonly string[]>()
   /** Invites by key, shared to save memory, as thousands of nodes may use the same one. */
   readonly #invites = new Map<string, Invite>()
 
-  constructor(trustState: Believed) {
+  constructor(trustState: TrustState) {
     this.#trustState = trustState
   }
 
   /** Validates and records a membership. One that is already recorded is not verified again. */
-  addMembership(membership: Membership, nowMs: number): Seated {
+  addMembership(membership: Membership, nowMs: number): SlotClaimResult {
     const slotId = slotIdOf(membership)
     const claims = this.#claims.get(slotId) ?? []
     const existing = claims.find(({ seat }) => equal(nodeOf(seat), membership.certificate.node))
-    const refusal = existing === undefined ? null : seatLack(this.#trustState, membership)
+    const refusal = existing === undefined ? null : checkMembershipTerms(this.#trustState, membership)
     if (refusal !== null) return refusal
     if (existing === undefined) {
       const seat = verifyMembership(this.#trustState, membership, nowMs)
@@ -91,10 +91,10 @@ export class Slots {
   }
 
   /** Revalidates all seats under a new trust state, without verifying signatures again. */
-  setBelieved(trustState: Believed): void {
+  setTrustState(trustState: TrustState): void {
     this.#trustState = trustState
     for (const [slotId, claims] of this.#claims) {
-      const valid = claims.filter(({ membership }) => seatLack(trustState, membership) === null)
+      const valid = claims.filter(({ membership }) => checkMembershipTerms(trustState, membership) === null)
       if (valid.length === 0) this.#claims.delete(slotId)
       else this.#claims.set(slotId, valid)
     }
@@ -135,7 +135,7 @@ export class Slots {
     return { seat, membership: { invite, certificate, wire } }
   }
 
-  #clash(slotId: string, claims: readonly Claim[]): Seated {
+  #clash(slotId: string, claims: readonly Claim[]): SlotClaimResult {
     return { tag: 'clash', slotId, proof: claims.map(({ membership }) => membership) }
   }
 }

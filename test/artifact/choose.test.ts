@@ -1,13 +1,13 @@
 /** Tests the sampling that selects a patch window's alignment parameters. */
 import * as fc from 'fast-check'
 import test from 'brittle'
-import { bestOf } from '../../lib/artifact/patch/choose.ts'
-import { Matches } from '../../lib/artifact/patch/match.ts'
-import { sampleOf } from '../../lib/artifact/patch/sample.ts'
+import { findBestStreams } from '../../lib/artifact/patch/choose.ts'
+import { MatchFinder } from '../../lib/artifact/patch/match.ts'
+import { sampleNewBytes } from '../../lib/artifact/patch/sample.ts'
 import { suffixArray } from '../../lib/artifact/patch/suffix.ts'
 import { concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { KIB } from '../../lib/base/units.ts'
-import { apply } from './applied.ts'
+import { applyStreams } from './applied.ts'
 import { noise, prose } from './trees.ts'
 
 const maxBytes = 64 * KIB
@@ -24,8 +24,8 @@ const old = concat([prose(90 * KIB), relinkedBinary(150 * KIB, 0), noise(20 * KI
 test('the sample is drawn from across the changed data', (t) => {
   const now = concat([old.subarray(0, 90 * KIB), relinkedBinary(150 * KIB, 3), noise(80 * KIB, 6)])
   for (const step of [1, 2] as const) {
-    const matches = new Matches(old, now, suffixArray(old, step))
-    const sample = sampleOf(matches, 2 * maxBytes)
+    const matches = new MatchFinder(old, now, suffixArray(old, step))
+    const sample = sampleNewBytes(matches, 2 * maxBytes)
     t.is(sample?.byteLength, maxBytes)
     const text = toHex(now)
     const at = [0, maxBytes - 4 * KIB].map((from) =>
@@ -33,9 +33,9 @@ test('the sample is drawn from across the changed data', (t) => {
     )
     t.ok((at[0] ?? 0) >= 2 * 88 * KIB, 'unchanged data is excluded')
     t.ok((at[1] ?? 0) >= 2 * 240 * KIB, 'it reaches to the end')
-    t.is(sampleOf(matches, 512 * KIB), null, 'no sampling when the data fits the limit')
-    const same = matches.of(concat([noise(1), old.subarray(1)]), false)
-    t.is(sampleOf(same, 4 * KIB), null, 'a copy has nothing new but its first block')
+    t.is(sampleNewBytes(matches, 512 * KIB), null, 'no sampling when the data fits the limit')
+    const same = matches.withTarget(concat([noise(1), old.subarray(1)]), false)
+    t.is(sampleNewBytes(same, 4 * KIB), null, 'a copy has nothing new but its first block')
   }
 })
 
@@ -53,9 +53,9 @@ test('a window of text, binary and random data round-trips deterministically', a
           kind === 'old' ? old.subarray(seed, seed + size) : make[kind](size, seed)
         )
       )
-      const streams = await bestOf(old, target, maxBytes)
-      const result = await apply(old, target.byteLength, streams)
-      const again = await bestOf(old, target, maxBytes)
+      const streams = await findBestStreams(old, target, maxBytes)
+      const result = await applyStreams(old, target.byteLength, streams)
+      const again = await findBestStreams(old, target, maxBytes)
       return Buffer.compare(result, target) === 0 && toHex(again.control) === toHex(streams.control)
     }),
     { numRuns: 6 }

@@ -1,8 +1,8 @@
 /** Tests content-defined chunking. */
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { closesGroup, cut, gearTable } from '../../lib/artifact/chunk.ts'
-import { cutTree, readSequence, sequenceOf } from '../../lib/artifact/sequence.ts'
+import { closesGroup, nextChunkSize, gearTable } from '../../lib/artifact/chunk.ts'
+import { chunkTree, readSequence, buildContentSequence } from '../../lib/artifact/sequence.ts'
 import { scanTree } from '../../lib/artifact/scan.ts'
 import { concat, copy, equal, type Bytes } from '../../lib/base/bytes.ts'
 import { chunkBytesMax } from '../../lib/base/limits.ts'
@@ -11,7 +11,7 @@ import { disk, noise, prose, writeTree } from './trees.ts'
 
 function cutAll(bytes: Bytes): number[] {
   const sizes: number[] = []
-  for (let at = 0; at < bytes.byteLength; at += sizes.at(-1)!) sizes.push(cut(bytes, at))
+  for (let at = 0; at < bytes.byteLength; at += sizes.at(-1)!) sizes.push(nextChunkSize(bytes, at))
   return sizes
 }
 
@@ -69,9 +69,9 @@ test('boundaries match a byte-by-byte reference implementation', (t) => {
   ] as const) {
     // Use a view into a larger buffer, as file reads do.
     const bytes = (seed === 5 ? prose : noise)(size + seed, seed).subarray(seed)
-    for (let at = 0; at < size; at += cut(bytes, at)) {
+    for (let at = 0; at < size; at += nextChunkSize(bytes, at)) {
       const expected = referenceCut(bytes, at)
-      if (cut(bytes, at) !== expected) t.is(cut(bytes, at), expected, `${seed}: from ${at}`)
+      if (nextChunkSize(bytes, at) !== expected) t.is(nextChunkSize(bytes, at), expected, `${seed}: from ${at}`)
     }
   }
   t.pass()
@@ -103,11 +103,11 @@ test('concatenated chunks equal the content sequence', async (t) => {
     'd/three': prose(63 * KIB, 11),
     empty: ''
   })
-  const sequence = sequenceOf(await scanTree(disk, folder))
+  const sequence = buildContentSequence(await scanTree(disk, folder))
   t.is(sequence.contents.length, 5, 'equal contents count once, the empty one not at all')
   const pieces: Bytes[] = []
   let at = 0
-  for await (const { start, raw } of cutTree(disk, folder, sequence)) {
+  for await (const { start, raw } of chunkTree(disk, folder, sequence)) {
     t.is(start, at)
     at += raw.byteLength
     pieces.push(copy(raw))

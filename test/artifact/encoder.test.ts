@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { delimiter } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
-import { packBytesHere } from '../../lib/artifact/encoder.ts'
+import { compressOnThisThread } from '../../lib/artifact/encoder.ts'
 import { encodeCorpus, type Encoded } from '../tools/encoder.ts'
 
 const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded
@@ -13,7 +13,7 @@ const otherNodes = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filte
 
 test('S109 this Node version reproduces the recorded encoding', async (t) => {
   t.alike(await encodeCorpus(), recorded)
-  t.alike(await encodeCorpus(packBytesHere), recorded, 'synchronous encoding matches too')
+  t.alike(await encodeCorpus(compressOnThisThread), recorded, 'synchronous encoding matches too')
   t.comment(`Node ${process.versions.node}, brotli ${process.versions['brotli'] ?? 'unknown'}`)
 })
 

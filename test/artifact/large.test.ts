@@ -4,7 +4,7 @@ import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { disk } from './trees.ts'
 import { writeLargeTree } from '../bench/large/tree.ts'
-import type { Done, Job } from '../bench/large/worker.ts'
+import type { JobResult, Job } from '../bench/large/worker.ts'
 
 /** File counts of the small and large trees; `npm run bench:large` uses 10,000. */
 const sizes = [250, 1_500] as const
@@ -12,15 +12,15 @@ const sizes = [250, 1_500] as const
 const nodeBytesMax = 250e6
 const growthMax = 110e6
 
-function start(job: Job): { readonly child: ChildProcess; readonly done: Promise<Done> } {
+function start(job: Job): { readonly child: ChildProcess; readonly done: Promise<JobResult> } {
   const worker = fileURLToPath(new URL('../bench/large/worker.js', import.meta.url))
   const child = fork(worker, [], {
     serialization: 'advanced',
     // Match the daemon's environment.
     env: { MALLOC_ARENA_MAX: '2', ...process.env }
   })
-  const done = new Promise<Done>((resolve, reject) => {
-    child.once('message', (found: Done) => resolve(found))
+  const done = new Promise<JobResult>((resolve, reject) => {
+    child.once('message', (found: JobResult) => resolve(found))
     child.once('exit', (code) => reject(new Error(`${job.do} ended with ${code}`)))
   })
   child.send(job)

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { concat, type Bytes } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
-import { plainLiterals, StreamedLiterals } from '../../lib/artifact/patch/literals.ts'
+import { uncompressedLiterals, StreamedLiterals } from '../../lib/artifact/patch/literals.ts'
 import { packStream } from '../../lib/artifact/patch/stream-coder.ts'
 import { codeOf, noise } from './trees.ts'
 
@@ -56,7 +56,7 @@ test('read errors keep their original code', async (t) => {
 test('uncompressed literals are read in place', async (t) => {
   const read = async (at: number, size: number): Promise<Bytes> =>
     await Promise.resolve(raw.subarray(at, at + size))
-  const plain = plainLiterals(read, 1_000)
+  const plain = uncompressedLiterals(read, 1_000)
   t.alike(await plain.next(700), raw.subarray(0, 700))
   t.is(await codeOf(plain.end()), 'PATCH_FAILED')
   t.alike(await plain.next(700), raw.subarray(700, 1_000))

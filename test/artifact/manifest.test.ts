@@ -8,7 +8,7 @@ import {
   type Manifest,
   type TreeEntry
 } from '../../lib/artifact/manifest.ts'
-import { fold } from '../../lib/artifact/paths.ts'
+import { foldPathCase } from '../../lib/artifact/paths.ts'
 import { equal, fromHex, fromText, toHex } from '../../lib/base/bytes.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { codeOf } from './trees.ts'
@@ -114,7 +114,7 @@ test('case-insensitive collisions and entries nested under entries are rejected'
   t.is(await encodeError([{ tag: 'folder', path: 'a' }, file('a/b')]), 'BAD_TREE')
   t.is(await encodeError([{ tag: 'link', path: 'a', target: 'b' }, file('a/c'), file('b')]), 'BAD_TREE')
   t.is(await encodeError([file('lib/a'), file('lib/b'), file('libs')]), null)
-  t.is(fold('STRASSE'), fold('straße'))
+  t.is(foldPathCase('STRASSE'), foldPathCase('straße'))
 })
 
 test('symlinks must stay inside the tree, resolve and not loop', async (t) => {

@@ -3,14 +3,14 @@ import test from 'brittle'
 import { utimes, writeFile } from 'node:fs/promises'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { CoreHasher } from '../../lib/artifact/corekey.ts'
-import { packBytes } from '../../lib/artifact/encoder.ts'
+import { compress } from '../../lib/artifact/encoder.ts'
 import { decodeHead } from '../../lib/artifact/head.ts'
 import { packTree } from '../../lib/artifact/pack.ts'
 import { equal, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { KIB } from '../../lib/base/units.ts'
-import { codeOf, disk, noise, packFolder, prose, writeTree, type Spec } from './trees.ts'
+import { codeOf, disk, noise, packFolder, prose, writeTree, type TreeSpec } from './trees.ts'
 
-const spec: Spec = {
+const spec: TreeSpec = {
   'bin/run': { exec: '#!/bin/sh\n' },
   'bin/cur': { link: 'run' },
   data: null,
@@ -84,11 +84,11 @@ test('encoder 1 is brotli in one shot, and raw where it saves too little', async
     [constants.BROTLI_PARAM_MODE]: constants.BROTLI_MODE_GENERIC,
     [constants.BROTLI_PARAM_SIZE_HINT]: raw.byteLength
   }
-  const packed = await packBytes(raw)
+  const packed = await compress(raw)
   t.is(packed.codec, 1)
   t.ok(equal(packed.bytes, brotliCompressSync(raw, { params })))
-  t.is((await packBytes(noise(100_000))).codec, 0)
-  t.is((await packBytes(fromText('x'))).codec, 0)
+  t.is((await compress(noise(100_000))).codec, 0)
+  t.is((await compress(fromText('x'))).codec, 0)
 })
 
 test('the core key of a committed tree is the same on every machine', async (t) => {

@@ -2,21 +2,21 @@
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { packTree } from '../../lib/artifact/pack.ts'
-import { decodeIndex, encodeIndex, type IndexItem } from '../../lib/artifact/patch/core-index.ts'
+import { decodePatchIndex, encodePatchIndex, type PatchIndexItem } from '../../lib/artifact/patch/core-index.ts'
 import { packPatches } from '../../lib/artifact/patch/core.ts'
-import { routesOf } from '../../lib/artifact/route.ts'
+import { rankRoutes } from '../../lib/artifact/route.ts'
 import { concat, equal, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
-import { artifactOf, disk, noise, prose, writeTree, type Spec } from './trees.ts'
+import { artifactOf, disk, noise, prose, writeTree, type TreeSpec } from './trees.ts'
 
-async function packSpec(t: TestContext, spec: Spec) {
+async function packSpec(t: TestContext, spec: TreeSpec) {
   const folder = await writeTree(join(await t.tmp(), 'tree'), spec)
   const pack = await packTree(disk, folder, 'linux-x64')
   return { folder, pack, manifest: pack.manifest }
 }
 
-function release(version: number): Spec {
+function release(version: number): TreeSpec {
   const program = prose(300_000).slice()
   for (let at = version * 37; at < program.length; at += 9_001) program[at] = 90 - version
   // A near-duplicate, which chunking misses but a solid stream compresses.
@@ -40,7 +40,7 @@ test('a patch core serves recent releases and first installs', async (t) => {
     blocks.reduce((sum, { byteLength }) => sum + byteLength, 0),
     patches.core.bytes
   )
-  const items = decodeIndex(blocks[0] ?? new Uint8Array(0), patches.core.blocks)
+  const items = decodePatchIndex(blocks[0] ?? new Uint8Array(0), patches.core.blocks)
   t.alike(
     items.map(({ kind }) => kind),
     ['patch', 'patch', 'solid']
@@ -67,7 +67,7 @@ test('no patch core is made when patches save nothing', async (t) => {
 
 const digest = (n: number): Bytes => new Uint8Array(32).fill(n)
 const place = (startBlock: number, bytes: number, lgwin = 24) => ({ startBlock, bytes, lgwin })
-const patchFrom = (n: number, bytes: number, startBlock = 1): IndexItem => ({
+const patchFrom = (n: number, bytes: number, startBlock = 1): PatchIndexItem => ({
   kind: 'patch',
   from: digest(n),
   chunkBytes: 500_000,
@@ -81,29 +81,29 @@ function artifact(n: number): Artifact {
 }
 
 test('routes are sorted by cost and always include chunks', (t) => {
-  const solid: IndexItem = { kind: 'solid', place: place(2, 700_000, 27) }
+  const solid: PatchIndexItem = { kind: 'solid', place: place(2, 700_000, 27) }
   const items = [patchFrom(1, 9_000), solid]
   const base = { artifact: artifact(3), items, local: [digest(1)], others: [], lgwinMax: 27 }
   t.alike(
-    routesOf(base).map(({ tag }) => tag),
+    rankRoutes(base).map(({ tag }) => tag),
     ['patch', 'chunks', 'solid']
   )
   t.alike(
-    routesOf({ ...base, local: [] }).map(({ tag }) => tag),
+    rankRoutes({ ...base, local: [] }).map(({ tag }) => tag),
     ['solid', 'chunks'],
     'a first install prefers the solid stream'
   )
   t.alike(
-    routesOf({ ...base, local: [], lgwinMax: 24 }).map(({ tag }) => tag),
+    rankRoutes({ ...base, local: [], lgwinMax: 24 }).map(({ tag }) => tag),
     ['chunks'],
     'unless its window is too large here'
   )
   t.alike(
-    routesOf({ ...base, items: [], local: [] }).map(({ tag }) => tag),
+    rankRoutes({ ...base, items: [], local: [] }).map(({ tag }) => tag),
     ['chunks']
   )
-  const costly = { ...base, items: [{ ...patchFrom(1, 9_000), chunkBytes: 2_000 } as IndexItem] }
-  t.is(routesOf(costly)[0]?.tag, 'chunks', 'few lacking chunks cost less than a patch')
+  const costly = { ...base, items: [{ ...patchFrom(1, 9_000), chunkBytes: 2_000 } as PatchIndexItem] }
+  t.is(rankRoutes(costly)[0]?.tag, 'chunks', 'few lacking chunks cost less than a patch')
 })
 
 const step = (n: number) => ({ artifact: artifact(n), items: [patchFrom(n - 1, 1_000 * n)] })
@@ -116,7 +116,7 @@ const input = (last: number) => ({
 })
 
 test('up to four patches can be chained', (t) => {
-  const [chain] = routesOf(input(5))
+  const [chain] = rankRoutes(input(5))
   if (chain?.tag !== 'chain') return t.fail('a chain of four is cheapest')
   t.is(chain.steps.length, 4)
   t.alike(
@@ -125,26 +125,26 @@ test('up to four patches can be chained', (t) => {
   )
   t.is(chain.cost, 14_000 + 4 * 350)
   t.absent(
-    routesOf(input(6)).some(({ tag }) => tag === 'chain'),
+    rankRoutes(input(6)).some(({ tag }) => tag === 'chain'),
     'five are too many'
   )
 })
 
 test('S34 a malformed index is rejected', (t) => {
-  const good = encodeIndex([patchFrom(1, 300_000), { kind: 'solid', place: place(3, 5) }])
-  t.is(decodeIndex(good, 4).length, 2)
+  const good = encodePatchIndex([patchFrom(1, 300_000), { kind: 'solid', place: place(3, 5) }])
+  t.is(decodePatchIndex(good, 4).length, 2)
   const cases: [string, Bytes, number][] = [
     ['other blocks than signed', good, 5],
     ['bytes after its end', concat([good, digest(0)]), 4],
-    ['a hole between routes', encodeIndex([patchFrom(1, 10, 2)]), 3],
-    ['an empty route', encodeIndex([patchFrom(1, 0)]), 1],
-    ['a window of 30 bits', encodeIndex([{ kind: 'solid', place: place(1, 5, 30) }]), 2],
-    ['no item', encodeIndex([]), 1],
-    ['ten items', encodeIndex(Array.from({ length: 10 }, (_, i) => patchFrom(1, 10, i + 1))), 11]
+    ['a hole between routes', encodePatchIndex([patchFrom(1, 10, 2)]), 3],
+    ['an empty route', encodePatchIndex([patchFrom(1, 0)]), 1],
+    ['a window of 30 bits', encodePatchIndex([{ kind: 'solid', place: place(1, 5, 30) }]), 2],
+    ['no item', encodePatchIndex([]), 1],
+    ['ten items', encodePatchIndex(Array.from({ length: 10 }, (_, i) => patchFrom(1, 10, i + 1))), 11]
   ]
   for (const [label, bytes, blocks] of cases) {
     try {
-      decodeIndex(bytes, blocks)
+      decodePatchIndex(bytes, blocks)
       t.fail(label)
     } catch (error) {
       t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), label)
@@ -152,7 +152,7 @@ test('S34 a malformed index is rejected', (t) => {
   }
   for (let cut = 0; cut < good.byteLength; cut += 1) {
     try {
-      decodeIndex(good.subarray(0, cut), 4)
+      decodePatchIndex(good.subarray(0, cut), 4)
       t.fail(`cut to ${cut}`)
     } catch (error) {
       if (!isOtaError(error)) throw error

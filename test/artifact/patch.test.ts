@@ -8,17 +8,17 @@ import { unpackPatch } from '../../lib/artifact/unpack-patch.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import { encodeDelta } from '../../lib/artifact/patch/delta.ts'
 import { decodeDelta } from '../../lib/artifact/patch/delta-read.ts'
-import { Matches } from '../../lib/artifact/patch/match.ts'
-import { parse } from '../../lib/artifact/patch/parse.ts'
+import { MatchFinder } from '../../lib/artifact/patch/match.ts'
+import { alignTarget } from '../../lib/artifact/patch/parse.ts'
 import { encodeStreams } from '../../lib/artifact/patch/streams.ts'
 import { suffixArray } from '../../lib/artifact/patch/suffix.ts'
-import { windowsOf } from '../../lib/artifact/patch/windows.ts'
-import { decodeManifest, encodeManifest, treeDigest, bytesOf } from '../../lib/artifact/manifest.ts'
+import { splitIntoWindows } from '../../lib/artifact/patch/windows.ts'
+import { decodeManifest, encodeManifest, treeDigest, totalFileBytes } from '../../lib/artifact/manifest.ts'
 import { compare, concat, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
-import { apply } from './applied.ts'
-import { disk, noise, prose, writeTree, type Spec } from './trees.ts'
+import { applyStreams } from './applied.ts'
+import { disk, noise, prose, writeTree, type TreeSpec } from './trees.ts'
 
 const small = fc.uint8Array({ maxLength: 60, max: 3 })
 
@@ -41,7 +41,7 @@ test('suffix arrays are sorted for steps 1 and 2', (t) => {
 test('the longest match agrees with a brute-force search', (t) => {
   fc.assert(
     fc.property(small, fc.uint8Array({ minLength: 1, maxLength: 30, max: 3 }), (source, target) => {
-      const matches = new Matches(source, target, suffixArray(source))
+      const matches = new MatchFinder(source, target, suffixArray(source))
       return [...target.keys()].every((k) => {
         let max = 0
         for (let at = 0; at < source.length; at += 1)
@@ -79,11 +79,11 @@ test('ops make the target from the source, whatever the threshold', async (t) =>
         [24, 1],
         [2, 2]
       ] as const) {
-        const matches = new Matches(source, target, suffixArray(source, step))
-        const ops = parse(matches, threshold)
+        const matches = new MatchFinder(source, target, suffixArray(source, step))
+        const ops = alignTarget(matches, threshold)
         if (ops.some(({ copy, extra }) => copy + extra < 1)) return false
         const streams = encodeStreams(source, target, ops)
-        if (toHex(await apply(source, target.byteLength, streams)) !== toHex(target)) return false
+        if (toHex(await applyStreams(source, target.byteLength, streams)) !== toHex(target)) return false
       }
       return true
     }),
@@ -96,8 +96,8 @@ test('aligning long runs of zeros is not quadratic', (t) => {
   const source = new Uint8Array(40_000)
   const target = source.slice()
   for (const at of [3, 9_000, 17_001, 25_500, 39_999]) target[at] = 7
-  const matches = new Matches(source, target, suffixArray(source))
-  t.ok(parse(matches, 8).length < 200, 'the parse ends, and with few ops')
+  const matches = new MatchFinder(source, target, suffixArray(source))
+  t.ok(alignTarget(matches, 8).length < 200, 'the parse ends, and with few ops')
 })
 
 test('the format example encodes to the expected bytes', async (t) => {
@@ -112,7 +112,7 @@ test('the format example encodes to the expected bytes', async (t) => {
     'e1d598f5e28f7342e62394c3362b9b197c040eb468d312ce11a7c35c8b29a854'
   )
   const [source, target] = [fromText(run.exec), fromText(then.exec)]
-  const ops = parse(new Matches(source, target, suffixArray(source)), 8)
+  const ops = alignTarget(new MatchFinder(source, target, suffixArray(source)), 8)
   const { control, zeros, differences, extra } = encodeStreams(source, target, ops)
   t.is(toHex(control), '2a0700')
   t.is(toHex(zeros), '17050e00')
@@ -137,7 +137,7 @@ test('windows cover the target in order and stay within their bound', (t) => {
         source += partner ?? 0
         return piece
       })
-      const windows = windowsOf(pieces, source, max)
+      const windows = splitIntoWindows(pieces, source, max)
       let at = 0
       for (const window of windows) {
         if (window.target.start !== at || window.target.end <= at) return false
@@ -161,7 +161,7 @@ interface Tree {
   readonly artifact: Artifact
 }
 
-async function createTree(t: Tmp, spec: Spec): Promise<Tree> {
+async function createTree(t: Tmp, spec: TreeSpec): Promise<Tree> {
   const folder = await writeTree(join(await t.tmp(), 'tree'), spec)
   const bytes = encodeManifest(await scanTree(disk, folder))
   const manifest = decodeManifest(bytes)
@@ -170,14 +170,14 @@ async function createTree(t: Tmp, spec: Spec): Promise<Tree> {
     platform: 'linux-x64',
     treeDigest: treeDigest(bytes),
     entries: manifest.entries.length,
-    bytes: bytesOf(manifest),
+    bytes: totalFileBytes(manifest),
     tree: { key: new Uint8Array(32), blocks: 1, bytes: 1 },
     patch: null
   }
   return { folder, manifest, artifact }
 }
 
-const oldSpec: Spec = {
+const oldSpec: TreeSpec = {
   'a/same': 'as it was\n',
   'a/edited': prose(70_000),
   'a/gone': prose(9_000, 3),
@@ -189,7 +189,7 @@ const oldSpec: Spec = {
   nothing: ''
 }
 
-const newSpec: Spec = {
+const newSpec: TreeSpec = {
   'a/same': 'as it was\n',
   'a/edited': changed(prose(70_000)),
   'c/moved': prose(12_000, 5),
@@ -338,7 +338,7 @@ test('S34 a window that copies from outside, loops or leaves bytes over is refus
   for (const [label, part] of cases) {
     const streams = { control: none, zeros: none, differences: none, extra: none, ...part }
     try {
-      await apply(source, label === 'copies past its source' ? 101 : 2, streams)
+      await applyStreams(source, label === 'copies past its source' ? 101 : 2, streams)
       t.fail(label)
     } catch (error) {
       t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), label)

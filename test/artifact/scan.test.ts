@@ -3,11 +3,11 @@ import test from 'brittle'
 import { scanTree } from '../../lib/artifact/scan.ts'
 import { unpackTree } from '../../lib/artifact/unpack.ts'
 import { KIB } from '../../lib/base/units.ts'
-import { Lanes } from '../../lib/artifact/lanes.ts'
-import { disk, noise, packFolder, writeTree, type Spec } from './trees.ts'
+import { TaskPool } from '../../lib/artifact/lanes.ts'
+import { disk, noise, packFolder, writeTree, type TreeSpec } from './trees.ts'
 
 /** Directory order differs from manifest order here: a walk visits `a/…` before `a-…`. */
-function misorderedTree(): Spec {
+function misorderedTree(): TreeSpec {
   const files = Array.from({ length: 40 }, (_, i): [string, Uint8Array][] => [
     [`a/${i}.js`, noise(3 * KIB, i + 1)],
     [`a-${i}.js`, noise(3 * KIB, i + 100)]
@@ -36,7 +36,7 @@ test('a scan lists files in manifest order, so local chunks can be reused', asyn
 })
 
 test('the task pool limits concurrency and drains after a failure', async (t) => {
-  const pool = new Lanes()
+  const pool = new TaskPool()
   let running = 0
   let peak = 0
   let finished = 0

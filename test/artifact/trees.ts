@@ -8,13 +8,13 @@ import { realDisk } from '../../lib/host/disk.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 
 /** Maps each path to file content, an executable, a symlink or null (an empty folder). */
-export type Spec = Readonly<
+export type TreeSpec = Readonly<
   Record<string, string | Bytes | { exec: string | Bytes } | { link: string } | null>
 >
 
 export const disk: Disk = realDisk()
 
-export async function writeTree(folder: string, spec: Spec): Promise<string> {
+export async function writeTree(folder: string, spec: TreeSpec): Promise<string> {
   await mkdir(folder, { recursive: true })
   for (const [path, entry] of Object.entries(spec)) {
     const at = join(folder, path)

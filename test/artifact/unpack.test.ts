@@ -16,10 +16,10 @@ import {
   prose,
   writeTree,
   type Packed,
-  type Spec
+  type TreeSpec
 } from './trees.ts'
 
-const spec: Spec = {
+const spec: TreeSpec = {
   'bin/run': { exec: '#!/bin/sh\n' },
   'bin/cur': { link: 'run' },
   'data/deep': null,

@@ -14,7 +14,7 @@ import {
 import { encodeTrust, type Trust } from '../../lib/records/authority/trust.ts'
 import { verify } from '../../lib/trust/keys.ts'
 import { permission } from '../../lib/trust/views/permission.ts'
-import { nodeOf, told } from '../tools/authority.ts'
+import { nodeOf, verdictText } from '../tools/authority.ts'
 import { otherSignature, plusOrder } from '../tools/malleable.ts'
 import {
   entryOf,
@@ -44,34 +44,34 @@ const release = signed(bare, [1, 2])
 test('S1 a statement one signature short is pending until any peer supplies it', async (t) => {
   const node = await nodeOf(network)
   const first = await node.take(signed(bare, [1]))
-  t.is(told(first), 'pending THRESHOLD_NOT_MET')
+  t.is(verdictText(first), 'pending THRESHOLD_NOT_MET')
   if (first.tag === 'pending') t.alike([first.have, first.need], [1, 2])
-  t.is(node.authority.believed.releases.length, 0)
+  t.is(node.authority.trustState.releases.length, 0)
   t.is(node.authority.read(idOfStatement(bare)), null, 'never offered to others')
   const second = await node.authority.intake(wire(signed(bare, [3])), 'another carrier')
-  t.is(told(second), 'admitted')
-  t.is(node.authority.believed.releases.length, 1)
+  t.is(verdictText(second), 'admitted')
+  t.is(node.authority.trustState.releases.length, 1)
 })
 
 test('S2 a repeated signer counts once', async (t) => {
   const node = await nodeOf(network)
   const once = entryOf(bare, 1)
   const twice = { ...bare, entries: [once, once] }
-  t.is(told(await node.take(twice)), 'pending THRESHOLD_NOT_MET')
-  const { believed } = node.authority
-  const held = [...believed.held.values()].find(({ any }) => any.tag === 'release')
-  t.is(held?.any.known.signers.length, 1)
+  t.is(verdictText(await node.take(twice)), 'pending THRESHOLD_NOT_MET')
+  const { trustState } = node.authority
+  const held = [...trustState.held.values()].find(({ parsed }) => parsed.tag === 'release')
+  t.is(held?.parsed.known.signers.length, 1)
   // A signer can produce many valid signatures over the same bytes by varying the nonce.
   const other = otherSignature(bare, 1)
   t.ok(verify(bare.canonical, decodeEntry(other)!.signature, keyOf(1)))
   t.unlike(other.bytes, once.bytes)
   for (const entries of [[other], [other, once], [once, other, once, other]]) {
     const fresh = await nodeOf(network)
-    t.is(told(await fresh.take({ ...bare, entries })), 'pending THRESHOLD_NOT_MET')
+    t.is(verdictText(await fresh.take({ ...bare, entries })), 'pending THRESHOLD_NOT_MET')
   }
   const three = { ...bare, entries: [once, other, entryOf(bare, 3)] }
-  t.is(told(await node.take(three)), 'admitted')
-  t.is(node.authority.believed.releases[0]?.signers.length, 2)
+  t.is(verdictText(await node.take(three)), 'admitted')
+  t.is(node.authority.trustState.releases[0]?.signers.length, 2)
 })
 
 test('S3 rejects a trust that lists a key twice in a role or under two labels', async (t) => {
@@ -82,13 +82,13 @@ test('S3 rejects a trust that lists a key twice in a role or under two labels', 
     { key: keyOf(1), label: 'p9' },
     { key: keyOf(2), label: 'p2' }
   ])
-  t.is(told(await node.authority.intake(rawTrust(twiceInRole), 'test')), 'refused BAD_TRUST')
+  t.is(verdictText(await node.authority.intake(rawTrust(twiceInRole), 'test')), 'refused BAD_TRUST')
   const twoLabels = withMembers(good, [
     { key: keyOf(1), label: 'somebody else' },
     { key: keyOf(2), label: 'p2' }
   ])
-  t.is(told(await node.authority.intake(rawTrust(twoLabels), 'test')), 'refused BAD_TRUST')
-  t.is(node.authority.believed.trust?.body.version, 1)
+  t.is(verdictText(await node.authority.intake(rawTrust(twoLabels), 'test')), 'refused BAD_TRUST')
+  t.is(node.authority.trustState.trust?.body.version, 1)
 })
 
 test('S4 rejects a trust with a zero or unreachable threshold', async (t) => {
@@ -99,7 +99,7 @@ test('S4 rejects a trust with a zero or unreachable threshold', async (t) => {
       role.role === ROLE.release ? { ...role, threshold } : role
     )
     const verdict = await node.authority.intake(rawTrust({ ...good, roles }), 'test')
-    t.is(told(verdict), 'refused BAD_TRUST', `threshold ${threshold} of 3`)
+    t.is(verdictText(verdict), 'refused BAD_TRUST', `threshold ${threshold} of 3`)
   }
 })
 
@@ -113,28 +113,28 @@ test('S5 drops an invalid signature from an otherwise valid statement', async (t
   ]
   for (const bad of garbage) {
     const node = await nodeOf(network)
-    t.is(told(await node.take({ ...bare, entries: [bad, ...good] })), 'admitted')
+    t.is(verdictText(await node.take({ ...bare, entries: [bad, ...good] })), 'admitted')
     t.alike(node.authority.read(idOfStatement(bare)), wire(sorted({ ...bare, entries: good })))
   }
 })
 
 test('S6 a signer removed from the trust no longer counts', async (t) => {
   const node = await nodeOf(network)
-  t.is(told(await node.take(release)), 'admitted')
+  t.is(verdictText(await node.take(release)), 'admitted')
   const roles = { release: { members: [2, 3], threshold: 2 } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
-  t.is(told(await node.take(second)), 'admitted')
-  t.is(node.authority.believed.releases.length, 0, 'also where it was admitted before')
-  const held = node.authority.believed.held.get(hexOf(idOfStatement(bare)))
-  t.is(held?.standing.tag, 'pending')
-  if (held?.any.tag === 'release') {
-    t.alike(permission(node.authority.believed, held.any.known), {
+  t.is(verdictText(await node.take(second)), 'admitted')
+  t.is(node.authority.trustState.releases.length, 0, 'also where it was admitted before')
+  const held = node.authority.trustState.held.get(hexOf(idOfStatement(bare)))
+  t.is(held?.status.tag, 'pending')
+  if (held?.parsed.tag === 'release') {
+    t.alike(permission(node.authority.trustState, held.parsed.known), {
       have: 1,
       need: 2,
       signers: ['p2']
     })
   }
-  t.is(told(await node.take(signed(bare, [3]))), 'admitted', 'a current signer restores it')
+  t.is(verdictText(await node.take(signed(bare, [3]))), 'admitted', 'a current signer restores it')
 })
 
 test('S7 a signature made for another type does not verify', async (t) => {
@@ -154,7 +154,7 @@ test('S7 a signature made for another type does not verify', async (t) => {
       const canonical = encodeCanonical(id, other.type, statement.body)
       const entries = (statement.type === 5 ? [4] : [1, 2]).map((n) => entryOf({ ...statement, canonical }, n))
       const verdict = await node.take({ ...statement, entries })
-      t.is(told(verdict), 'refused BAD_SIGNATURE', `${statement.type} signed as ${other.type}`)
+      t.is(verdictText(verdict), 'refused BAD_SIGNATURE', `${statement.type} signed as ${other.type}`)
       pairs++
     }
   }
@@ -165,9 +165,9 @@ test('S8 a statement of another network is refused before any signature is tried
   const other = foundNetwork({ name: 'elsewhere' })
   const node = await nodeOf(network)
   const foreign = signRelease(other.id, makeRelease(other.id), [1, 2])
-  t.is(told(await node.take(foreign)), 'refused WRONG_NETWORK')
+  t.is(verdictText(await node.take(foreign)), 'refused WRONG_NETWORK')
   const zeros = unsigned(alloc(32), { tag: 'control', control: makeControl(other.id, other.id) })
-  t.is(told(await node.take(zeros)), 'refused WRONG_NETWORK')
+  t.is(verdictText(await node.take(zeros)), 'refused WRONG_NETWORK')
 })
 
 test('S9 no prefix and no flipped bit of a statement is admitted', async (t) => {
@@ -176,9 +176,9 @@ test('S9 no prefix and no flipped bit of a statement is admitted', async (t) => 
   const codes = new Map<string, number>()
   let node = await nodeOf(network)
   const submit = async (foreign: Bytes): Promise<void> => {
-    const outcome = told(await node.authority.intake(foreign, 'test'))
+    const outcome = verdictText(await node.authority.intake(foreign, 'test'))
     codes.set(outcome, (codes.get(outcome) ?? 0) + 1)
-    if (node.authority.believed.releases.length > 0) t.fail('admitted a damaged statement')
+    if (node.authority.trustState.releases.length > 0) t.fail('admitted a damaged statement')
   }
   for (let size = 0; size < bytes.byteLength; size += 3) await submit(bytes.subarray(0, size))
   // Flip every bit of the envelope and header, and sample the rest.
@@ -194,7 +194,7 @@ test('S9 no prefix and no flipped bit of a statement is admitted', async (t) => 
   for (const outcome of seen) t.ok(codes.has(outcome), outcome)
   for (const outcome of codes.keys()) t.absent(/admitted|improved|kept/.test(outcome), outcome)
   const trailing = Uint8Array.from([...bytes, 0])
-  t.is(told(await node.authority.intake(trailing, 'test')), 'refused NOT_CANONICAL')
+  t.is(verdictText(await node.authority.intake(trailing, 'test')), 'refused NOT_CANONICAL')
 })
 
 test('S10 stores and forwards unsupported statements without acting on them', async (t) => {
@@ -203,35 +203,35 @@ test('S10 stores and forwards unsupported statements without acting on them', as
     network.id,
     makeRelease(network.id, { ext: [{ tag: 200, bytes: alloc(3) }] })
   )
-  t.is(told(await node.take(soft)), 'admitted', 'an unknown field that may be ignored')
+  t.is(verdictText(await node.take(soft)), 'admitted', 'an unknown field that may be ignored')
   const hard = signRelease(
     network.id,
     makeRelease(network.id, { seq: 2, ext: [{ tag: 5, bytes: alloc(3) }] })
   )
-  t.is(told(await node.take(hard)), 'kept UNSUPPORTED', 'a critical one')
-  t.is(node.authority.believed.releases.length, 1, 'is not acted on')
+  t.is(verdictText(await node.take(hard)), 'kept UNSUPPORTED', 'a critical one')
+  t.is(node.authority.trustState.releases.length, 1, 'is not acted on')
   t.ok(node.authority.read(idOfStatement(hard)), 'but spread')
-  t.is(told(await node.take(ofType(200, [1, 2]))), 'admitted', 'a type to be ignored')
-  t.is(told(await node.take(ofType(60, [1, 2]))), 'kept UNSUPPORTED', 'a critical type')
-  t.is(told(await node.take(ofType(61, [1]))), 'pending THRESHOLD_NOT_MET', 'needs a quorum')
-  t.is(told(await node.take(ofType(201, [66]))), 'refused THRESHOLD_NOT_MET', 'strangers')
+  t.is(verdictText(await node.take(ofType(200, [1, 2]))), 'admitted', 'a type to be ignored')
+  t.is(verdictText(await node.take(ofType(60, [1, 2]))), 'kept UNSUPPORTED', 'a critical type')
+  t.is(verdictText(await node.take(ofType(61, [1]))), 'pending THRESHOLD_NOT_MET', 'needs a quorum')
+  t.is(verdictText(await node.take(ofType(201, [66]))), 'refused THRESHOLD_NOT_MET', 'strangers')
   t.is(node.authority.list().length, 5)
 })
 
 test('S11 ignores signatures with an unknown algorithm', async (t) => {
   const unknown = [1, 2, 3].map((n): Entry => ({ ...entryOf(bare, n), alg: 2 }))
   const node = await nodeOf(network)
-  t.is(told(await node.take({ ...bare, entries: unknown })), 'refused THRESHOLD_NOT_MET')
+  t.is(verdictText(await node.take({ ...bare, entries: unknown })), 'refused THRESHOLD_NOT_MET')
   const mixed = [entryOf(bare, 1), ...unknown.slice(1)]
-  t.is(told(await node.take({ ...bare, entries: mixed })), 'pending THRESHOLD_NOT_MET')
+  t.is(verdictText(await node.take({ ...bare, entries: mixed })), 'pending THRESHOLD_NOT_MET')
   const enough = [entryOf(bare, 1), entryOf(bare, 2), unknown[2]!]
-  t.is(told(await node.take({ ...bare, entries: enough })), 'admitted')
+  t.is(verdictText(await node.take({ ...bare, entries: enough })), 'admitted')
 })
 
 test('S12 rejects malleated signatures and trusts with invalid keys', async (t) => {
   const node = await nodeOf(network)
   const malleable = [1, 2].map((n) => plusOrder(entryOf(bare, n)))
-  t.is(told(await node.take({ ...bare, entries: malleable })), 'refused BAD_SIGNATURE')
+  t.is(verdictText(await node.take({ ...bare, entries: malleable })), 'refused BAD_SIGNATURE')
   const weak = [
     '00'.repeat(32),
     `01${'00'.repeat(31)}`,
@@ -247,21 +247,21 @@ test('S12 rejects malleated signatures and trusts with invalid keys', async (t) 
       { key: keyOf(2), label: 'p2' }
     ])
     const verdict = await node.authority.intake(rawTrust(trust), 'test')
-    t.is(told(verdict), 'refused BAD_KEY', hex.slice(0, 8))
+    t.is(verdictText(verdict), 'refused BAD_KEY', hex.slice(0, 8))
   }
 })
 
 test('S13 rejects too many signatures before verifying any', async (t) => {
   const node = await nodeOf(network)
   const many = Array.from({ length: 7 }, (_, n) => entryOf(bare, 100 + n))
-  t.is(told(await node.take({ ...bare, entries: many })), 'refused OVER_LIMIT')
+  t.is(verdictText(await node.take({ ...bare, entries: many })), 'refused OVER_LIMIT')
   const six = [...many.slice(0, 4), entryOf(bare, 1), entryOf(bare, 2)]
-  t.is(told(await node.take({ ...bare, entries: six })), 'admitted', '2 x 3 keys still fit')
+  t.is(verdictText(await node.take({ ...bare, entries: six })), 'admitted', '2 x 3 keys still fit')
   const flood = Array.from({ length: 1_000 }, () => entryOf(bare, 1))
   const error = await caught(() => encodeStatement({ ...bare, entries: flood }))
   t.is(error?.code, 'OVER_LIMIT', 'a writer refuses it')
   const longer = alloc(statementBytesMax + 1)
-  t.is(told(await node.authority.intake(longer, 'test')), 'refused OVER_LIMIT')
+  t.is(verdictText(await node.authority.intake(longer, 'test')), 'refused OVER_LIMIT')
 })
 
 /** Replaces the members of the release role. */

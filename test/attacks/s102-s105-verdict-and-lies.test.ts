@@ -3,15 +3,15 @@ import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
 import { armOf } from '../../lib/crowd/bands.ts'
-import { placeOf, verdictLine, verdictRank } from '../../lib/crowd/draws.ts'
+import { drawPosition, verdictCutoff, verdictRank } from '../../lib/crowd/draws.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
 import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
 import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import type { EvidenceBody } from '../../lib/records/evidence/evidence.ts'
-import { judge, thresholds } from '../../lib/rollout/gate/judge.ts'
+import { evaluateGate, thresholds } from '../../lib/rollout/gate/judge.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import {
@@ -34,10 +34,10 @@ function fleet(nodes: number, operatorOf: (hex: string) => string = () => 'one')
   const policy = compilePlan(preset, { nodes })
   const release = makeRelease(network.id, { head: headUnder(1, network.id, testNowMs), policy })
   const statement = signRelease(network.id, release)
-  let believed = believeNothing(network.id)
+  let believed = emptyTrustState(network.id)
   for (const item of [network.first, statement]) {
     const verdict = admit(believed, item, nowMs)
-    if (verdict.tag === 'admitted') believed = verdict.believed
+    if (verdict.tag === 'admitted') believed = verdict.trustState
   }
   const id = idOfStatement(statement)
   const seatOf = (hex: string): PoolSeat => ({ issuedMs: 0, operator: operatorOf(hex), lag: 0 })
@@ -60,7 +60,7 @@ function vote(ctx: Fleet, key: Bytes, word: 'widen-to' | 'halted' | 'completed',
 /** Returns `count` keys that are eligible to sign verdicts. */
 function voters(ctx: Fleet, count: number): readonly Bytes[] {
   const { lottery, bands } = ctx.rollout
-  const line = verdictLine(bands.nodes)
+  const line = verdictCutoff(bands.nodes)
   const out: Bytes[] = []
   for (let i = 0; out.length < count; i++) {
     if (verdictRank(lottery, keyOf(i)) < line) out.push(keyOf(i))
@@ -120,7 +120,7 @@ test('S105 ignores votes from nodes that were not drawn', (t) => {
   const ctx = fleet(100_000)
   const { lottery, bands } = ctx.rollout
   const ineligible = Array.from({ length: 50 }, (_, i) => keyOf(i)).find(
-    (key) => verdictRank(lottery, key) >= verdictLine(bands.nodes)
+    (key) => verdictRank(lottery, key) >= verdictCutoff(bands.nodes)
   )!
   t.is(vote(ctx, ineligible, 'completed', 18), 'ignored')
 })
@@ -130,7 +130,7 @@ function reportStage(ctx: Fleet, fails: (hex: string) => boolean): void {
   const { lottery, bands } = ctx.rollout
   for (let i = 0; i < 1_500; i++) {
     const key = keyOf(i)
-    const arm = armOf(bands, 1, { u: placeOf(lottery.seed, key), who: 0, lag: 0 })
+    const arm = armOf(bands, 1, { u: drawPosition(lottery.seed, key), who: 0, lag: 0 })
     if (arm === null) continue
     const failed = arm === 'treated' && fails(toHex(key))
     ctx.say(
@@ -160,11 +160,11 @@ test('S102 false failure reports from one operator do not halt a release', (t) =
   const fold = ctx.pool.fold(ctx.hex)
   t.ok(fold.failed > 3, `${fold.failed} of ${fold.n} treated nodes say they failed`)
   t.is(fold.x, 1, 'one per cent of the arm counts, and at least one node')
-  t.ok(judge(fold, ctx.rollout).haltLg < thresholds(ctx.rollout).halt)
+  t.ok(evaluateGate(fold, ctx.rollout).haltLg < thresholds(ctx.rollout).halt)
   const unlabelled = fleet(5_000)
   reportStage(unlabelled, (hex) => tenth(hex) === 'operator-3')
   t.ok(
-    judge(unlabelled.pool.fold(unlabelled.hex), unlabelled.rollout).haltLg >= thresholds(unlabelled.rollout).halt,
+    evaluateGate(unlabelled.pool.fold(unlabelled.hex), unlabelled.rollout).haltLg >= thresholds(unlabelled.rollout).halt,
     'without labels the same reports would have halted it'
   )
 })
@@ -174,5 +174,5 @@ test('S102 a crash reported by every operator halts the release', (t) => {
   reportStage(ctx, () => true)
   const fold = ctx.pool.fold(ctx.hex)
   t.is(fold.x, fold.failed, 'the typical operator sees it: nothing is capped')
-  t.ok(judge(fold, ctx.rollout).haltLg >= thresholds(ctx.rollout).halt)
+  t.ok(evaluateGate(fold, ctx.rollout).haltLg >= thresholds(ctx.rollout).halt)
 })

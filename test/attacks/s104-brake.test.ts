@@ -5,7 +5,7 @@ import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
-import { believing, brake, forged, taking } from '../tools/acts.ts'
+import { trustStateWith, brake, forged, applyStatement } from '../tools/acts.ts'
 import {
   foundNetwork,
   idOf,
@@ -28,7 +28,7 @@ const releases = [1, 2, 3, 4].map((seq) =>
 const ids = releases.map(idOfStatement)
 const release = ids[0]!
 const hex = toHex(release)
-const believed = believing(network, ...releases)
+const believed = trustStateWith(network, ...releases)
 const nowMs = testNowMs + HOUR
 
 const brakeBy = (n: number, overrides: Partial<Parameters<typeof brake>[0]> = {}): Evidence =>
@@ -166,8 +166,8 @@ test('S104 a quorum resume ends the brake that it names by id, for good', (t) =>
   pool.offer(brakeBy(2).wire, nowMs)
   const [own] = pool.brakes(hex, nowMs).live
   const resume = signResume([own!.id])
-  const resumed = taking(believed, resume)
-  pool.setContext({ believed: resumed })
+  const resumed = applyStatement(believed, resume)
+  pool.setContext({ trustState: resumed })
   const brakes = pool.brakes(hex, nowMs + HOUR)
   t.alike(
     brakes.live.map(({ label }) => label),
@@ -188,7 +188,7 @@ test('S104 a trust without the key ends its brake; other keys keep theirs', (t) 
   pool.offer(brakeBy(2).wire, nowMs)
   const roles = { brake: { members: [2, 3] } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
-  pool.setContext({ believed: taking(believed, second) })
+  pool.setContext({ trustState: applyStatement(believed, second) })
   t.alike(
     pool.brakes(hex, nowMs).live.map(({ label }) => label),
     ['p2']
@@ -200,7 +200,7 @@ test('S104 where the role asks for two keys, two must brake', (t) => {
   const two = foundNetwork({ roles: { brake: { members: [1, 2, 3], threshold: 2 } } })
   const statement = signRelease(two.id, makeRelease(two.id))
   const id = idOfStatement(statement)
-  const pool = new Pool(believing(two, statement))
+  const pool = new Pool(trustStateWith(two, statement))
   const offer = (n: number, atMs: number) =>
     pool.offer(brake({ network: two.id, release: id, by: n, atMs: nowMs }).wire, atMs)
   offer(1, nowMs)

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { HOUR } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { formatPeer } from '../../lib/gossip/door/address.ts'
-import { makeNetwork, makeNode, nowMs, pairOf, sameBelief, until, type Node } from '../net/world.ts'
+import { makeNetwork, makeNode, nowMs, pairOf, sameTrustState, until, type Node } from '../net/world.ts'
 import { reservePort } from '../tools/ports.ts'
 
 /** A correct clock, one at 1970 and one at 2099. */
@@ -21,12 +21,12 @@ test('S107 static peers sync with clocks at 1970 or 2099', async (t) => {
     nodes.push(await makeNode(t, network, { wallMs, peers: [nodes.at(-1)!.wire.address()!] }))
   }
   const last = nodes.at(-1)!
-  await until('trust and era at the far end', () => sameBelief(source, last))
+  await until('trust and era at the far end', () => sameTrustState(source, last))
   await source.authority.intake(second, 'test')
-  await until('the second trust as well', () => nodes.every((node) => sameBelief(node, source)))
-  t.is(last.authority.believed.trust?.body.version, 2)
-  t.is(last.authority.believed.eras.length, 1)
-  const pool = new Pool(last.authority.believed)
+  await until('the second trust as well', () => nodes.every((node) => sameTrustState(node, source)))
+  t.is(last.authority.trustState.trust?.body.version, 2)
+  t.is(last.authority.trustState.eras.length, 1)
+  const pool = new Pool(last.authority.trustState)
   t.alike(pool.freshness(nowMs), { state: 'none' }, 'no beacon is configured')
   t.is(pool.claim(nowMs), null)
 })
@@ -47,8 +47,8 @@ test('S107 four rendezvous nodes form a DHT regardless of their clocks', async (
   for (const number of [0, 1, 2]) {
     nodes.push(await makeNode(t, network, { bootstrap, wallMs: clockOf(number) }))
   }
-  await until('trust everywhere', () => nodes.every((node) => sameBelief(node, publisher)))
-  t.absent(nodes.some(({ authority }) => authority.believed.trust === null))
+  await until('trust everywhere', () => nodes.every((node) => sameTrustState(node, publisher)))
+  t.absent(nodes.some(({ authority }) => authority.trustState.trust === null))
   const { key } = pairOf('rendezvous 0')
   const listed = formatPeer({ host: '127.0.0.1', port: ports[0]!, key })
   t.is(rendezvous[0]!.wire.address(), listed, 'the address is predictable')
@@ -66,5 +66,5 @@ test('S107 clock skew is measured against five peers and does not block sync', a
   // Allow a margin: the wall clocks are frozen, but elapsed time is real.
   const skewMs = late.wire.clockSkewMs() ?? 0
   t.ok(Math.abs(skewMs - 3 * HOUR) < HOUR, `${skewMs} ms`)
-  await until('trust', () => late.authority.believed.trust !== null)
+  await until('trust', () => late.authority.trustState.trust !== null)
 })

@@ -7,9 +7,9 @@ import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { Box } from '../node/box.ts'
-import { World } from '../rollout/world.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { NodeHarness } from '../node/box.ts'
+import { TestFleet } from '../rollout/world.ts'
 import {
   foundNetwork,
   headUnder,
@@ -35,7 +35,7 @@ function release(seq: number, fields: Partial<Release> = {}): Statement {
 const first = release(1)
 const second = release(2)
 const secondId = idOfStatement(second)
-const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
 /** Removes signer 2, who signed both releases. */
 const without2 = signTrust(
@@ -54,21 +54,21 @@ function control(fields: Partial<Control>, minutes = 1): Statement {
 }
 
 /** A node that runs the first release. */
-async function upgradable(t: TestContext): Promise<Box> {
-  const ctx = await Box.open(network)
+async function upgradable(t: TestContext): Promise<NodeHarness> {
+  const ctx = await NodeHarness.open(network)
   t.teardown(() => ctx.close())
-  await ctx.take(network.first, first)
+  await ctx.deliver(network.first, first)
   await ctx.node.attach()
   await ctx.run(20 * MINUTE)
   t.is(ctx.node.runs(), nameOf(first))
-  ctx.deeds.length = 0
+  ctx.actions.length = 0
   ctx.store.fetched = 0
   return ctx
 }
 
 test('S19 a release without a quorum is not fetched', async (t) => {
   const ctx = await upgradable(t)
-  await ctx.take(second, without2)
+  await ctx.deliver(second, without2)
   await ctx.run(HOUR)
   t.is(ctx.store.fetched, 0)
   const why = await ctx.node.why(nameOf(second))
@@ -84,27 +84,27 @@ test('S19 the quorum is rechecked before unpacking and can be restored', async (
     const isWanted = lines.some((line) => line.tag === 'edge' && line.edge === 1)
     if (isWanted && !isDelivered) {
       isDelivered = true
-      await ctx.take(without2)
+      await ctx.deliver(without2)
     }
   }
-  await ctx.take(second)
+  await ctx.deliver(second)
   await ctx.run(HOUR)
   t.ok(isDelivered, 'it was wanted while it had its quorum')
   t.is(ctx.store.fetched, 0, 'and nothing of it was unpacked')
   t.is(ctx.machine.state.op, null)
   t.alike((await ctx.node.status()).quarantine, [], 'it is no fault of the release')
-  await ctx.take(signed(second, [3]))
+  await ctx.deliver(signed(second, [3]))
   await ctx.run(2 * HOUR)
   t.is(ctx.node.runs(), nameOf(second), 'two of the current signers: it goes on')
 })
 
 test('S19 the quorum is rechecked after the fetch', async (t) => {
   const ctx = await upgradable(t)
-  ctx.store.whileFetching = async () => await ctx.take(without2)
-  await ctx.take(second)
+  ctx.store.whileFetching = async () => await ctx.deliver(without2)
+  await ctx.deliver(second)
   await ctx.run(HOUR)
   t.is(ctx.store.fetched, 1)
-  t.absent(ctx.deeds.some((action) => action === 'do verify' || action === 'do place'))
+  t.absent(ctx.actions.some((action) => action === 'do verify' || action === 'do place'))
   t.is(ctx.machine.state.op, null)
 })
 
@@ -112,12 +112,12 @@ test('S19 the quorum is rechecked before cutover; the committed release stays', 
   const ctx = await upgradable(t)
   ctx.machine.beforeAppend = async (lines) => {
     const isTurn = lines.some((line) => line.tag === 'edge' && line.edge === 7)
-    if (isTurn) await ctx.take(without2)
+    if (isTurn) await ctx.deliver(without2)
   }
-  await ctx.take(second)
+  await ctx.deliver(second)
   await ctx.run(HOUR)
-  t.ok(ctx.deeds.includes('do confirm'), 'its turn had come')
-  t.absent(ctx.deeds.includes('do start'))
+  t.ok(ctx.actions.includes('do confirm'), 'its turn had come')
+  t.absent(ctx.actions.includes('do start'))
   t.is(ctx.node.runs(), nameOf(first), 'which has lost its quorum as well')
   const why = await ctx.node.why(nameOf(first))
   t.is(why.state, 'running')
@@ -131,11 +131,11 @@ test('S64 during the trial an abort rolls back and a pause does not', async (t) 
     ['pause', second]
   ] as const) {
     const ctx = await upgradable(t)
-    await ctx.take(second)
+    await ctx.deliver(second)
     const isOnTrial = () => ctx.machine.state.op?.state === 'trial'
     for (let guard = 0; guard < 100 && !isOnTrial(); guard++) await ctx.run(2 * MINUTE)
     t.ok(isOnTrial())
-    await ctx.take(control({ action }))
+    await ctx.deliver(control({ action }))
     await ctx.run(HOUR)
     t.is(ctx.node.runs(), nameOf(runs), action)
     t.alike(ctx.failures, [])
@@ -147,14 +147,14 @@ test('S65 replaying a lifted pause or abort has no effect', async (t) => {
   for (const action of ['pause', 'abort'] as const) {
     const ctx = await upgradable(t)
     const refusal = control({ action })
-    await ctx.take(second, refusal)
+    await ctx.deliver(second, refusal)
     await ctx.run(HOUR)
     t.is(ctx.store.fetched, 0, action)
     const lifts = [idOfStatement(refusal)]
-    await ctx.take(control({ action: 'resume', resume: 1, lifts }, 2))
-    const again = await ctx.take(refusal)
+    await ctx.deliver(control({ action: 'resume', resume: 1, lifts }, 2))
+    const again = await ctx.deliver(refusal)
     t.is(again?.tag, 'known', 'replayed by another peer')
-    await ctx.take(control({ action: 'resume', resume: 1, lifts: [] }, 3))
+    await ctx.deliver(control({ action: 'resume', resume: 1, lifts: [] }, 3))
     await ctx.run(4 * HOUR)
     t.is(ctx.node.runs(), nameOf(second))
     await ctx.close()
@@ -163,9 +163,9 @@ test('S65 replaying a lifted pause or abort has no effect', async (t) => {
 
 test('S66 rejects a widen beyond the signed stages', async (t) => {
   const ctx = await upgradable(t)
-  await ctx.take(second)
+  await ctx.deliver(second)
   for (const stage of [2, 64]) {
-    const verdict = await ctx.take(control({ action: 'widen', stage }))
+    const verdict = await ctx.deliver(control({ action: 'widen', stage }))
     t.is(verdict !== null && 'code' in verdict ? verdict.code : null, 'CONTROL_OUT_OF_BOUNDS')
   }
 })
@@ -186,8 +186,8 @@ function stages(nodes: number, overrides: object = {}): Policy {
   ).policy
 }
 
-function fleet(overrides: object = {}): { world: World; next: Bytes } {
-  const world = new World({ nodes: 100, latencyMs: 5_000 })
+function fleet(overrides: object = {}): { world: TestFleet; next: Bytes } {
+  const world = new TestFleet({ nodes: 100, latencyMs: 5_000 })
   world.installed(world.release(1, stages(100)))
   world.run(MINUTE)
   const next = world.release(2, stages(100, overrides))
@@ -218,7 +218,7 @@ test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
   }
 })
 
-const stageOf = (world: World) => world.nodes[0]?.decision?.view.stage
+const stageOf = (world: TestFleet) => world.nodes[0]?.decision?.view.stage
 
 test('S66 a widen skips waiting, never the first bake', (t) => {
   const { world, next } = fleet()

@@ -10,9 +10,9 @@ import { encodeCanonical, type Statement } from '../../lib/records/authority/sta
 import { encodeTrust } from '../../lib/records/authority/trust.ts'
 import type { AuthId } from '../../lib/records/frames/authority.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { Box } from '../node/box.ts'
-import { nodeOf, told } from '../tools/authority.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { NodeHarness } from '../node/box.ts'
+import { nodeOf, verdictText } from '../tools/authority.ts'
 import {
   entryOf,
   foundNetwork,
@@ -47,21 +47,21 @@ test('S20 follows a chain of 1,025 trusts across a restart', async (t) => {
   const chain = chainTo(1_025)
   const node = await nodeOf(network)
   await node.take(...chain.slice(0, 512))
-  t.is(node.authority.believed.trust?.body.version, 513)
+  t.is(node.authority.trustState.trust?.body.version, 513)
   const again = await node.restart()
-  t.is(again.authority.believed.trust?.body.version, 513, 'progress is persisted')
-  t.is(told(await again.take(chain.at(-1)!)), 'refused TRUST_GAP', 'no jump over the rest')
+  t.is(again.authority.trustState.trust?.body.version, 513, 'progress is persisted')
+  t.is(verdictText(await again.take(chain.at(-1)!)), 'refused TRUST_GAP', 'no jump over the rest')
   await again.take(...chain.slice(512, -1))
-  t.is(again.authority.believed.trust?.body.version, 1_025, 'the last one was waiting for it')
+  t.is(again.authority.trustState.trust?.body.version, 1_025, 'the last one was waiting for it')
 
   const skipping = await nodeOf(network)
   const last = makeTrust({ version: 1_025, roles: { root: { members: [1, 2, 3], threshold: 2 } } })
-  t.is(told(await skipping.take(signTrust(network.id, last, [1, 3]))), 'admitted', 'no walk')
+  t.is(verdictText(await skipping.take(signTrust(network.id, last, [1, 3]))), 'admitted', 'no walk')
 })
 
 test('S20 follows a chain that is requested newest first', async (t) => {
   const chain = chainTo(200)
-  const all = new Map(chain.map((trust) => [toName(idOfStatement(trust)), trust]))
+  const all = new Map(chain.map((trust) => [toZ32(idOfStatement(trust)), trust]))
   const ids: readonly AuthId[] = chain.map((trust, i) => {
     return { type: 1, id: idOfStatement(trust), a: i + 2, b: 0, sigs: trust.entries.length }
   })
@@ -72,8 +72,8 @@ test('S20 follows a chain that is requested newest first', async (t) => {
     const asked = node.authority.wants(ids).slice(0, 64)
     if (asked.length === 0) break
     t.alike(asked[0], newestOf(ids, asked), 'newest first')
-    for (const id of asked) await node.take(all.get(toName(id))!)
-    versions.push(node.authority.believed.trust!.body.version)
+    for (const id of asked) await node.take(all.get(toZ32(id))!)
+    versions.push(node.authority.trustState.trust!.body.version)
     if (frame === 4) node = await node.restart()
   }
   t.comment(`trust after each frame: ${versions.join(' ')}`)
@@ -86,8 +86,8 @@ test('S20 follows a chain that is requested newest first', async (t) => {
 })
 
 function newestOf(ids: readonly AuthId[], asked: readonly Bytes[]): Bytes | undefined {
-  const names = new Set(asked.map(toName))
-  return ids.findLast(({ id }) => names.has(toName(id)))?.id
+  const names = new Set(asked.map(toZ32))
+  return ids.findLast(({ id }) => names.has(toZ32(id)))?.id
 }
 
 test('S24 trust versions and dates are limited to 53 bits', async (t) => {
@@ -108,14 +108,14 @@ test('S24 trust versions and dates are limited to 53 bits', async (t) => {
     const canonical = encodeCanonical(network.id, type, oversized)
     const bare = { network: network.id, type, body: oversized, canonical, entries: [] }
     const bytes = wire(signed(bare, [1, 2]))
-    t.is(told(await node.authority.intake(bytes, 'test')), 'refused NOT_CANONICAL')
+    t.is(verdictText(await node.authority.intake(bytes, 'test')), 'refused NOT_CANONICAL')
   }
 })
 
 test('S25 sending the first trust of another network is a peer fault', async (t) => {
   const node = await nodeOf(network)
   const foreign = await node.take(foundNetwork({ name: 'elsewhere' }).first)
-  t.is(told(foreign), 'refused BOOTSTRAP_MISMATCH')
+  t.is(verdictText(foreign), 'refused BOOTSTRAP_MISMATCH')
   t.ok(isPeerFault(foreign), 'it counts as a reject')
   const early = await node.take(signRelease(network.id, makeRelease(network.id), [1]))
   t.absent(isPeerFault(early), 'a draft is not a peer fault')
@@ -133,7 +133,7 @@ test('S36 signatures are merged and deduplicated across restarts', async (t) => 
   }
   t.alike(outcomes, ['1/3', '2/3', '2/3', 'admitted'])
   node = await node.restart()
-  t.is(node.authority.believed.releases.length, 1)
+  t.is(node.authority.trustState.releases.length, 1)
   t.absent(
     node.events.some(({ event }) => event === 'authority.admitted'),
     'a restart does not repeat the event'
@@ -148,12 +148,12 @@ function release(seq: number, fields: Partial<Release> = {}, signers = [1, 2]): 
   return signRelease(open.id, body, signers)
 }
 
-const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function startNode(t: TestContext, ...statements: readonly Statement[]): Promise<Box> {
-  const opened = await Box.open(open)
+async function startNode(t: TestContext, ...statements: readonly Statement[]): Promise<NodeHarness> {
+  const opened = await NodeHarness.open(open)
   t.teardown(() => opened.close())
-  await opened.take(open.first, ...statements)
+  await opened.deliver(open.first, ...statements)
   await opened.node.attach()
   await opened.run(20 * MINUTE)
   return opened
@@ -165,11 +165,11 @@ const newest = release(5)
 
 test('S41 never installs a release older than the installed one', async (t) => {
   const ctx = await startNode(t, middle)
-  await ctx.take(newest)
+  await ctx.deliver(newest)
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(newest))
   const { fetched } = ctx.store
-  await ctx.take(oldest, middle, oldest)
+  await ctx.deliver(oldest, middle, oldest)
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(newest), 'offered late and replayed')
   t.is(ctx.store.fetched, fetched, 'nor fetched')
@@ -185,19 +185,19 @@ function control(of: Statement, fields: Parameters<typeof makeControl>[2]): Stat
 
 test('S41 aborting the installed release allows a rollback down to its floor', async (t) => {
   const ctx = await startNode(t, middle)
-  await ctx.take(newest)
+  await ctx.deliver(newest)
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(newest))
-  await ctx.take(control(newest, { action: 'abort' }))
+  await ctx.deliver(control(newest, { action: 'abort' }))
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(middle))
   t.is(await codeOf(ctx.node.apply(nameOf(newest))), 'QUARANTINED', 'and not forward again')
 
   const floored = await startNode(t, oldest)
-  await floored.take(middle)
+  await floored.deliver(middle)
   await floored.run(HOUR)
   t.is(floored.node.runs(), nameOf(middle))
-  await floored.take(newest, control(middle, { action: 'abort', floor: { tag: 'self' } }))
+  await floored.deliver(newest, control(middle, { action: 'abort', floor: { tag: 'self' } }))
   await floored.run(SECOND)
   t.unlike(floored.node.runs(), nameOf(oldest), 'no rollback below the floor')
 })
@@ -206,9 +206,9 @@ test('S91 a release that lost its quorum keeps running but is not installed', as
   const roles = { release: { members: [2, 11, 12], threshold: 2 } }
   const second = signTrust(open.id, makeTrust({ version: 2, membership: 'open', roles }), [1, 2])
   const ctx = await startNode(t, oldest)
-  await ctx.take(second)
+  await ctx.deliver(second)
   await ctx.run(HOUR)
-  t.is(ctx.authority.believed.releases.length, 0)
+  t.is(ctx.authority.trustState.releases.length, 0)
   t.is(ctx.node.runs(), nameOf(oldest), 'it runs on')
   const fresh = await startNode(t, oldest, second)
   await fresh.run(HOUR)
@@ -216,36 +216,36 @@ test('S91 a release that lost its quorum keeps running but is not installed', as
   const { conditions } = await fresh.node.why(nameOf(oldest))
   const condition = conditions.find(({ id }) => id === 'signatures')
   t.alike([condition?.ok, condition?.have, condition?.need], [false, 1, 2], condition?.text)
-  await fresh.take(signed({ ...oldest, entries: [] }, [11]))
+  await fresh.deliver(signed({ ...oldest, entries: [] }, [11]))
   await fresh.run(HOUR)
   t.is(fresh.node.runs(), nameOf(oldest), 'a new signer signs the same statement')
 })
 
 /** Requests a rollback, as a fleet verdict or an abort would. */
-async function undo(ctx: Box, running: Statement): Promise<void> {
+async function undo(ctx: NodeHarness, running: Statement): Promise<void> {
   const atMs = ctx.clock.wallMs()
   ctx.machine.tell({ tag: 'undo', release: nameOf(running), atMs, why: 'aborted' })
   await ctx.run(HOUR)
 }
 
-const alarmsOf = (ctx: Box): readonly unknown[] => ctx.told.map(({ facts }) => facts['code'])
+const alarmsOf = (ctx: NodeHarness): readonly unknown[] => ctx.logged.map(({ facts }) => facts['code'])
 
 /** The slot that serves now. */
-const slotOf = (ctx: Box): 'a' | 'b' => ctx.machine.routed ?? 'a'
+const slotOf = (ctx: NodeHarness): 'a' | 'b' => ctx.machine.routed ?? 'a'
 
 test('S97 a rollback does not require a quorum for the previous release', async (t) => {
   const ctx = await startNode(t, release(1, {}, [1, 3]))
   const before = ctx.node.runs()
   const next = release(2, {}, [2, 3])
-  await ctx.take(next)
+  await ctx.deliver(next)
   // Stop during the trial.
   for (let i = 0; i < 60 && ctx.machine.state.op?.state !== 'trial'; i++) await ctx.run(MINUTE)
   t.is(ctx.machine.state.op?.state, 'trial')
   const roles = { release: { members: [2, 3, 11], threshold: 2 } }
   const second = signTrust(open.id, makeTrust({ version: 2, membership: 'open', roles }), [1, 2])
-  await ctx.take(second)
+  await ctx.deliver(second)
   t.alike(
-    ctx.authority.believed.releases.map(({ body }) => body.seq),
+    ctx.authority.trustState.releases.map(({ body }) => body.seq),
     [2],
     'the one before is permitted no more'
   )
@@ -258,10 +258,10 @@ test('S97 a rollback does not require a quorum for the previous release', async 
 test('S97 only a local failure allows a rollback below the floor', async (t) => {
   const ctx = await startNode(t, oldest)
   const fix = release(2, { floor: { tag: 'self' } })
-  await ctx.take(fix)
+  await ctx.deliver(fix)
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(fix))
-  await ctx.take(control(fix, { action: 'abort' }))
+  await ctx.deliver(control(fix, { action: 'abort' }))
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(fix), 'an abort undoes no floor')
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'), 'an alarm is raised')
@@ -271,14 +271,14 @@ test('S97 only a local failure allows a rollback below the floor', async (t) => 
 
   const crashing = await startNode(t, oldest)
   crashing.machine.broken.add(nameOf(fix))
-  await crashing.take(fix)
+  await crashing.deliver(fix)
   await crashing.run(HOUR)
   t.is(crashing.node.runs(), nameOf(oldest), 'its own crash loop does')
 })
 
 test('S97 an aborted release with no predecessor keeps running', async (t) => {
   const ctx = await startNode(t, oldest)
-  await ctx.take(control(oldest, { action: 'abort' }))
+  await ctx.deliver(control(oldest, { action: 'abort' }))
   await ctx.run(HOUR)
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'), 'an alarm is raised')
   await undo(ctx, oldest)
@@ -293,7 +293,7 @@ test('S23 S96 a release under a trust that raised the epoch needs no reset anywh
   const second = signTrust(open.id, makeTrust({ version: 2, epoch: 2, membership: 'open' }), [1, 2])
   const head: Release['head'] = headUnder(2, idOfStatement(second), testNowMs)
   const next = release(5, { head, epoch: 2 })
-  await ctx.take(second, next)
+  await ctx.deliver(second, next)
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(next), 'an existing node upgrades')
   const late = await startNode(t, release(2 ** 32 - 1), second, next)

@@ -6,7 +6,7 @@ import { fromText, toHex, toText, type Bytes } from '../../lib/base/bytes.ts'
 import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
 import { MIB } from '../../lib/base/units.ts'
 import { rogue, type Rogue } from '../feed/owner.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { link, openStore, signer, until, type TestStore } from '../feed/stores.ts'
 
 interface Reader extends TestStore {
@@ -67,7 +67,7 @@ async function assertBlocked(t: TestContext, node: Reader, state: 'forked' | 'ju
   const shut = { key: feed, state, isDead: false, length: 0, peers: 0 }
   t.alike(again.store.feeds(), [shut], 'it is still named')
   t.is(alarms.length, 1, 'once after a start')
-  t.ok(alarms[0]!.text.startsWith(`feed ${toName(feed)}: `), 'the alarm names the feed')
+  t.ok(alarms[0]!.text.startsWith(`feed ${toZ32(feed)}: `), 'the alarm names the feed')
   t.ok(
     again.log.some(({ event, facts }) => event === 'feed-shut' && facts?.['feed'] === toHex(feed))
   )
@@ -83,7 +83,7 @@ test('S26 a truncated feed is blocked permanently; earlier blocks are kept', asy
   await owner.core.truncate(1)
   await owner.core.append([fromText('hidden'), fromText('more')])
   await until(() => {
-    node.store.lookForForks()
+    node.store.checkForForks()
     return node.alarms.length === 1
   })
   t.is(node.alarms[0]?.code, 'FEED_FORK')

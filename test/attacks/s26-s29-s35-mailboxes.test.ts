@@ -4,8 +4,8 @@ import { fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
 import { feedKey } from '../../lib/feed/cores.ts'
 import type { FeedAlarm } from '../../lib/feed/reader.ts'
-import type { Store } from '../../lib/feed/store.ts'
-import { toName } from '../../lib/trust/names.ts'
+import type { ReleaseStore } from '../../lib/feed/store.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { refusals } from '../../lib/trust/views/permission.ts'
 import { rogue } from '../feed/owner.ts'
 import { link, openStore, signer, type TestStore } from '../feed/stores.ts'
@@ -22,7 +22,7 @@ import { person, testNowMs } from '../tools/people.ts'
 
 /** A node with gossip and a store, connected as in the daemon. */
 interface FeedNode extends ActNode {
-  readonly store: Store
+  readonly store: ReleaseStore
   /** Blocks received from feeds. */
   readonly blocks: readonly Bytes[]
   readonly alarms: readonly FeedAlarm[]
@@ -49,7 +49,7 @@ async function feedNode(
     return verdict.tag !== 'refused'
   })
   const open = async (): Promise<void> =>
-    await store.openFeeds(authority.believed.trust?.body.feeds ?? [])
+    await store.openFeeds(authority.trustState.trust?.body.feeds ?? [])
   authority.onChange(() => void open())
   await open()
   const stop = wire.onStream((stream, peer) => store.replicate(stream, peer))
@@ -57,10 +57,10 @@ async function feedNode(
   return { ...node, store, blocks, alarms }
 }
 
-const knows = ({ authority }: ActNode, id: Bytes): boolean => authority.believed.held.has(toHex(id))
+const knows = ({ authority }: ActNode, id: Bytes): boolean => authority.trustState.held.has(toHex(id))
 
 const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
-  refusals(authority.believed, release).paused.length > 0
+  refusals(authority.trustState, release).paused.length > 0
 
 const asStore = (owner: { readonly store: object }): TestStore => owner as TestStore
 
@@ -78,7 +78,7 @@ test('S29 a fresh node that meets both branches still gets every statement', asy
   await until('one branch', () => knows(one, network.release))
   const two = await feedNode(t, network, { folder: `${dir}/2`, knows: [first] })
   link(t, asStore(b), two)
-  await until('the other', () => two.authority.believed.trust?.body.version === 2)
+  await until('the other', () => two.authority.trustState.trust?.body.version === 2)
   t.alike([paused(one, network), knows(two, network.release)], [false, false])
 
   const peers = [one, two].map(({ wire }) => wire.address()!)
@@ -90,12 +90,12 @@ test('S29 a fresh node that meets both branches still gets every statement', asy
       (node) =>
         paused(node, network) &&
         knows(node, network.release) &&
-        node.authority.believed.trust?.body.version === 2
+        node.authority.trustState.trust?.body.version === 2
     )
   )
   await until('the fork is seen where both branches meet', () => fresh.alarms.length > 0)
   t.is(fresh.alarms[0]?.code, 'FEED_FORK')
-  t.ok(fresh.alarms[0]!.text.includes(toName(forkedFeed)), 'and the feed is named')
+  t.ok(fresh.alarms[0]!.text.includes(toZ32(forkedFeed)), 'and the feed is named')
   t.is(fresh.store.feeds()[0]?.state, 'forked')
 })
 
@@ -119,7 +119,7 @@ test('S35 a control reaches all nodes without any working feed', async (t) => {
   await owner.core.truncate(1)
   await owner.core.append([fromText('hidden'), fromText('more')])
   await until('the fork', () => {
-    head.store.lookForForks()
+    head.store.checkForForks()
     return head.alarms.length === 1
   })
   await owner.close()
@@ -153,7 +153,7 @@ test('S26 S35 a new trust replaces a forked feed', async (t) => {
   await owner.core.truncate(1)
   await owner.core.append([fromText('hidden'), fromText('more')])
   await until('the fork', () => {
-    node.store.lookForForks()
+    node.store.checkForForks()
     return node.alarms.length === 1
   })
   const other = await openStore(t, `${dir}/other`)

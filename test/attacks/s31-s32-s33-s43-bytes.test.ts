@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process'
 import { chmod, mkdir, readdir } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { CoreHasher } from '../../lib/artifact/corekey.ts'
-import { packBytes } from '../../lib/artifact/encoder.ts'
+import { compress } from '../../lib/artifact/encoder.ts'
 import { treeDigest } from '../../lib/artifact/manifest.ts'
 import { packTree } from '../../lib/artifact/pack.ts'
 import { unpackTree } from '../../lib/artifact/unpack.ts'
@@ -46,7 +46,7 @@ async function forge(lines: readonly ManifestEntry[]): Promise<Packed> {
   const manifest = out.join()
   const hash8 = hash([raw]).subarray(0, 8)
   const chunks = raw.byteLength === 0 ? [] : [{ rawSize: raw.byteLength, codec: 0 as const, hash8 }]
-  const packed = await packBytes(manifest)
+  const packed = await compress(manifest)
   const order = chunks.map((_, i) => i)
   const head = encodeHead({ raw: manifest.byteLength, packed }, chunks, order)
   const blocks = raw.byteLength === 0 ? [head] : [head, raw]
@@ -123,7 +123,7 @@ test('S32 rejects a core longer than declared without reading past its end', asy
 test('S32 a small block that unpacks to more than declared is refused', async (t) => {
   const dir = await t.tmp()
   const packed = await packFolder(await writeTree(`${dir}/from`, { a: prose(20 * KIB, 1) }))
-  const bomb = await packBytes(new Uint8Array(64 * KIB * KIB))
+  const bomb = await compress(new Uint8Array(64 * KIB * KIB))
   const readBlock = async (index: number): Promise<Bytes> =>
     index === 0 ? packed.blocks[0]! : bomb.bytes
   t.ok(bomb.bytes.byteLength < 4 * KIB)

@@ -2,27 +2,27 @@
 import test, { type TestContext } from 'brittle'
 import type { Authority } from '../../lib/authority/authority.ts'
 import { equal } from '../../lib/base/bytes.ts'
-import type { AuthorityRoom } from '../../lib/gossip/source.ts'
+import type { GossipAuthority } from '../../lib/gossip/source.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import { refusals } from '../../lib/trust/views/permission.ts'
 import {
   actNetwork,
   actNode,
   beaconBy,
-  namedBy,
+  beaconBodyFor,
   secondTrust,
   type ActNetwork,
   type ActNode
 } from '../net/acts.ts'
 import { rejects } from '../net/rogue.ts'
 import { until } from '../net/world.ts'
-import { impatient } from '../net/clocks.ts'
+import { fastForwardTimers } from '../net/clocks.ts'
 import { nodeOf } from '../tools/authority.ts'
 import { idOf, testNowMs } from '../tools/people.ts'
 
 /** An authority that serves its initial statements and refuses new ones. */
-const withholding = (authority: Authority): AuthorityRoom => ({
-  believed: authority.believed,
+const withholding = (authority: Authority): GossipAuthority => ({
+  trustState: authority.trustState,
   intake: async () => ({ tag: 'refused', code: 'INTERNAL', message: 'not taken in', id: null }),
   list: () => authority.list(),
   read: (id) => authority.read(id),
@@ -33,13 +33,13 @@ const withholding = (authority: Authority): AuthorityRoom => ({
 })
 
 /** An authority that lists its statements but serves none. */
-const listOnly = (authority: Authority): AuthorityRoom => ({
+const listOnly = (authority: Authority): GossipAuthority => ({
   ...withholding(authority),
   read: () => null
 })
 
 /** Counts how often its list is asked for. */
-function counting(lists: { count: number }): (authority: Authority) => AuthorityRoom {
+function counting(lists: { count: number }): (authority: Authority) => GossipAuthority {
   return (authority) => ({
     ...withholding(authority),
     list: () => {
@@ -50,7 +50,7 @@ function counting(lists: { count: number }): (authority: Authority) => Authority
 }
 
 const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
-  refusals(authority.believed, release).paused.length > 0
+  refusals(authority.trustState, release).paused.length > 0
 
 const addressOf = (node: ActNode): string => node.wire.address()!
 
@@ -83,7 +83,7 @@ async function surrounded(t: TestContext, network: ActNetwork) {
 async function beaconOf(network: ActNetwork, ...more: readonly Uint8Array[]) {
   const { authority } = await nodeOf(network)
   for (const bytes of [network.statements.release, ...more]) await authority.intake(bytes, 'test')
-  return namedBy(authority)
+  return beaconBodyFor(authority)
 }
 
 test('S44 a withheld control is fetched from an honest peer', async (t) => {
@@ -95,7 +95,7 @@ test('S44 a withheld control is fetched from an honest peer', async (t) => {
     peers: [addressOf(node)]
   })
   await until('the pause', () => paused(node, network))
-  t.ok(equal(authorityDigest(node.authority.believed), authorityDigest(honest.authority.believed)))
+  t.ok(equal(authorityDigest(node.authority.trustState), authorityDigest(honest.authority.trustState)))
   t.absent(hiders.some((hider) => paused(hider, network)))
   t.is(node.wire.peers().length, 3, 'withholding peers stay connected')
 })
@@ -107,7 +107,7 @@ test('S44 a statement listed but not served is requested from the next peer', as
   const node = await actNode(t, network, {
     knows: [first, release],
     peers: [addressOf(lister)],
-    timers: impatient(10_000)
+    timers: fastForwardTimers(10_000)
   })
   await waitForPeers(node, 1)
   t.absent(paused(node, network))
@@ -148,7 +148,7 @@ test('S40 S44 an unknown beacon digest triggers requests to all peers', async (t
 test('S40 one beacon of three is no majority, and a past digest is ignored', async (t) => {
   const network = actNetwork()
   const { node, asked } = await surrounded(t, network)
-  const behind = namedBy(node.authority)
+  const behind = beaconBodyFor(node.authority)
   await node.authority.intake(network.statements.pause, 'test')
   node.wire.publish(beaconBy(network, 5, behind))
   t.is(node.pool.claim(testNowMs), null, 'a digest this node had: the beacon is behind')
@@ -170,7 +170,7 @@ test('S39 a withheld trust announced by a beacon is detected and fetched', async
   node.wire.search(true)
   const { first } = network.statements
   await actNode(t, network, { knows: [first, second], peers: [addressOf(node)] })
-  await until('the trust', () => node.authority.believed.trust?.body.version === 2)
+  await until('the trust', () => node.authority.trustState.trust?.body.version === 2)
   t.is(node.pool.claim(testNowMs), null)
 })
 
@@ -183,7 +183,7 @@ test('S39 a false claim is dropped when its beacon key is removed', async (t) =>
   const { first } = network.statements
   const knows = [first, secondTrust(network, { beacons: [6] })]
   await actNode(t, network, { knows, peers: [addressOf(node)] })
-  await until('the trust without that key', () => node.authority.believed.trust!.body.version === 2)
+  await until('the trust without that key', () => node.authority.trustState.trust!.body.version === 2)
   t.is(node.pool.claim(testNowMs), null)
   t.is(
     node.pool.sets().some(({ ref }) => ref.type === 51),

@@ -5,7 +5,7 @@ import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
-import { beacon, believing, forged, taking } from '../tools/acts.ts'
+import { beacon, trustStateWith, forged, applyStatement } from '../tools/acts.ts'
 import {
   foundNetwork,
   idOf,
@@ -24,15 +24,15 @@ const beacons = { members: [21, 22, 23] }
 const network = foundNetwork({ roles: { beacon: beacons } })
 const single = foundNetwork({ name: 'single', roles: { beacon: { members: [21] } } })
 const released = signRelease(network.id, makeRelease(network.id))
-const older = believing(network)
-const believed = taking(older, released)
-const singleState = believing(single)
+const older = trustStateWith(network)
+const believed = applyStatement(older, released)
+const singleState = trustStateWith(single)
 const nowMs = testNowMs + HOUR
 
 const beaconBy = (n: number, overrides: Partial<Parameters<typeof beacon>[0]> = {}): Evidence =>
-  beacon({ network: network.id, believed, by: n, atMs: nowMs, ttlMs: DAY, ...overrides })
+  beacon({ network: network.id, trustState: believed, by: n, atMs: nowMs, ttlMs: DAY, ...overrides })
 const soleBeacon = (overrides: Partial<Parameters<typeof beacon>[0]> = {}): Evidence =>
-  beaconBy(21, { network: single.id, believed: singleState, ...overrides })
+  beaconBy(21, { network: single.id, trustState: singleState, ...overrides })
 
 /** States at these ages of the newest beacon. */
 function states(pool: Pool, ...agesMs: readonly number[]): readonly string[] {
@@ -57,7 +57,7 @@ test('S37 the state is stale after an hour without a beacon and frozen after a d
 
 test('S37 without a beacon role, freshness is not tracked', (t) => {
   const plain = foundNetwork()
-  const pool = new Pool(believing(plain))
+  const pool = new Pool(trustStateWith(plain))
   const record = beaconBy(21, { network: plain.id })
   t.is(pool.offer(record.wire, nowMs).answer, 'ignored')
   t.alike(pool.freshness(nowMs + 9 * DAY), { state: 'none' })
@@ -75,14 +75,14 @@ test('S37 a node with no beacon starts stale and freezes after a day', (t) => {
 
 test('S37 the wait for beacons starts when a trust adds the role', (t) => {
   const plain = foundNetwork()
-  const before = believing(plain)
+  const before = trustStateWith(plain)
   const pool = new Pool(before)
   t.is(pool.freshness(nowMs).state, 'none')
   const roles = { beacon: beacons }
   const second = signTrust(plain.id, makeTrust({ version: 2, roles }), [1, 2])
-  pool.setContext({ believed: taking(before, second) })
+  pool.setContext({ trustState: applyStatement(before, second) })
   t.is(pool.freshness(nowMs + 5 * DAY).state, 'stale')
-  pool.setContext({ believed: before })
+  pool.setContext({ trustState: before })
   t.is(pool.freshness(nowMs + 9 * DAY).state, 'none')
 })
 
@@ -91,22 +91,22 @@ test('S37 the wait restarts when beacon keys rotate', (t) => {
   pool.offer(soleBeacon().wire, nowMs)
   const roles = { beacon: { members: [29] } }
   const second = signTrust(single.id, makeTrust({ name: 'single', version: 2, roles }), [1, 2])
-  const rotated = taking(singleState, second)
-  pool.setContext({ believed: rotated })
+  const rotated = applyStatement(singleState, second)
+  pool.setContext({ trustState: rotated })
   const laterMs = nowMs + 60 * DAY
   t.alike(pool.freshness(laterMs), { state: 'stale', ageMs: null, sinceMs: laterMs })
   t.is(pool.freshness(laterMs + DAY).state, 'frozen')
-  const record = soleBeacon({ by: 29, believed: rotated, atMs: laterMs + DAY })
+  const record = soleBeacon({ by: 29, trustState: rotated, atMs: laterMs + DAY })
   t.is(pool.offer(record.wire, laterMs + DAY).answer, 'accepted')
   t.is(pool.freshness(laterMs + DAY).state, 'fresh')
 })
 
 test('S37 with a threshold of two, the second newest beacon sets the age', (t) => {
   const two = foundNetwork({ roles: { beacon: { ...beacons, threshold: 2 } } })
-  const own = believing(two)
+  const own = trustStateWith(two)
   const pool = new Pool(own)
   const offer = (n: number, atMs: number) =>
-    pool.offer(beaconBy(n, { network: two.id, believed: own, atMs }).wire, nowMs)
+    pool.offer(beaconBy(n, { network: two.id, trustState: own, atMs }).wire, nowMs)
   offer(21, nowMs)
   t.is(ageOf(pool, nowMs), null, 'one is not enough')
   t.is(pool.freshness(nowMs).state, 'stale')
@@ -176,7 +176,7 @@ test('S48 removing a key drops its beacons', (t) => {
   t.is(pool.claim(nowMs)?.by[0], 'p21')
   const roles = { beacon: { members: [22] } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
-  pool.setContext({ believed: taking(believed, second) })
+  pool.setContext({ trustState: applyStatement(believed, second) })
   t.is(pool.claim(nowMs), null)
   t.is(ageOf(pool, nowMs), null)
   t.is(pool.offer(beaconBy(21, { seq: 2 }).wire, nowMs).answer, 'ignored')
@@ -221,12 +221,12 @@ test('S39 a withheld trust claim records whether a majority makes it', (t) => {
     makeTrust({ version: 2, roles: { beacon: beacons } }),
     [1, 2]
   )
-  const next = taking(believed, second)
+  const next = applyStatement(believed, second)
   const named = { trustId: idOfStatement(second), digest: authorityDigest(next) }
   pool.offer(beaconBy(21, { seq: 2, trustVersion: 2, ...named }).wire, nowMs)
   pool.offer(beaconBy(22, { seq: 2, trustVersion: 2, ...named }).wire, nowMs)
   t.ok(pool.claim(nowMs)?.majority)
-  pool.setContext({ believed: next })
+  pool.setContext({ trustState: next })
   t.is(pool.claim(nowMs), null, 'here it is')
 })
 
@@ -242,8 +242,8 @@ test('S39 one listed key alone is the majority, and twice in a row is an alarm',
 
 test('S39 an older trust that was skipped on the way is not missing', (t) => {
   const third = signTrust(network.id, makeTrust({ version: 3, roles: { beacon: beacons } }), [1, 2])
-  const pool = new Pool(taking(believed, third))
-  pool.setContext({ believed: taking(believed, third), hadDigest: () => true })
+  const pool = new Pool(applyStatement(believed, third))
+  pool.setContext({ trustState: applyStatement(believed, third), hadDigest: () => true })
   pool.offer(beaconBy(21, { trustVersion: 2, trustId: idOf(2) }).wire, nowMs)
   t.is(pool.claim(nowMs), null, 'it is behind')
   pool.offer(beaconBy(21, { seq: 2, trustVersion: 3, trustId: idOf(2) }).wire, nowMs)
@@ -252,29 +252,29 @@ test('S39 an older trust that was skipped on the way is not missing', (t) => {
 
 test('S40 S44 an unknown digest means withholding; a past digest does not', (t) => {
   const pool = new Pool(older)
-  pool.setContext({ believed })
-  pool.offer(beaconBy(21, { believed: older }).wire, nowMs)
+  pool.setContext({ trustState: believed })
+  pool.offer(beaconBy(21, { trustState: older }).wire, nowMs)
   t.is(pool.claim(nowMs), null, 'this node was there')
   const id = idOfStatement(released)
-  const ahead = taking(believed, signControl(network.id, makeControl(network.id, id)))
-  pool.offer(beaconBy(21, { seq: 2, believed: ahead }).wire, nowMs)
-  pool.offer(beaconBy(22, { seq: 2, believed: ahead }).wire, nowMs)
+  const ahead = applyStatement(believed, signControl(network.id, makeControl(network.id, id)))
+  pool.offer(beaconBy(21, { seq: 2, trustState: ahead }).wire, nowMs)
+  pool.offer(beaconBy(22, { seq: 2, trustState: ahead }).wire, nowMs)
   const claim = pool.claim(nowMs)
   t.is(claim?.code, 'WITHHELD', 'a pause that peers hide shows')
   t.ok(claim?.majority)
   t.is(toHex(claim!.digest), toHex(authorityDigest(ahead)))
-  pool.setContext({ believed: ahead })
+  pool.setContext({ trustState: ahead })
   t.is(pool.claim(nowMs), null)
 })
 
 test('S40 digests from before a restart are looked up with hadDigest', (t) => {
   const pool = new Pool(believed)
   const had = toHex(authorityDigest(older))
-  pool.offer(beaconBy(21, { believed: older }).wire, nowMs)
+  pool.offer(beaconBy(21, { trustState: older }).wire, nowMs)
   t.is(pool.claim(nowMs)?.code, 'WITHHELD')
-  pool.setContext({ believed, hadDigest: (digest) => toHex(digest) === had })
+  pool.setContext({ trustState: believed, hadDigest: (digest) => toHex(digest) === had })
   t.is(pool.claim(nowMs), null)
-  pool.setContext({ believed: taking(believed, released) })
+  pool.setContext({ trustState: applyStatement(believed, released) })
   t.is(pool.claim(nowMs), null, 'and it stays known how to ask')
 })
 

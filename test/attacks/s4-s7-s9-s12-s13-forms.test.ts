@@ -3,11 +3,11 @@ import test from 'brittle'
 import sodium from 'sodium-native'
 import { alloc, concat, copy, fromHex, fromText, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import { pathsInHome, type PublisherContext } from '../../lib/publish/desk.ts'
 import { readInvite } from '../../lib/publish/drafts/invite.ts'
 import { readCard } from '../../lib/publish/papers/card.ts'
 import { toLine } from '../../lib/publish/papers/line.ts'
-import { readAnswers, readRequest, draftFrom } from '../../lib/publish/papers/request.ts'
+import { readAnswers, readRequest, draftFromStatement } from '../../lib/publish/papers/request.ts'
 import {
   decodeInvite,
   encodeInvite,
@@ -24,16 +24,16 @@ import {
   encodeRequest
 } from '../../lib/records/people.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
-import { admit, type Verdict } from '../../lib/trust/intake/admit.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
+import { admit, type AdmissionVerdict } from '../../lib/trust/intake/admit.ts'
 import { sign, type KeyPair } from '../../lib/trust/keys.ts'
 import { verifyMembership } from '../../lib/trust/membership.ts'
 import { verifyEvidence } from '../../lib/trust/sign.ts'
 import { evidence, tsS } from '../records/evidence-samples.ts'
 import { refusals } from '../records/refusals.ts'
 import { decodeBody } from '../../lib/records/authority/body.ts'
-import { network, samples, scenes, signBytes } from '../fuzz/scenes.ts'
+import { network, samples, startStates, signBytes } from '../fuzz/scenes.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { otherOrder } from '../tools/malleable.ts'
 import { idOf, keyOf, makeMembership, nodePair, person, testNowMs, wire } from '../tools/people.ts'
@@ -48,7 +48,7 @@ function codeOf(read: () => unknown): string {
   return 'taken'
 }
 
-const initialState = scenes.find(({ name }) => name === 'trust 1')!.believed
+const initialState = startStates.find(({ name }) => name === 'trust 1')!.trustState
 const sampleOf = (name: string) => samples.find((one) => one.name === name)!
 
 test('S4 an invalid number in a policy is rejected with its path', (t) => {
@@ -75,7 +75,7 @@ test('S4 an invalid number in a policy is rejected with its path', (t) => {
 interface Signable {
   readonly name: string
   readonly canonical: Bytes
-  readonly hands: readonly KeyPair[]
+  readonly keyPairs: readonly KeyPair[]
   readonly takes: (signatures: readonly Bytes[]) => boolean | Promise<boolean>
 }
 
@@ -85,7 +85,7 @@ function ofAuthority(name: string): Signable {
   return {
     name,
     canonical: statement.canonical,
-    hands,
+    keyPairs: hands,
     takes: (signatures) => {
       const entries = signatures.map((signature, i): Entry => {
         return { alg: 1, bytes: concat([hands[i]!.key, signature]) }
@@ -102,7 +102,7 @@ function ofEvidence(name: string): Signable {
   return {
     name,
     canonical: unsigned.canonical,
-    hands: [pair],
+    keyPairs: [pair],
     takes: ([signature]) => verifyEvidence(sealEvidence(unsigned, signature!))
   }
 }
@@ -115,7 +115,7 @@ function ofMembership(name: 'invite' | 'certificate'): Signable {
   return {
     name,
     canonical: part.canonical,
-    hands: [name === 'invite' ? person(4) : invitePair],
+    keyPairs: [name === 'invite' ? person(4) : invitePair],
     takes: ([signature]) => {
       const signed = { ...part, signature: signature! }
       const other = { ...membership, [name]: signed }
@@ -128,17 +128,17 @@ function ofMembership(name: 'invite' | 'certificate'): Signable {
 const cardFields = { label: 'p7', key: keyOf(7), feed: idOf(9), draw: null }
 const path = '/desk/paper'
 
-async function contextWith(contents: Bytes): Promise<Desk> {
+async function contextWith(contents: Bytes): Promise<PublisherContext> {
   const disk = new MemoryDisk()
   await disk.writeDurable(path, toLine(contents))
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
-  return { disk, clock, places: placesIn('/desk'), dice: { next: () => 0, fill: (bytes) => bytes } }
+  return { disk, clock, places: pathsInHome('/desk'), random: { next: () => 0, fill: (bytes) => bytes } }
 }
 
 const card: Signable = {
   name: 'card',
   canonical: cardCanonical(cardFields),
-  hands: [person(7)],
+  keyPairs: [person(7)],
   takes: async ([signature]) => {
     const desk = await contextWith(encodeCard(cardFields, () => signature!))
     return await readCard(desk, path).then(
@@ -162,7 +162,7 @@ test('S7 a signature for one record type is invalid for every other', async (t) 
   for (const expected of kinds) {
     for (const signedKind of kinds) {
       // The right keys sign the bytes of the other record.
-      const taken = await expected.takes(expected.hands.map((pair) => sign(signedKind.canonical, pair)))
+      const taken = await expected.takes(expected.keyPairs.map((pair) => sign(signedKind.canonical, pair)))
       if (expected === signedKind) t.ok(taken, `${expected.name} with its own signature`)
       else if (taken) t.fail(`a signature over ${signedKind.name} serves ${expected.name}`)
       else pairs++
@@ -173,7 +173,7 @@ test('S7 a signature for one record type is invalid for every other', async (t) 
 
 test('S7 every file reader rejects other file types', async (t) => {
   const release = sampleOf('release 1').statement
-  const draft = draftFrom(release)
+  const draft = draftFromStatement(release)
   const invite = decodeInvite(concat([membership.invite.canonical, membership.invite.signature]))
   const files: Readonly<Record<string, Bytes>> = {
     request: encodeRequest(release),
@@ -181,7 +181,7 @@ test('S7 every file reader rejects other file types', async (t) => {
     card: encodeCard(cardFields, (canonical) => sign(canonical, person(7))),
     invite: encodeInviteFile({ invite, seed: alloc(32), join: { version: 1, trustId: network.id } })
   }
-  const readers: Readonly<Record<string, (desk: Desk) => Promise<unknown>>> = {
+  const readers: Readonly<Record<string, (desk: PublisherContext) => Promise<unknown>>> = {
     request: ({ disk }) => readRequest(disk, path),
     answer: (desk) => readAnswers(desk, [path], draft, []),
     card: (desk) => readCard(desk, path),
@@ -198,7 +198,7 @@ test('S7 every file reader rejects other file types', async (t) => {
   }
 })
 
-function evaluate(believed: Believed, bytes: Bytes): Verdict | string {
+function evaluate(believed: TrustState, bytes: Bytes): AdmissionVerdict | string {
   try {
     return admit(believed, decodeStatement(bytes), testNowMs)
   } catch (error) {
@@ -207,14 +207,14 @@ function evaluate(believed: Believed, bytes: Bytes): Verdict | string {
   }
 }
 
-const isAccepted = (verdict: Verdict | string): boolean =>
+const isAccepted = (verdict: AdmissionVerdict | string): boolean =>
   typeof verdict !== 'string' && ['admitted', 'improved', 'kept'].includes(verdict.tag)
 
 test('S9 rejects every truncation of every statement type', (t) => {
   let prefixes = 0
   for (const { name, statement } of samples) {
     const bytes = wire(statement)
-    const believed = name === 'trust 1' ? believeNothing(network.id) : initialState
+    const believed = name === 'trust 1' ? emptyTrustState(network.id) : initialState
     for (let size = 0; size < bytes.byteLength; size++) {
       if (isAccepted(evaluate(believed, bytes.subarray(0, size)))) t.fail(`${size} bytes of ${name}`)
       prefixes++

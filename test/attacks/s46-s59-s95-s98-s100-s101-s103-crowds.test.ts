@@ -2,9 +2,9 @@
 import test from 'brittle'
 import { alloc, concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, SECOND } from '../../lib/base/units.ts'
-import { placeOf } from '../../lib/crowd/draws.ts'
-import { placesIn, type Desk } from '../../lib/publish/desk.ts'
-import { journalSignature, placesOf } from '../../lib/publish/papers/journal.ts'
+import { drawPosition } from '../../lib/crowd/draws.ts'
+import { pathsInHome, type PublisherContext } from '../../lib/publish/desk.ts'
+import { journalSignature, signingSlots } from '../../lib/publish/papers/journal.ts'
 import {
   decodeMembership,
   encodeCertificate,
@@ -13,15 +13,15 @@ import {
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Body, Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { leastMs } from '../../lib/rollout/plan/policy.ts'
+import { minPlanDurationMs } from '../../lib/rollout/plan/policy.ts'
 import { releaseSeed } from '../../lib/trust/belief/drawers.ts'
-import { equalNumbers } from '../../lib/trust/belief/order.ts'
-import { buildAnchor, proofAt, seedOf } from '../../lib/trust/draw.ts'
+import { conflictingReleases } from '../../lib/trust/belief/order.ts'
+import { buildAnchor, proofAt, deriveSeed } from '../../lib/trust/draw.ts'
 import { sign } from '../../lib/trust/keys.ts'
 import { verifyMembership } from '../../lib/trust/membership.ts'
-import { Slots } from '../../lib/trust/slots.ts'
-import { World } from '../rollout/world.ts'
-import { nodeOf, told } from '../tools/authority.ts'
+import { SlotRegistry } from '../../lib/trust/slots.ts'
+import { TestFleet } from '../rollout/world.ts'
+import { nodeOf, verdictText } from '../tools/authority.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {
   drawEntry,
@@ -47,7 +47,7 @@ const network = foundNetwork()
 
 test('S46 a newcomer takes the newest completed release, or else the first of all', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 3 })
-  const world = new World({ nodes: 3 })
+  const world = new TestFleet({ nodes: 3 })
   const first = world.release(1, policy)
   const taken = (): Bytes | null | undefined => {
     const fresh = world.addNode()
@@ -69,7 +69,7 @@ test('S46 a newcomer takes the newest completed release, or else the first of al
 
 test('S46 without verdicts a release completes a week after its minimum duration', (t) => {
   const { policy } = readPolicyFile({ plan: 'short' }, { nodes: 400 })
-  const world = new World({ nodes: 1, open: true })
+  const world = new TestFleet({ nodes: 1, open: true })
   const first = world.release(1, policy)
   world.nowMs += 30 * DAY
   const second = world.release(2, policy)
@@ -79,7 +79,7 @@ test('S46 without verdicts a release completes a week after its minimum duration
     const { act } = world.step(world.addNode())
     return act.tag === 'fetch' ? act.release : null
   }
-  const oldMs = issuedMs + leastMs(policy) + 7 * DAY
+  const oldMs = issuedMs + minPlanDurationMs(policy) + 7 * DAY
   t.alike(takenAt(oldMs - 1), first)
   t.alike(takenAt(oldMs), second)
   world.control(second, { action: 'abort' })
@@ -114,20 +114,20 @@ function chiSquared(places: readonly bigint[], cells: number): number {
 
 test('S59 drawn positions are uniform over nodes and over release edits', (t) => {
   const values = anchors.map((anchor) => proofAt(anchor, 7).subarray(0, 32))
-  const seed = seedOf(idOf(1), values)
+  const seed = deriveSeed(idOf(1), values)
   const bytes = alloc(4)
   const keyAt = (i: number): Bytes => {
     new DataView(bytes.buffer, bytes.byteOffset).setUint32(0, i, true)
     return bytes
   }
-  const nodes = Array.from({ length: 100_000 }, (_, i) => placeOf(seed, keyAt(i)))
+  const nodes = Array.from({ length: 100_000 }, (_, i) => drawPosition(seed, keyAt(i)))
   const chi = chiSquared(nodes, 100)
   // Critical value for p = 0.001 with 99 degrees of freedom.
   t.ok(chi < 148.3, `χ² ${chi.toFixed(1)} of nodes`)
   // Positions of one node as an author edits the release without knowing the draw values.
   const victim = nodePair(1).key
   const edits = Array.from({ length: 100_000 }, (_, i) => {
-    return placeOf(seedOf(concat([keyAt(i), alloc(28)]), values), victim)
+    return drawPosition(deriveSeed(concat([keyAt(i), alloc(28)]), values), victim)
   })
   const steered = chiSquared(edits, 100)
   t.ok(steered < 148.3, `χ² ${steered.toFixed(1)} of edits`)
@@ -140,17 +140,17 @@ function idOfEdit(n: number): Bytes {
 
 test('S59 editing a release can steer the order only without drawers', (t) => {
   const victim = nodePair(1).key
-  const isEarly = (seed: Bytes): boolean => placeOf(seed, victim) >> 32n < 0xffff_ffffn / 20n
+  const isEarly = (seed: Bytes): boolean => drawPosition(seed, victim) >> 32n < 0xffff_ffffn / 20n
   let edits = 0
-  while (!isEarly(seedOf(idOfEdit(edits), []))) edits++
+  while (!isEarly(deriveSeed(idOfEdit(edits), []))) edits++
   t.ok(edits < 200, `${edits} edits put one node among the first twentieth`)
   // With one hidden draw value the same search does no better than chance.
   const hidden = proofAt(anchors[0]!, 7).subarray(0, 32)
   let [found, early] = [0, 0]
   for (let n = 0; n < 2_000; n++) {
-    if (!isEarly(seedOf(idOfEdit(n), []))) continue
+    if (!isEarly(deriveSeed(idOfEdit(n), []))) continue
     found++
-    if (isEarly(seedOf(idOfEdit(n), [hidden]))) early++
+    if (isEarly(deriveSeed(idOfEdit(n), [hidden]))) early++
   }
   t.ok(found > 50 && early < found / 4, `${early} of ${found} stay early once the value is known`)
 })
@@ -160,10 +160,10 @@ test('S95 equivocation by two disjoint quorums is detected', async (t) => {
   const one = signRelease(split.id, makeRelease(split.id), [1, 2])
   const other = signRelease(split.id, makeRelease(split.id, { notes: 'other' }), [3, 4])
   const node = await nodeOf(split)
-  t.is(told(await node.take(one)), 'admitted', 'nodes accept such a trust')
-  t.is(told(await node.take(other)), 'admitted EQUIVOCATION')
-  for (const known of node.authority.believed.releases) {
-    t.is(equalNumbers(node.authority.believed, known).length, 1)
+  t.is(verdictText(await node.take(one)), 'admitted', 'nodes accept such a trust')
+  t.is(verdictText(await node.take(other)), 'admitted EQUIVOCATION')
+  for (const known of node.authority.trustState.releases) {
+    t.is(conflictingReleases(node.authority.trustState, known).length, 1)
   }
 })
 
@@ -176,10 +176,10 @@ test('S98 a signer never reuses a release number, trust version or draw number',
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
   const dice = { next: () => 0, fill: (bytes: Bytes) => bytes }
   const disk = new MemoryDisk()
-  const desk: Desk = { disk, clock, dice, places: placesIn('/desk') }
+  const desk: PublisherContext = { disk, clock, random: dice, places: pathsInHome('/desk') }
   const ask = async (n: number, body: Body): Promise<string> => {
     try {
-      await journalSignature(desk, 'a', { id: idOf(n), places: placesOf(network.id, body) })
+      await journalSignature(desk, 'a', { id: idOf(n), places: signingSlots(network.id, body) })
       return 'signed'
     } catch (error) {
       return (error as { readonly code: string }).code
@@ -203,8 +203,8 @@ test('S100 the seed does not depend on the set of signers', async (t) => {
   const seeds = new Set<string>()
   for (const signers of quorums) {
     const node = await nodeOf(drawn)
-    t.is(told(await node.take(signed(withValues(drawnRelease(7), 7), signers))), 'admitted')
-    seeds.add(toHex(releaseSeed(node.authority.believed.releases[0]!)))
+    t.is(verdictText(await node.take(signed(withValues(drawnRelease(7), 7), signers))), 'admitted')
+    seeds.add(toHex(releaseSeed(node.authority.trustState.releases[0]!)))
   }
   t.is(seeds.size, 1, 'no choice of signers moves it')
   const node = await nodeOf(drawn)
@@ -213,7 +213,7 @@ test('S100 the seed does not depend on the set of signers', async (t) => {
     signed(withValues(drawnRelease(7), 7), [1, 2]),
     signed(withValues(second, 8), [1, 2])
   )
-  const [b, a] = node.authority.believed.releases.map((known) => toHex(releaseSeed(known)))
+  const [b, a] = node.authority.trustState.releases.map((known) => toHex(releaseSeed(known)))
   t.unlike(a, b, 'two releases in flight are drawn apart')
 })
 
@@ -225,23 +225,23 @@ test('S100 draw values are invalid after the anchor rotates', async (t) => {
   const head = headUnder(2, idOfStatement(second))
   const bare = drawnRelease(7, { head })
   t.is(
-    told(await node.take(signed(withValues(bare, 7), [1, 2]))),
+    verdictText(await node.take(signed(withValues(bare, 7), [1, 2]))),
     'pending DRAW_INVALID',
     'a path that does not meet the root'
   )
   const values = [5, 6].map((n, i) => drawEntry(bare, n, fresh[i]!, 7))
-  t.is(told(await node.take({ ...bare, entries: values })), 'admitted')
+  t.is(verdictText(await node.take({ ...bare, entries: values })), 'admitted')
 })
 
 test('S101 an absent drawer blocks only releases that name that drawer', async (t) => {
   const node = await nodeOf(drawn)
   const bare = drawnRelease(7)
   const verdict = await node.take(signed(withValues(bare, 7, [5]), [1, 2, 3, 4]))
-  t.is(told(verdict), 'pending DRAW_INCOMPLETE')
+  t.is(verdictText(verdict), 'pending DRAW_INCOMPLETE')
   if (verdict.tag === 'pending') t.alike([verdict.have, verdict.need], [1, 2])
-  t.is(node.authority.believed.releases.length, 0)
+  t.is(node.authority.trustState.releases.length, 0)
   const next = drawnRelease(8, { seq: 2, drawers: [keyOf(5)] })
-  t.is(told(await node.take(signed(withValues(next, 8, [5]), [1, 2]))), 'admitted', 'without that drawer')
+  t.is(verdictText(await node.take(signed(withValues(next, 8, [5]), [1, 2]))), 'admitted', 'without that drawer')
 })
 
 test('S101 the order decides which of two keeps a draw number, also across channels', async (t) => {
@@ -254,19 +254,19 @@ test('S101 the order decides which of two keeps a draw number, also across chann
     // prettier-ignore
     const node = await nodeOf(drawn)
     await node.take(...order)
-    const { releases, held } = node.authority.believed
+    const { releases, held } = node.authority.trustState
     t.alike(
       releases.map(({ id }) => toHex(id)),
       [toHex(idOfStatement(low))]
     )
-    const standing = held.get(toHex(idOfStatement(high)))?.standing
+    const standing = held.get(toHex(idOfStatement(high)))?.status
     t.is(standing?.tag === 'kept' && standing.code, 'DRAW_REUSED')
   }
 })
 
 test('S103 flooding the slots of a stolen invite affects only that invite', async (t) => {
-  const { believed } = (await nodeOf(network)).authority
-  const slots = new Slots(believed)
+  const { trustState } = (await nodeOf(network)).authority
+  const slots = new SlotRegistry(trustState)
   const at = (invite: number, slot: number, node: number) =>
     slots.addMembership(makeMembership({ network: network.id, invite, slot, node }), testNowMs)
   for (let slot = 0; slot < 20; slot++) t.is(at(1, slot, slot).tag, 'added')
@@ -290,7 +290,7 @@ test('S103 flooding the slots of a stolen invite affects only that invite', asyn
 })
 
 test('S103 rejects an out-of-range slot, expired invite or wrong enroller', async (t) => {
-  const { believed } = (await nodeOf(network)).authority
+  const { trustState } = (await nodeOf(network)).authority
   const read = (invite: object, certificate: object): string => {
     const pair = nodePair(1_000_001)
     const whole = makeMembership({ network: network.id, slot: 0, node: 4 })
@@ -298,7 +298,7 @@ test('S103 rejects an out-of-range slot, expired invite or wrong enroller', asyn
     const second = encodeCertificate({ ...whole.certificate, ...certificate })
     const parts = [first, sign(first, person(4)), second, sign(second, pair)]
     try {
-      const seat = verifyMembership(believed, decodeMembership(concat(parts)), testNowMs)
+      const seat = verifyMembership(trustState, decodeMembership(concat(parts)), testNowMs)
       return seat.tag === 'seat' ? 'seat' : seat.code
     } catch (error) {
       return (error as { readonly code: string }).code

@@ -9,21 +9,21 @@ import { isOtaError } from '../../lib/base/errors.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { buildRelease } from '../../lib/host/source/build.ts'
 import { SourceBuilder } from '../../lib/host/source/builder.ts'
-import { makeBundle, type BundleFrom } from '../../lib/host/source/git.ts'
-import type { Workshop } from '../../lib/host/source/workshop.ts'
+import { makeBundle, type GitBundleSource } from '../../lib/host/source/git.ts'
+import type { BuildWorkspace } from '../../lib/host/source/workshop.ts'
 import type { Artifact, Source } from '../../lib/records/authority/release.ts'
 import { recipeFile } from '../../lib/records/recipe.ts'
-import { offerFor } from '../../lib/rollout/decide/offer.ts'
+import { selectArtifact } from '../../lib/rollout/decide/offer.ts'
 import { hash } from '../../lib/trust/hash.ts'
-import { needJail, packSource } from '../../lib/publish/source-core.ts'
-import { InsideDesk, stretchLess } from '../cli/inside.ts'
-import type { Ended, Line } from '../cli/signers.ts'
+import { requireJail, packSource } from '../../lib/publish/source-core.ts'
+import { InProcessSigners, useFastKeyDerivation } from '../cli/inside.ts'
+import type { PublishCliResult, Line } from '../cli/signers.ts'
 import {
   git,
   hasGit,
   jail,
-  layFiles,
-  layRepository,
+  writeSourceFiles,
+  createRepository,
   recipe,
   sourceFiles,
   vendored,
@@ -36,19 +36,19 @@ const platform = `${process.platform}-${process.arch}`
 const skip = jail === null || !hasGit
 const slow = { skip, timeout: 180_000 }
 
-stretchLess()
+useFastKeyDerivation()
 
 /** The last line of a command that prints JSON. */
-const last = (ended: Ended): Line | undefined => ended.lines.at(-1)
+const last = (ended: PublishCliResult): Line | undefined => ended.lines.at(-1)
 
 let count = 0
 
-function createWorkspace(folder: string, more: Partial<Workshop> = {}): Workshop {
+function createWorkspace(folder: string, more: Partial<BuildWorkspace> = {}): BuildWorkspace {
   if (jail === null) throw new Error('no jail')
   return { disk, jail, folder: join(folder, `shop-${count++}`), ...more }
 }
 
-async function bundled(folder: string, from: BundleFrom): Promise<string> {
+async function bundled(folder: string, from: GitBundleSource): Promise<string> {
   const file = join(folder, `bundle-${count++}`)
   await makeBundle(from, { file, scratch: join(folder, `scratch-${count++}`) })
   return file
@@ -65,7 +65,7 @@ interface Signed {
 /** A release with its source: a repository, the bundle of its tag, and the tree it gives. */
 async function createSignedSource(folder: string, files: Files = sourceFiles): Promise<Signed> {
   const repository = join(folder, 'repository')
-  layRepository(repository, files)
+  createRepository(repository, files)
   const bundle = await bundled(folder, { tag: 'git', repository, name: 'v1' })
   const workspace = createWorkspace(folder)
   // `packSource` uses only the context's disk.
@@ -73,7 +73,7 @@ async function createSignedSource(folder: string, files: Files = sourceFiles): P
   const { source } = await packSource(desk, { bundle, folder: workspace.folder, jail: workspace.jail })
   const seconds = Number(git(repository, 'show', '--no-patch', '--format=%ct', source.commit))
   const released = join(folder, 'released')
-  layFiles(released, {
+  writeSourceFiles(released, {
     'main.js': `${vendored}// ${seconds}/build${seconds * 1_000}test\n`,
     'ota.json': files['ota.json'] ?? ''
   })
@@ -266,7 +266,7 @@ test(
 )
 
 test('S52 a source without a signed tree for this platform is not for this machine', (t) => {
-  const { artifact, code, text } = offerFor([], 'linux-x64')
+  const { artifact, code, text } = selectArtifact([], 'linux-x64')
   t.alike([artifact, code], [null, 'NOT_ELIGIBLE'])
   t.is(text, 'linux-x64, offered: a source alone, of which no tree is signed')
 })
@@ -283,16 +283,16 @@ function asFolder(digest: Bytes): string {
 }
 
 async function folderHash(folder: string): Promise<Bytes> {
-  layFiles(join(folder, 'as-folder'), { 'hello.js': vendored })
+  writeSourceFiles(join(folder, 'as-folder'), { 'hello.js': vendored })
   return (await packTree(disk, join(folder, 'as-folder'))).treeDigest
 }
 
 test('S52 S53 signers review a source and a builder attests its output', slow, async (t) => {
-  const desk = new InsideDesk(await t.tmp())
+  const desk = new InProcessSigners(await t.tmp())
   const flags = ['--json', '-y'] as const
-  await desk.found(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
+  await desk.createNetwork(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
   const repository = desk.file('repository')
-  const commit = layRepository(repository, sourceFiles)
+  const commit = createRepository(repository, sourceFiles)
   const tag = ['--git', repository, '--tag', 'v1']
   await desk.must('a', 'pack', ...tag, '--into', 'file:tree', '-o', 'file:app.source')
   await desk.must('a', 'pack', 'file:tree', '-o', 'file:r1.pack')
@@ -316,7 +316,7 @@ test('S52 S53 signers review a source and a builder attests its output', slow, a
   t.ok(typeof data['recipe'] === 'string')
   const both = await desk.run('a', ...attest, '--build', 'file:tree', ...flags)
   t.is(both.exit, 2)
-  t.is((await needJail()).kind, jail?.kind)
+  t.is((await requireJail()).kind, jail?.kind)
 
   // Without a local copy, the bundle is read from the release's core.
   const packs = join(desk.person('a').home, 'packs')
@@ -328,8 +328,8 @@ test('S52 S53 signers review a source and a builder attests its output', slow, a
 })
 
 test('S53 packing rejects dependency drift', slow, async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  layFiles(desk.file('source'), { ...sourceFiles, 'vendor/more.js': 'x\n' })
+  const desk = new InProcessSigners(await t.tmp())
+  writeSourceFiles(desk.file('source'), { ...sourceFiles, 'vendor/more.js': 'x\n' })
   const ended = await desk.run('a', 'pack', '--source', 'file:source', '-o', 'file:x', '--json')
   t.is(ended.exit, 15)
   t.is(last(ended)?.code, 'DEPENDENCY_DRIFT')

@@ -4,7 +4,7 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { DAY, HOUR } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
-import { attest, believing, forged, taking } from '../tools/acts.ts'
+import { attest, trustStateWith, forged, applyStatement } from '../tools/acts.ts'
 import {
   foundNetwork,
   idOf,
@@ -27,7 +27,7 @@ const artifacts = [makeArtifact(1), makeArtifact(2, 'linux-arm64')]
 const released = signRelease(network.id, makeRelease(network.id, { artifacts }))
 const release = idOfStatement(released)
 const hex = toHex(release)
-const believed = believing(network, released)
+const believed = trustStateWith(network, released)
 const nowMs = testNowMs + HOUR
 const { treeDigest } = artifacts[0]!
 
@@ -72,9 +72,9 @@ test('S55 only a resume that names a dispute ends it', (t) => {
   t.is(read(pool).conflicts.length, 1)
   t.alike(read(pool).builders, [], 'a disputing builder is not counted')
   const { id } = read(pool).conflicts[0]!
-  pool.setContext({ believed: taking(believed, resuming([idOf(77)])) })
+  pool.setContext({ trustState: applyStatement(believed, resuming([idOf(77)])) })
   t.is(read(pool).conflicts.length, 1, 'a resume that names something else')
-  pool.setContext({ believed: taking(believed, resuming([id])) })
+  pool.setContext({ trustState: applyStatement(believed, resuming([id])) })
   t.alike(read(pool).conflicts, [])
   t.alike(read(pool).builders, ['p17'], 'its newer attestation counts again')
   t.is(pool.offer(dispute.wire, nowMs).answer, 'duplicate')
@@ -90,7 +90,7 @@ test('S55 a late dispute counts, but a replay of a lifted one does not', (t) => 
   pool.offer(second.wire, nowMs)
   t.is(read(pool).conflicts.length, 1, 'although a higher number agrees')
   const { id } = read(pool).conflicts[0]!
-  pool.setContext({ believed: taking(believed, resuming([id])) })
+  pool.setContext({ trustState: applyStatement(believed, resuming([id])) })
   t.is(pool.offer(first.wire, nowMs).answer, 'ignored', 'an older one of the same builder')
   t.alike(read(pool).conflicts, [])
 })
@@ -113,7 +113,7 @@ test('S55 one number for two trees stays a conflict, in either order', (t) => {
     t.is(read(pool).conflicts.length, 1)
     t.alike(read(pool).builders, [])
     t.is(pool.sets()[0]!.count, 2, 'both are the proof')
-    pool.setContext({ believed: taking(believed, resuming([read(pool).conflicts[0]!.id])) })
+    pool.setContext({ trustState: applyStatement(believed, resuming([read(pool).conflicts[0]!.id])) })
     t.alike(read(pool).builders, [], 'the builder remains excluded')
   }
 })
@@ -156,7 +156,7 @@ test('S56 removing a builder drops its attestations and disputes', (t) => {
   pool.offer(disputeBy(17).wire, nowMs)
   const roles = { build: { ...build, members: [11, 16] } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
-  pool.setContext({ believed: taking(believed, second) })
+  pool.setContext({ trustState: applyStatement(believed, second) })
   t.alike(read(pool).organisations, ['acme'])
   t.alike(read(pool).conflicts, [])
   t.is(pool.offer(disputeBy(17).wire, nowMs).answer, 'ignored')
@@ -169,7 +169,7 @@ test('S55 attestations are kept over a restart and go with their release', (t) =
   const restarted = new Pool(believed)
   restarted.restore(pool.kept(), nowMs + DAY)
   t.alike(read(restarted), read(pool))
-  restarted.setContext({ believed: { ...believed, releases: [], held: new Map() } })
+  restarted.setContext({ trustState: { ...believed, releases: [], held: new Map() } })
   t.alike(read(restarted), { organisations: [], builders: [], conflicts: [] })
   t.is(restarted.kept().length, 0)
 })

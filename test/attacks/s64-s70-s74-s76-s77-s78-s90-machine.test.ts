@@ -3,32 +3,32 @@ import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Event } from '../../lib/cutover/events.ts'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
-import { codeOf } from '../../lib/cutover/reasons.ts'
+import { reasonCode } from '../../lib/cutover/reasons.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { installed, upgrade } from '../cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC, type World } from '../cutover/world.ts'
-import type { Rules } from '../cutover/rules.ts'
+import { releaseA, releaseB, releaseC, type SimulatedHost } from '../cutover/world.ts'
+import type { HostBehavior } from '../cutover/rules.ts'
 
-const plans: readonly Rules[] = [
+const plans: readonly HostBehavior[] = [
   {},
   { plan: { handover: 'exclusive' } },
   { plan: { level: 2 } },
   { plan: { handover: 'exclusive', level: 2 } }
 ]
 
-function onTrial(rules: Rules): World {
+function onTrial(rules: HostBehavior): SimulatedHost {
   const world = installed(releaseA, rules)
   upgrade(world, releaseB)
   return world
 }
 
 /** Slot of the new version. */
-function slotOf(world: World): 'a' | 'b' {
+function slotOf(world: SimulatedHost): 'a' | 'b' {
   return world.procs.a?.release === releaseB ? 'a' : 'b'
 }
 
-function reportOf(world: World): string {
+function reportOf(world: SimulatedHost): string {
   const report = world.commands('report').at(-1)
   return report?.tag === 'report' ? `${report.result} ${report.why} ${report.reason}` : 'none'
 }
@@ -38,28 +38,28 @@ test('S64: a halt or abort rolls back a trial at the scheduled time', (t) => {
     for (const why of ['halted', 'aborted'] as const) {
       const world = onTrial(rules)
       const atMs = world.nowMs + 5 * MINUTE
-      world.tell({ tag: 'undo', release: releaseB, atMs, why })
-      world.pass(5 * MINUTE - 1)
+      world.dispatch({ tag: 'undo', release: releaseB, atMs, why })
+      world.advance(5 * MINUTE - 1)
       t.is(world.serving, releaseB, 'not before')
-      world.pass(1)
+      world.advance(1)
       t.is(world.serving, releaseA)
       t.is(world.pointer?.phase, 'committed', 'never in between')
       t.is(reportOf(world), `undone fleet ${why}`)
-      t.is(codeOf(why), 'HALTED')
+      t.is(reasonCode(why), 'HALTED')
     }
     const own = onTrial(rules)
-    own.tell({ tag: 'undo', release: releaseB, atMs: own.nowMs + HOUR, why: 'halted' })
-    own.tell({ tag: 'unhealthy', slot: slotOf(own) })
+    own.dispatch({ tag: 'undo', release: releaseB, atMs: own.nowMs + HOUR, why: 'halted' })
+    own.dispatch({ tag: 'unhealthy', slot: slotOf(own) })
     t.is(own.serving, releaseA, 'its own failure does not wait')
     t.is(own.state.quarantine[0]?.why, 'own')
   }
 })
 
 test('S70: a crashing, hanging or unhealthy version is rolled back and blamed', (t) => {
-  const failures: readonly (readonly [string, (world: World) => void])[] = [
+  const failures: readonly (readonly [string, (world: SimulatedHost) => void])[] = [
     ['exit', (world) => world.exit(slotOf(world))],
-    ['watchdog', (world) => world.tell({ tag: 'watchdog', slot: slotOf(world) })],
-    ['health', (world) => world.tell({ tag: 'unhealthy', slot: slotOf(world) })]
+    ['watchdog', (world) => world.dispatch({ tag: 'watchdog', slot: slotOf(world) })],
+    ['health', (world) => world.dispatch({ tag: 'unhealthy', slot: slotOf(world) })]
   ]
   for (const rules of plans.filter(({ plan }) => plan?.handover !== 'exclusive' || plan.level)) {
     for (const [reason, fail] of failures) {
@@ -71,18 +71,18 @@ test('S70: a crashing, hanging or unhealthy version is rolled back and blamed', 
   }
   for (const rules of plans) {
     const ninth = onTrial(rules)
-    ninth.pass(9 * MINUTE)
-    ninth.tell({ tag: 'watchdog', slot: slotOf(ninth) })
+    ninth.advance(9 * MINUTE)
+    ninth.dispatch({ tag: 'watchdog', slot: slotOf(ninth) })
     t.is(ninth.serving, releaseA, 'also in minute nine of ten, when nothing is warm any more')
-    t.is(codeOf(ninth.state.quarantine[0]!.code), 'HEALTH_FAILED')
+    t.is(reasonCode(ninth.state.quarantine[0]!.code), 'HEALTH_FAILED')
     const loops = onTrial(rules)
-    loops.pass(2 * MINUTE)
+    loops.advance(2 * MINUTE)
     for (const wait of [2_000, 4_000, 8_000]) {
       loops.exit(slotOf(loops))
-      loops.pass(wait)
+      loops.advance(wait)
     }
     t.is(loops.serving, releaseA)
-    t.is(codeOf(loops.state.quarantine[0]!.code), 'CRASH_LOOP')
+    t.is(reasonCode(loops.state.quarantine[0]!.code), 'CRASH_LOOP')
   }
   for (const start of ['exit', 'timeout'] as const) {
     const world = onTrial({ start: { [releaseB]: start } })
@@ -99,7 +99,7 @@ test('S74: the trial continues if the old version exits', (t) => {
     world.exit(old)
     t.is(world.serving, releaseB)
     t.is(world.edges.at(-1), 16)
-    world.pass(700_000)
+    world.advance(700_000)
     t.is(world.pointer?.phase, 'committed')
     // The simulation throws if two processes write the same state.
     t.is([world.procs.a, world.procs.b].filter((proc) => proc?.role === 'primary').length, 1)
@@ -120,25 +120,25 @@ test('S74: a rollback by the launcher is adopted and journaled', (t) => {
 test('S76: an unhealthy baseline is not blamed on the release', (t) => {
   for (const rules of plans) {
     const sick = installed(releaseA, { ...rules, start: { [releaseB]: 'exit' } })
-    sick.tell({ tag: 'unhealthy', slot: 'a' })
+    sick.dispatch({ tag: 'unhealthy', slot: 'a' })
     upgrade(sick, releaseB)
-    sick.pass(MINUTE)
+    sick.advance(MINUTE)
     const [entry] = sick.state.quarantine
     t.is(entry?.code, 'baseline-bad')
     t.is(entry?.why, 'host')
     t.absent(reportOf(sick).includes(' own '), 'no vote')
   }
   const cured = installed(releaseA)
-  cured.tell({ tag: 'unhealthy', slot: 'a' })
+  cured.dispatch({ tag: 'unhealthy', slot: 'a' })
   upgrade(cured, releaseB)
-  cured.pass(700_000)
+  cured.advance(700_000)
   t.is(cured.pointer?.release, releaseB, 'the new version may be the cure')
 })
 
 test('S77: nothing waits for a report', (t) => {
   for (const rules of plans) {
     const world = onTrial(rules)
-    world.pass(700_000)
+    world.advance(700_000)
     t.is(world.pointer?.phase, 'committed')
     const at = world.done.findLastIndex((command) => command.tag === 'report')
     const written = world.done.findLastIndex((command) => command.tag === 'flip')
@@ -148,31 +148,31 @@ test('S77: nothing waits for a report', (t) => {
 })
 
 test('S78: repeated announcements of a quarantined release write nothing', (t) => {
-  const causes: readonly (readonly [string, (world: World) => void])[] = [
+  const causes: readonly (readonly [string, (world: SimulatedHost) => void])[] = [
     ['host', (world) => dropFor(world, 'disk')],
     ['own', (world) => dropFor(world, 'tree-rule')],
-    ['fleet', (world) => world.tell({ tag: 'halted', release: releaseB, why: 'halted' })]
+    ['fleet', (world) => world.dispatch({ tag: 'halted', release: releaseB, why: 'halted' })]
   ]
   for (const [why, cause] of causes) {
     const world = installed(releaseA)
     cause(world)
     const { writes } = world
     const again: Event = { tag: 'want', release: releaseB, kind: 'code' }
-    for (let i = 0; i < 1_000; i++) world.tell(again)
+    for (let i = 0; i < 1_000; i++) world.dispatch(again)
     t.is(world.writes, writes, why)
     world.restart(false)
-    for (let i = 0; i < 10; i++) world.tell(again)
+    for (let i = 0; i < 10; i++) world.dispatch(again)
     t.is(world.state.op, null, 'a restart changes nothing')
-    t.is(codeOf('operator'), 'QUARANTINED')
-    world.tell({ tag: 'resume', release: releaseB, by: 'id' })
+    t.is(reasonCode('operator'), 'QUARANTINED')
+    world.dispatch({ tag: 'resume', release: releaseB, by: 'id' })
     t.is(
       isQuarantined(world.state, releaseB),
       why !== 'fleet',
       'a resume lifts only a fleet quarantine'
     )
-    world.tell({ tag: 'completed', release: releaseB })
+    world.dispatch({ tag: 'completed', release: releaseB })
     t.is(isQuarantined(world.state, releaseB), why === 'host', 'completion gives one more try')
-    world.tell({ tag: 'clear', release: releaseB })
+    world.dispatch({ tag: 'clear', release: releaseB })
     t.absent(isQuarantined(world.state, releaseB), 'by hand it ends whatever it was')
   }
 })
@@ -181,31 +181,31 @@ test('S78: host retry delays survive a daemon restart', (t) => {
   const world = installed(releaseA)
   for (const delay of [30 * MINUTE, HOUR, 2 * HOUR]) {
     dropFor(world, 'port')
-    world.pass(delay - 1)
+    world.advance(delay - 1)
     world.restart(true)
     t.ok(isQuarantined(world.state, releaseB))
-    world.pass(1)
+    world.advance(1)
     t.absent(isQuarantined(world.state, releaseB))
   }
   dropFor(world, 'port')
-  world.pass(30 * DAY)
+  world.advance(30 * DAY)
   t.ok(isQuarantined(world.state, releaseB), 'three tries, then it is shown')
-  world.tell({ tag: 'apply', release: releaseB })
+  world.dispatch({ tag: 'apply', release: releaseB })
   upgrade(world, releaseB)
   t.is(world.serving, releaseB)
 })
 
-function dropFor(world: World, reason: 'disk' | 'port' | 'tree-rule'): void {
-  world.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  world.tell({ tag: 'failed', op: world.state.op?.op ?? 0, reason })
+function dropFor(world: SimulatedHost, reason: 'disk' | 'port' | 'tree-rule'): void {
+  world.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  world.dispatch({ tag: 'failed', op: world.state.op?.op ?? 0, reason })
 }
 
 test('S90: two upgrades in one second share no folder and no number', async (t) => {
   const world = installed(releaseA, { plan: { handover: 'exclusive', transition: true } })
   const { nowMs } = world
-  world.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  world.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
   const first = world.state.op!.op
-  world.tell({ tag: 'superseded', release: releaseB })
+  world.dispatch({ tag: 'superseded', release: releaseB })
   upgrade(world, releaseC)
   const second = world.state.op!.op
   t.is(world.nowMs, nowMs, 'in no time at all')

@@ -3,21 +3,21 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { codeOf } from '../../lib/cutover/reasons.ts'
+import { reasonCode } from '../../lib/cutover/reasons.ts'
 import { findJail } from '../../lib/host/jail/jail.ts'
-import { showDestination } from '../../lib/host/netwatch/destination.ts'
-import { showShadowReport } from '../../lib/host/shadow/report.ts'
-import { loadNative } from '../../lib/host/netwatch/native.ts'
-import { ShadowRoom, skip } from '../host/shadows.ts'
+import { formatDestination } from '../../lib/host/netwatch/destination.ts'
+import { formatShadowReport } from '../../lib/host/shadow/report.ts'
+import { loadSyscalls } from '../../lib/host/netwatch/native.ts'
+import { ShadowFixture, skip } from '../host/shadows.ts'
 
 const slow = { skip, timeout: 180_000 }
-const full = { skip: skip || (await loadNative()) === null, timeout: 180_000 }
+const full = { skip: skip || (await loadSyscalls()) === null, timeout: 180_000 }
 
 test(
   'S71 rejects and lists new, undeclared destinations',
   full,
   async (t) => {
-    const harness = await ShadowRoom.open(await t.tmp())
+    const harness = await ShadowFixture.open(await t.tmp())
     const old = { PHONE_KIND: 'named', PHONE_TARGET: 'updates.example.test' }
     await harness.install('old', { from: 'phoning', local: { env: old } })
     const from = await harness.live('old', {})
@@ -30,18 +30,18 @@ test(
     await harness.install('other', { from: 'phoning', local: { env: other } })
     const found = await harness.shadow('other', { from })
     t.alike(found.event, { tag: 'failed', op: 3, reason: 'phone-home' })
-    t.is(codeOf('phone-home'), 'EGRESS')
-    t.alike(found.report?.unexpected.map(showDestination), [
+    t.is(reasonCode('phone-home'), 'EGRESS')
+    t.alike(found.report?.unexpected.map(formatDestination), [
       'dns collector.other.test',
       'tcp collector.other.test:443'
     ])
-    const lines = found.report === null ? [] : showShadowReport(found.report)
+    const lines = found.report === null ? [] : formatShadowReport(found.report)
     t.ok(lines.includes('undeclared: tcp collector.other.test:443'), 'shown in the report')
   }
 )
 
 test('S71 the egress check is unavailable without a sandbox', async (t) => {
-  const harness = await ShadowRoom.open(await t.tmp())
+  const harness = await ShadowFixture.open(await t.tmp())
   await harness.install('app', { from: 'phoning' })
   const none = await findJail({ path: '/nowhere' })
   for (const phoneHome of ['prefer', 'require'] as const) {
@@ -102,7 +102,7 @@ test(
       ['copy', "fs.writeFileSync(process.env.OTA_STATE_DIR + '/users', 'bob')", []]
     ]
     const done = actions.map(async ([name, action, paths]) => {
-      const harness = await ShadowRoom.open(join(folder, name))
+      const harness = await ShadowFixture.open(join(folder, name))
       const plain = { 'app.js': writer(''), 'ota.json': ota }
       await harness.install('old', { from: plain })
       const from = await harness.live('old', { users: 'alice' })
@@ -115,7 +115,7 @@ test(
       const bad = { tag: 'failed', op: 1, reason: 'shadow-write' }
       const good = { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'off' }
       t.alike(event, paths.length === 0 ? good : bad)
-      t.is(codeOf('shadow-write'), 'SHADOW_WRITE')
+      t.is(reasonCode('shadow-write'), 'SHADOW_WRITE')
       const events = harness.logged.filter((one) => one.event === 'shadow-write')
       t.is(events.length, paths.length === 0 ? 0 : 1, 'the try is an event')
       t.is(readFileSync(join(live, 'users'), 'utf8'), 'alice')
@@ -127,7 +127,7 @@ test(
 )
 
 test('S72 append-only state is mounted read-only', slow, async (t) => {
-  const harness = await ShadowRoom.open(await t.tmp())
+  const harness = await ShadowFixture.open(await t.tmp())
   const tries = `if (process.env.OTA_STATE_RO !== '1') process.exit(9)
     console.log(fs.readFileSync(process.env.OTA_STATE_DIR + '/users', 'utf8'))
     fs.appendFileSync(process.env.OTA_STATE_DIR + '/users', 'mallory')`

@@ -7,7 +7,7 @@ import { MIB } from '../../lib/base/units.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { JournalFile } from '../../lib/host/files/journal-file.ts'
-import { Lab, one, skip, two } from '../host/state-lab.ts'
+import { StateFixture, release1, skip, release2 } from '../host/state-lab.ts'
 import { skipTest } from '../tools/skip.ts'
 
 /** Mounts a tmpfs and returns its path. Skips the test and returns null if mounting fails. */
@@ -32,32 +32,32 @@ function remount(folder: string, options: string): void {
 test('S75 insufficient space is detected before the app is stopped', async (t) => {
   const path = await mountTmpfs(t, 'size=100m')
   if (path === null) return
-  const lab = await Lab.open(t, path)
-  const from = await lab.first({ ada: 'Ada' })
-  await lab.place(two, 'stateful-2')
+  const lab = await StateFixture.open(t, path)
+  const from = await lab.installFirst({ ada: 'Ada' })
+  await lab.place(release2, 'stateful-2')
   remount(path, 'size=200m')
-  t.is((await lab.prepare(2, two, from)).tag, 'prepared')
+  t.is((await lab.prepare(2, release2, from)).tag, 'prepared')
   const large = join(lab.home.gens.path(from.gen), 'large')
   writeFileSync(large, new Uint8Array(64 * MIB))
   remount(path, 'size=100m')
   const failed = { tag: 'failed', op: 2, reason: 'disk' }
-  t.alike(await lab.perform({ tag: 'preflight', op: 2, release: two }), failed)
-  t.alike(await lab.prepare(2, two, from), failed, 'and again before a transition')
-  t.alike(await lab.state.perform({ tag: 'migrate', op: 2, release: two, from }), failed)
+  t.alike(await lab.perform({ tag: 'preflight', op: 2, release: release2 }), failed)
+  t.alike(await lab.prepare(2, release2, from), failed, 'and again before a transition')
+  t.alike(await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from }), failed)
   t.is(statSync(large).size, 64 * MIB)
   remount(path, 'size=400m')
-  t.is((await lab.perform({ tag: 'preflight', op: 2, release: two })).tag, 'preflighted')
-  t.is((await lab.prepare(2, two, from)).tag, 'prepared')
+  t.is((await lab.perform({ tag: 'preflight', op: 2, release: release2 })).tag, 'preflighted')
+  t.is((await lab.prepare(2, release2, from)).tag, 'prepared')
 })
 
 test('S75 insufficient inodes fail the preflight', async (t) => {
   const path = await mountTmpfs(t, 'size=400m,nr_inodes=90')
   if (path === null) return
-  const lab = await Lab.open(t, path)
-  const from = await lab.first({ ada: 'Ada' })
-  t.is(from.release, one)
-  await lab.place(two, 'stateful-2')
-  t.alike(await lab.perform({ tag: 'preflight', op: 2, release: two }), {
+  const lab = await StateFixture.open(t, path)
+  const from = await lab.installFirst({ ada: 'Ada' })
+  t.is(from.release, release1)
+  await lab.place(release2, 'stateful-2')
+  t.alike(await lab.perform({ tag: 'preflight', op: 2, release: release2 }), {
     tag: 'failed',
     op: 2,
     reason: 'disk'
@@ -67,13 +67,13 @@ test('S75 insufficient inodes fail the preflight', async (t) => {
 test('S75 a rollback on a full disk uses the reserve', async (t) => {
   const path = await mountTmpfs(t, 'size=100m')
   if (path === null) return
-  const lab = await Lab.open(t, path)
-  const from = await lab.first({ ada: 'Ada' })
+  const lab = await StateFixture.open(t, path)
+  const from = await lab.installFirst({ ada: 'Ada' })
   const journal = await JournalFile.open(realDisk(), path, () => 5)
   const gen = await lab.home.gens.make({ schema: 2, class: 'snapshot', from: from.gen, op: 2 })
   await lab.home.gens.seal(gen)
   const prev = { ...from, back: 'snapshot' as const }
-  await lab.flip({ op: 2, release: two, gen, phase: 'trial', prev })
+  await lab.flip({ op: 2, release: release2, gen, phase: 'trial', prev })
   fill(path)
   await journal.append([{ tag: 'hold', on: true }])
   t.absent(existsSync(join(path, 'reserve')))
@@ -108,11 +108,11 @@ test(
   async (t) => {
     const path = await mountTmpfs(t, 'size=300m')
     if (path === null) return
-    const lab = await Lab.open(t, path)
-    const from = await lab.first({ ada: 'Ada' })
-    await lab.place(two, 'stateful-2', { hook: 'hangs' })
-    await lab.prepare(2, two, from)
-    const migration = lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
+    const lab = await StateFixture.open(t, path)
+    const from = await lab.installFirst({ ada: 'Ada' })
+    await lab.place(release2, 'stateful-2', { hook: 'hangs' })
+    await lab.prepare(2, release2, from)
+    const migration = lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
     await lab.until(() => existsSync(lab.home.gens.path('2-2')))
     fill(path)
     t.alike(await migration, { tag: 'failed', op: 2, reason: 'disk' })

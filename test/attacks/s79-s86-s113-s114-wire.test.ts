@@ -14,7 +14,7 @@ import {
   makeNode,
   membershipOf,
   pairOf,
-  sameBelief,
+  sameTrustState,
   until
 } from '../net/world.ts'
 
@@ -33,7 +33,7 @@ test('S79 a version mismatch closes gossip but keeps replication', async (t) => 
   const [seen] = old.wire.peers()
   t.alike([seen?.protoLow, seen?.protoHigh, seen?.ready], [3, 4, false], 'both ranges are shown')
   t.is(streams.length, 1, 'the stream still replicates')
-  t.is(newer.authority.believed.held.size, 0, 'nothing passed on the channel')
+  t.is(newer.authority.trustState.held.size, 0, 'nothing passed on the channel')
 })
 
 test('S79 an invalid HELLO closes the connection', async (t) => {
@@ -57,7 +57,7 @@ test('S86 peers over the inbound limit are redirected and disconnected', async (
     makeNode(t, network, { peers: [address] }),
     makeNode(t, network, { peers: [address] })
   ])
-  await until('the places are taken', () => guests.every((guest) => sameBelief(guest, node)))
+  await until('the places are taken', () => guests.every((guest) => sameTrustState(guest, node)))
   const rogue = await dialAsRogue(t, network, { address })
   await until('sent away', () => rogue.gone)
   t.alike(byes(rogue), [BYE.full])
@@ -80,13 +80,13 @@ test('S114 three rejects ban a peer but not the statements it sent', async (t) =
   rogue.channel.send(FRAME.auth, network.second)
   rogue.channel.send(FRAME.push, encodePush([Uint8Array.of(0xff, 1)]))
   await until('two rejects', () => rejects(node.events) === 2)
-  t.is(node.authority.believed.trust?.body.version, 1, 'unasked AUTH is a reject, not a statement')
+  t.is(node.authority.trustState.trust?.body.version, 1, 'unasked AUTH is a reject, not a statement')
   rogue.channel.send(FRAME.want, alloc(1_000).fill(0xfd))
   await until('banned', () => rogue.gone)
   t.alike(byes(rogue), [BYE.banned])
   const honest = await makeNode(t, network, { knows: [network.first, network.second] })
   const both = await makeNode(t, network, { peers: [address, honest.wire.address()!] })
-  await until('second trust', () => sameBelief(node, honest) && sameBelief(both, honest))
+  await until('second trust', () => sameTrustState(node, honest) && sameTrustState(both, honest))
   t.pass('the ban reaches the connection only')
 })
 
@@ -100,7 +100,7 @@ test('S114 a flood is rate-limited while honest peers are served', async (t) => 
     rogue.channel.send(FRAME.push, encodePush(items))
   }
   const honest = await makeNode(t, network, { peers: [node.wire.address()!] })
-  await until('an honest peer is served meanwhile', () => sameBelief(node, honest))
+  await until('an honest peer is served meanwhile', () => sameTrustState(node, honest))
   t.ok(node.pool.items.size <= 300, `${node.pool.items.size} of 6000 looked at`)
   t.is(rejects(node.events), 0)
   t.is(rogue.gone, false)
@@ -139,7 +139,7 @@ test('malformed frames never make a handler throw', async (t) => {
   }
   t.is(node.wire.peers().length, 0, 'each was sent away after three')
   const honest = await makeNode(t, network, { peers: [node.wire.address()!] })
-  await until('the node lives', () => sameBelief(node, honest))
+  await until('the node lives', () => sameTrustState(node, honest))
   t.is(handlerFaults(node.events), 0)
 })
 
@@ -159,7 +159,7 @@ test('S113 a members-only network sends non-members only HELLO and BYE', async (
   // A newcomer with an invite has no trust yet and shows its certificate all the same.
   const newcomer = await makeNode(t, network, { peers: [address], ...certified('n2', 2) })
   await until('members are in', () => node.wire.peers().filter(({ ready }) => ready).length === 2)
-  await until('trust', () => sameBelief(newcomer, node))
+  await until('trust', () => sameTrustState(newcomer, node))
   const proven = node.wire.peers().flatMap(({ member: key }) => (key === null ? [] : [toHex(key)]))
   const [n1, n2] = [pairOf('n1').key, pairOf('n2').key]
   t.alike(new Set(proven), new Set([toHex(n1), toHex(n2)]))

@@ -4,14 +4,14 @@ import test from 'brittle'
 import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { DAY, HOUR, PPM } from '../../lib/base/units.ts'
-import { draftAnnounce, draftCancel, draftDate, usualTerms } from '../../lib/publish/drafts/era.ts'
+import { draftAnnounce, draftCancel, draftDate, defaultEraTerms } from '../../lib/publish/drafts/era.ts'
 import { lapsingEras } from '../../lib/publish/drafts/orphans.ts'
 import type { Era } from '../../lib/records/authority/era.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import { readinessOf, type Voice } from '../../lib/rollout/eras/share.ts'
+import { eraReadiness, type EraReport } from '../../lib/rollout/eras/share.ts'
 import type { Backing } from '../../lib/rollout/eras/signal.ts'
 import { noEras, stepEras, type EraMemory, type EraPhase } from '../../lib/rollout/eras/step.ts'
-import { erasOf, type EraPlan } from '../../lib/rollout/eras/table.ts'
+import { eraPlans, type EraPlan } from '../../lib/rollout/eras/table.ts'
 import { nodeOf } from '../tools/authority.ts'
 import { foundNetwork, headUnder, makeEra, makeTrust, signEra, testNowMs } from '../tools/people.ts'
 
@@ -30,7 +30,7 @@ const dated = eraStatement({ ...date, seq: 2 })
 async function plansOf(...statements: readonly Statement[]): Promise<readonly EraPlan[]> {
   const node = await nodeOf(network)
   await node.take(...statements)
-  return erasOf(node.authority.believed)
+  return eraPlans(node.authority.trustState)
 }
 
 interface StepOptions {
@@ -51,7 +51,7 @@ function phaseOf({ eras }: ReturnType<typeof step>): EraPhase | undefined {
   return eras[0]?.phase
 }
 
-function signals(have: number, of: number): readonly Voice[] {
+function signals(have: number, of: number): readonly EraReport[] {
   return Array.from({ length: of }, (_, n) => ({ bits: n < have ? 1 : 0, weight: 1 }))
 }
 
@@ -112,19 +112,19 @@ test('conflicting era statements are disputed until a higher one arrives', async
 test('S82: dates too soon, too late to be moved, or beyond the trust', async (t) => {
   const node = await nodeOf(network)
   const { authority } = node
-  const readiness = readinessOf({ bit: 0, ...usualTerms }, { now: [], hours: [], nodes: 0 })
+  const readiness = eraReadiness({ bit: 0, ...defaultEraTerms }, { now: [], hours: [], nodes: 0 })
   const forced = { onShort: 'force', forced: true, readiness, signed: 0 } as const
   const draft =
     (at: number, nowMs = testNowMs) =>
     () =>
-      draftDate(authority.believed, 'mesh-2', {
+      draftDate(authority.trustState, 'mesh-2', {
         date: { source: 'time', atMs: at },
         nowMs,
         ...forced
       })
-  const terms = { ...usualTerms, noticeMs: 71 * HOUR }
+  const terms = { ...defaultEraTerms, noticeMs: 71 * HOUR }
   const hasty = () =>
-    draftAnnounce(authority.believed, 'mesh-2', { terms, nowMs: testNowMs, signed: 0 })
+    draftAnnounce(authority.trustState, 'mesh-2', { terms, nowMs: testNowMs, signed: 0 })
   t.is(await codeOf(hasty), 'ERA_TOO_SOON')
   await node.take(announced)
   t.is(await codeOf(draft(testNowMs - 1)), 'ERA_TOO_SOON', 'in the past')
@@ -135,7 +135,7 @@ test('S82: dates too soon, too late to be moved, or beyond the trust', async (t)
   const late = atMs - 47 * HOUR
   t.is(await codeOf(draft(late + 9 * DAY, late)), 'ERA_TOO_SOON', 'moved in the last 48 hours')
   const cancel = (nowMs: number, isLate: boolean) => () =>
-    draftCancel(authority.believed, 'mesh-2', { nowMs, signed: 0, late: isLate })
+    draftCancel(authority.trustState, 'mesh-2', { nowMs, signed: 0, late: isLate })
   t.is(await codeOf(cancel(late, false)), 'ERA_TOO_SOON')
   t.is(await codeOf(cancel(late, true)), 'accepted')
   t.is(await codeOf(cancel(atMs, true)), 'ERA_TOO_SOON', 'an active era cannot be cancelled')
@@ -163,7 +163,7 @@ test('a trust that would leave an era without its quorum names it', async (t) =>
   const namesAfter = (members: readonly number[]): readonly string[] => {
     const release = { members, threshold: 2 }
     const next = makeTrust({ version: 2, roles: { release } })
-    return lapsingEras(node.authority.believed, next).map(({ body }) => `${body.name} ${body.seq}`)
+    return lapsingEras(node.authority.trustState, next).map(({ body }) => `${body.name} ${body.seq}`)
   }
   t.alike(namesAfter([1, 2, 5]), [])
   t.alike(namesAfter([2, 5, 6]), ['mesh-2 2'], 'only the newest statement counts')
@@ -204,15 +204,15 @@ test('S83: too small a share gives no date, unless a quorum forces it', async (t
     codeOf(() => {
       const now = signals(have, 100)
       const heard = { now, hours: Array.from({ length: hours }, () => now), nodes: 100 }
-      const readiness = readinessOf({ bit: 0, ...usualTerms }, heard)
+      const readiness = eraReadiness({ bit: 0, ...defaultEraTerms }, heard)
       const request = { onShort: 'force', forced, readiness, nowMs: testNowMs, signed: 0 } as const
-      draftDate(authority.believed, 'mesh-2', { date: { source: 'time', atMs }, ...request })
+      draftDate(authority.trustState, 'mesh-2', { date: { source: 'time', atMs }, ...request })
     })
   t.is(await draft(94, false), 'ERA_SHARE_LOW')
   t.is(await draft(95, false), 'accepted')
   t.is(await draft(100, false, 1), 'ERA_SHARE_LOW', 'three censuses in a row, not two')
   t.is(await draft(50, true), 'accepted')
-  const half = readinessOf(
+  const half = eraReadiness(
     { bit: 0, thresholdPpm: 960_000, censuses: 1 },
     { now: signals(970, 1_000), hours: [], nodes: 1_000_000 }
   )
@@ -221,7 +221,7 @@ test('S83: too small a share gives no date, unless a quorum forces it', async (t
     { bits: 1, weight: 9 },
     { bits: 0, weight: 1 }
   ]
-  const heavy = readinessOf({ bit: 0, ...usualTerms }, { now: weighed, hours: [], nodes: 2 })
+  const heavy = eraReadiness({ bit: 0, ...defaultEraTerms }, { now: weighed, hours: [], nodes: 2 })
   t.is(heavy.share.ppm, 900_000, 'by weight')
 })
 

@@ -1,7 +1,7 @@
 /** Abnormal termination of migration hooks. */
 import test from 'brittle'
 import { skip } from '../host/state-lab.ts'
-import { failed, migrated, ready } from '../host/state-moves.ts'
+import { failed, runMigration, prepareMigration } from '../host/state-moves.ts'
 
 test('S89 error exits, signals and excessive output fail a migration', { skip }, async (t) => {
   for (const last of [
@@ -13,10 +13,10 @@ test('S89 error exits, signals and excessive output fail a migration', { skip },
     'exit 64',
     'signal 9'
   ]) {
-    const setup = await ready(t, 'stateful-2', { hook: 'exits', last })
-    t.alike(await migrated(t, setup), failed('migrate'), last)
+    const setup = await prepareMigration(t, 'stateful-2', { hook: 'exits', last })
+    t.alike(await runMigration(t, setup), failed('migrate'), last)
   }
-  const floods = await ready(t, 'stateful-2', { hook: 'floods' })
-  t.alike(await migrated(t, floods), failed('migrate'))
-  t.ok(floods.lab.told.some(({ facts }) => /exceeded the output limit/.test(String(facts['text']))))
+  const floods = await prepareMigration(t, 'stateful-2', { hook: 'floods' })
+  t.alike(await runMigration(t, floods), failed('migrate'))
+  t.ok(floods.lab.logged.some(({ facts }) => /exceeded the output limit/.test(String(facts['text']))))
 })

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc, concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
-import { nodeOf, told } from '../tools/authority.ts'
+import { nodeOf, verdictText } from '../tools/authority.ts'
 import {
   entryOf,
   foundNetwork,
@@ -27,7 +27,7 @@ function patched(bare: Statement, seqAt: number, seq: number): Bytes {
 
 test('S99 storage stays bounded under 100,000 invalid or partial drafts', async (t) => {
   const node = await nodeOf(network)
-  const before = node.authority.believed
+  const before = node.authority.trustState
   const release = makeRelease(network.id, { seq: 0x01020304 })
   const bare = unsigned(network.id, { tag: 'release', release })
   const seqAt = Buffer.from(bare.canonical).indexOf(Buffer.from([4, 3, 2, 1]))
@@ -45,8 +45,8 @@ test('S99 storage stays bounded under 100,000 invalid or partial drafts', async 
     const half = i % 50 === 0 ? entryOf(statement, 1 + ((i / 50) % 3)) : null
     const entries = [half ?? (i % 10 === 1 ? forged : stranger)]
     const verdict = admit(believed, { ...statement, entries }, testNowMs)
-    outcomes.set(told(verdict), (outcomes.get(told(verdict)) ?? 0) + 1)
-    if ('believed' in verdict && verdict.believed !== null) believed = verdict.believed
+    outcomes.set(verdictText(verdict), (outcomes.get(verdictText(verdict)) ?? 0) + 1)
+    if ('trustState' in verdict && verdict.trustState !== null) believed = verdict.trustState
     peak = Math.max(peak, believed.held.size)
   }
   t.alike([...outcomes.keys()].toSorted(), [

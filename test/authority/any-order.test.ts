@@ -73,11 +73,11 @@ const routineEvents = ['authority.admitted', 'authority.pending', 'authority.ref
 
 test('any delivery order yields the same trust state', async (t) => {
   const reference = await filled(deliveries)
-  const { believed } = reference.authority
-  t.is(believed.trust?.body.version, 3)
-  t.is(believed.releases.length, 4)
-  t.is(liveIds(believed).length, 5, 'abort, resume, widen, the newer era, revoke')
-  const digest = toHex(authorityDigest(believed))
+  const { trustState } = reference.authority
+  t.is(trustState.trust?.body.version, 3)
+  t.is(trustState.releases.length, 4)
+  t.is(liveIds(trustState).length, 5, 'abort, resume, widen, the newer era, revoke')
+  const digest = toHex(authorityDigest(trustState))
   const list = listing(reference)
   let runs = 0
   await assert(
@@ -89,7 +89,7 @@ test('any delivery order yields the same trust state', async (t) => {
       const node = await first.restart()
       await node.take(...order.slice(half), ...order)
       runs++
-      return toHex(authorityDigest(node.authority.believed)) === digest && same(node, list)
+      return toHex(authorityDigest(node.authority.trustState)) === digest && same(node, list)
     }),
     { numRuns: 60 }
   )
@@ -100,7 +100,7 @@ test('the trust state survives a restart', async (t) => {
   const node = await filled(deliveries)
   const restarted = await node.restart()
   t.alike(listing(restarted), listing(node))
-  t.alike(authorityDigest(restarted.authority.believed), authorityDigest(node.authority.believed))
+  t.alike(authorityDigest(restarted.authority.trustState), authorityDigest(node.authority.trustState))
   t.alike(restarted.disk.files(), node.disk.files(), 'nothing is rewritten without need')
   t.is(restarted.events.filter(({ event }) => !routineEvents.includes(event)).length, 0)
 })

@@ -4,7 +4,7 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { authoritySetMax } from '../../lib/base/limits.ts'
 import { compareOrder } from '../../lib/trust/belief/order.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import { refusals } from '../../lib/trust/views/permission.ts'
 import { bareNode, nodeOf, type TestNode } from '../tools/authority.ts'
@@ -67,21 +67,21 @@ test('a power cut at any write loses no height, statement or abort', async (t) =
   for (let cut = first; cut < last; cut++) {
     const node = await nodeOf(network)
     const observed = await untilCut(node, cut)
-    const { fork } = node.authority.believed
+    const { fork } = node.authority.trustState
     const restarted = await node.restart()
     const height = restarted.authority.height('stable')
     const isLower = observed !== null && (height === null || compareOrder(height, observed) < 0)
     if (isLower) t.fail(`cut ${cut}: heard ${JSON.stringify(observed)}`)
-    const held = [...node.authority.believed.held].filter(([, item]) => item.settled)
-    const lost = held.filter(([hex]) => !restarted.authority.believed.held.has(hex))
+    const held = [...node.authority.trustState.held].filter(([, item]) => item.settled)
+    const lost = held.filter(([hex]) => !restarted.authority.trustState.held.has(hex))
     if (lost.length > 0) t.fail(`cut ${cut}: ${lost.length} statements are gone`)
     if (fork.length > 0) t.fail('no fork here')
-    const was = refusals(node.authority.believed, idOfStatement(release(3))).aborted.length
-    const is = refusals(restarted.authority.believed, idOfStatement(release(3))).aborted.length
+    const was = refusals(node.authority.trustState, idOfStatement(release(3))).aborted.length
+    const is = refusals(restarted.authority.trustState, idOfStatement(release(3))).aborted.length
     if (is < was) t.fail(`cut ${cut}: the abort is forgotten`)
     await restarted.take(...history)
     t.alike(restarted.authority.height('stable'), { epoch: 2, seq: 4 }, `cut ${cut}`)
-    t.alike(authorityDigest(restarted.authority.believed), authorityDigest(whole.authority.believed))
+    t.alike(authorityDigest(restarted.authority.trustState), authorityDigest(whole.authority.trustState))
   }
 })
 
@@ -105,9 +105,9 @@ test('heights outlive the releases that set them', async (t) => {
   const other = await nodeOf(network)
   await other.take(release(7))
   const disk = other.disk.fork()
-  await disk.remove(`home/statements/trusted/${toName(idOfStatement(release(7)))}`)
+  await disk.remove(`home/statements/trusted/${toZ32(idOfStatement(release(7)))}`)
   const restarted = await bareNode(network, { disk })
-  t.is(restarted.authority.believed.releases.length, 0)
+  t.is(restarted.authority.trustState.releases.length, 0)
   t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 7 }, 'a store that comes back shorter')
 })
 
@@ -116,17 +116,17 @@ test('eviction removes files and survives a restart', async (t) => {
   const all = Array.from({ length: authoritySetMax + 40 }, (_, index) => release(index + 10))
   await node.take(abort)
   await Promise.all(all.map((item) => node.authority.intake(wire(item), 'feed')))
-  const { believed } = node.authority
-  t.is(believed.held.size, authoritySetMax)
+  const { trustState } = node.authority
+  t.is(trustState.held.size, authoritySetMax)
   const files = node.disk.files().filter((path) => path.includes('/trusted/'))
   t.alike(
     files.map((path) => path.split('/').at(-1)),
-    [...believed.held.values()].map(({ any }) => toName(any.known.id)).toSorted()
+    [...trustState.held.values()].map(({ parsed }) => toZ32(parsed.known.id)).toSorted()
   )
   const restarted = await node.restart()
-  t.alike(authorityDigest(restarted.authority.believed), authorityDigest(believed))
+  t.alike(authorityDigest(restarted.authority.trustState), authorityDigest(trustState))
   t.alike(restarted.disk.files(), node.disk.files(), 'nothing is rewritten')
-  t.is(refusals(restarted.authority.believed, idOfStatement(release(3))).aborted.length, 1)
+  t.is(refusals(restarted.authority.trustState, idOfStatement(release(3))).aborted.length, 1)
   const late = await restarted.authority.intake(wire(all[0]!), 'peer')
   t.is(late.tag, 'refused', 'an evicted release is not readmitted')
   t.alike(restarted.disk.files(), node.disk.files(), 'and costs no write')
@@ -138,12 +138,12 @@ test('protected statements are never evicted', async (t) => {
   node.authority.protect(() => [idOfStatement(release(2))])
   const all = Array.from({ length: authoritySetMax + 10 }, (_, index) => release(index + 10))
   await Promise.all(all.map((item) => node.authority.intake(wire(item), 'feed')))
-  t.ok(node.authority.believed.held.has(toHex(idOfStatement(release(2)))))
+  t.ok(node.authority.trustState.held.has(toHex(idOfStatement(release(2)))))
 })
 
 test('S40 the last 64 digests are persisted before listeners run', async (t) => {
   const node = await nodeOf(network)
-  const digests: Uint8Array[] = [authorityDigest(node.authority.believed)]
+  const digests: Uint8Array[] = [authorityDigest(node.authority.trustState)]
   let early = 0
   node.authority.onChange((believed) => {
     const digest = authorityDigest(believed)

@@ -3,8 +3,8 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { trustStepsMax } from '../../lib/base/limits.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { authIdsMax, authWantMax } from '../../lib/records/frames/authority.ts'
-import { pageOf } from '../../lib/gossip/pull/page.ts'
-import { releaseOf } from '../../lib/trust/belief/settle.ts'
+import { selectIdPage } from '../../lib/gossip/pull/page.ts'
+import { findHeldRelease } from '../../lib/trust/belief/settle.ts'
 import { permission } from '../../lib/trust/views/permission.ts'
 import { nodeOf, type TestNode } from '../tools/authority.ts'
 import {
@@ -32,7 +32,7 @@ const { id } = network
 
 /** Syncs one list frame in frame-sized requests. Returns the number of statements requested. */
 async function pull(from: TestNode, to: TestNode): Promise<number> {
-  const version = to.authority.believed.trust?.body.version ?? 0
+  const version = to.authority.trustState.trust?.body.version ?? 0
   const list = from.authority.list(version).slice(0, authIdsMax)
   const requested = new Set<string>()
   for (;;) {
@@ -50,8 +50,8 @@ async function pull(from: TestNode, to: TestNode): Promise<number> {
 }
 
 function signersOf({ authority }: TestNode, release: Statement): readonly string[] {
-  const known = releaseOf(authority.believed, idOfStatement(release))
-  return known === null ? [] : permission(authority.believed, known).signers.toSorted()
+  const known = findHeldRelease(authority.trustState, idOfStatement(release))
+  return known === null ? [] : permission(authority.trustState, known).signers.toSorted()
 }
 
 // Signer 5 joins in the second trust and signs the existing release.
@@ -72,15 +72,15 @@ test('S91 a signature made before its trust arrives reaches every node', async (
     const source = await nodeOf(network)
     await source.take(...order)
     t.alike(signersOf(source, release), ['p2', 'p5'])
-    t.is(source.authority.believed.releases.length, 1)
+    t.is(source.authority.trustState.releases.length, 1)
     const newcomer = await nodeOf(network)
     await pull(source, newcomer)
     t.alike(signersOf(newcomer, release), ['p2', 'p5'], 'a new node receives it')
     const third = await nodeOf(network)
     await third.take(release)
-    t.is(third.authority.believed.releases.length, 1)
+    t.is(third.authority.trustState.releases.length, 1)
     await third.take(second)
-    t.is(third.authority.believed.releases.length, 0, 'short under the second trust')
+    t.is(third.authority.trustState.releases.length, 0, 'short under the second trust')
     await pull(newcomer, third)
     t.alike(signersOf(third, release), ['p2', 'p5'], 'and on from node to node')
   }
@@ -93,7 +93,7 @@ test('S91 an early signature is requested again after a restart', async (t) => {
   await node.take(release, improved)
   const again = await node.restart()
   await pull(source, again)
-  t.is(again.authority.believed.trust?.body.version, 2)
+  t.is(again.authority.trustState.trust?.body.version, 2)
   t.alike(signersOf(again, release), ['p2', 'p5'])
 })
 
@@ -105,11 +105,11 @@ test('S91 signatures beyond the quorum are fetched for later rotations', async (
   await source.take(release, between, improved)
   const node = await nodeOf(network)
   await node.take(release, between)
-  t.is(node.authority.believed.releases.length, 1, 'nothing is missing')
+  t.is(node.authority.trustState.releases.length, 1, 'nothing is missing')
   t.is(await pull(source, node), 1)
   t.is(await pull(source, node), 0, 'once')
   await node.take(last)
-  t.is(node.authority.believed.releases.length, 1, 'the publisher need not be there')
+  t.is(node.authority.trustState.releases.length, 1, 'the publisher need not be there')
   t.alike(signersOf(node, release), ['p2', 'p5'])
 })
 
@@ -121,7 +121,7 @@ test('a peer that overstates its signatures is asked only once', async (t) => {
   const garbage = { ...release, entries: [...release.entries, entryOf(release, 66)] }
   await node.authority.intake(wire(garbage), 'liar')
   t.is(node.authority.wants([lie]).length, 0)
-  t.is(node.authority.believed.held.get(toHex(lie.id))!.any.known.signers.length, 2)
+  t.is(node.authority.trustState.held.get(toHex(lie.id))!.parsed.known.signers.length, 2)
 })
 
 test(
@@ -136,17 +136,17 @@ test(
     })
     const source = await nodeOf(network)
     await Promise.all(chain.map((item) => source.authority.intake(wire(item), 'feed')))
-    t.is(source.authority.believed.trust?.body.version, 401)
+    t.is(source.authority.trustState.trust?.body.version, 401)
     let node = await nodeOf(network)
     const versions: number[] = []
     for (let cycle = 0; cycle < 8; cycle++) {
-      const before = node.authority.believed.trust!.body.version
+      const before = node.authority.trustState.trust!.body.version
       await pull(source, node)
-      const { version } = node.authority.believed.trust!.body
+      const { version } = node.authority.trustState.trust!.body
       t.ok(version - before <= trustStepsMax, `from ${before} to ${version}`)
       versions.push(version)
       node = await node.restart()
-      t.is(node.authority.believed.trust?.body.version, version, 'each step is kept')
+      t.is(node.authority.trustState.trust?.body.version, version, 'each step is kept')
       if (version === 401) break
     }
     t.is(versions.at(-1), 401)
@@ -172,9 +172,9 @@ test('a flood of revocations does not hide a pause', async (t) => {
   await source.take(release, pause, ...revokes)
   const list = source.authority.list(1).map((item) => toHex(item.id))
   t.ok(list.length > authIdsMax, `${list.length} statements`)
-  const first = pageOf(list, 0)
+  const first = selectIdPage(list, 0)
   t.ok([release, pause].every((item) => first.slice(0, 4).includes(toHex(idOfStatement(item)))))
-  const listed = new Set([0, 1, 2].flatMap((turn) => pageOf(list, turn)))
+  const listed = new Set([0, 1, 2].flatMap((turn) => selectIdPage(list, turn)))
   t.is(listed.size, list.length, 'and three frames tell of all')
 })
 

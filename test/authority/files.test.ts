@@ -4,8 +4,8 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { isOtaError, OtaError } from '../../lib/base/errors.ts'
 import { isPeerFault } from '../../lib/authority/fault.ts'
 import type { AuthId } from '../../lib/records/frames/authority.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { bareNode, nodeOf, told } from '../tools/authority.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { bareNode, nodeOf, verdictText } from '../tools/authority.ts'
 import {
   foundNetwork,
   idOf,
@@ -25,8 +25,8 @@ import {
 const network = foundNetwork()
 const bare = unsigned(network.id, { tag: 'release', release: makeRelease(network.id) })
 const releaseId = idOfStatement(bare)
-const trusted = `home/statements/trusted/${toName(releaseId)}`
-const pending = `home/statements/pending/${toName(releaseId)}`
+const trusted = `home/statements/trusted/${toZ32(releaseId)}`
+const pending = `home/statements/pending/${toZ32(releaseId)}`
 
 test('a statement is persisted before listeners run', async (t) => {
   const node = await nodeOf(network)
@@ -47,7 +47,7 @@ test('a statement is persisted before listeners run', async (t) => {
 
 test('a disk that fails changes nothing, and the next try goes through', async (t) => {
   const node = await nodeOf(network)
-  const before = node.authority.believed
+  const before = node.authority.trustState
   let notifications = 0
   node.authority.onChange(() => notifications++)
   node.disk.beforeWrite = () => {
@@ -56,10 +56,10 @@ test('a disk that fails changes nothing, and the next try goes through', async (
   const failed = node.take(signed(bare, [1, 2]))
   const error = await failed.catch((reason: unknown) => reason)
   t.ok(isOtaError(error, 'NO_SPACE'))
-  t.is(node.authority.believed, before)
+  t.is(node.authority.trustState, before)
   t.is(notifications, 0)
   node.disk.beforeWrite = () => {}
-  t.is(told(await node.take(signed(bare, [1, 2]))), 'admitted')
+  t.is(verdictText(await node.take(signed(bare, [1, 2]))), 'admitted')
 })
 
 test('a power cut loses nothing that listeners have seen', async (t) => {
@@ -88,7 +88,7 @@ test('a power cut loses nothing that listeners have seen', async (t) => {
       if (ended) break
     }
     const restarted = await node.restart()
-    const { releases, controls, trust } = restarted.authority.believed
+    const { releases, controls, trust } = restarted.authority.trustState
     const last = notifications.at(-1)?.split(' ').map(Number) ?? [0, 0, 1]
     const now = [releases.length, controls.length, trust?.body.version ?? 0]
     if (now.some((count, index) => count < last[index]!)) t.fail(`cut ${cut} lost something`)
@@ -106,7 +106,7 @@ test('statements are evaluated in arrival order', async (t) => {
       node.authority.intake(wire(statement), 'test')
     )
   )
-  t.alike(verdicts.map(told), ['admitted', 'pending THRESHOLD_NOT_MET', 'admitted', 'known'])
+  t.alike(verdicts.map(verdictText), ['admitted', 'pending THRESHOLD_NOT_MET', 'admitted', 'known'])
 })
 
 test('a damaged file is set aside and asked of peers again', async (t) => {
@@ -118,12 +118,12 @@ test('a damaged file is set aside and asked of peers again', async (t) => {
   await disk.writeDurable(trusted, bytes)
   await disk.writeDurable('home/statements/trusted/.temporary', bytes)
   const restarted = await bareNode(network, { disk })
-  t.is(restarted.authority.believed.releases.length, 0)
+  t.is(restarted.authority.trustState.releases.length, 0)
   t.ok(restarted.events.some(({ event }) => event === 'authority.damaged'))
-  t.ok(disk.files().includes(`home/statements/damaged/${toName(releaseId)}`))
+  t.ok(disk.files().includes(`home/statements/damaged/${toZ32(releaseId)}`))
   t.alike(restarted.authority.wants(node.authority.list()), [releaseId])
   t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 1 }, 'the height is kept')
-  t.is(told(await restarted.take(signed(bare, [1, 2]))), 'admitted')
+  t.is(verdictText(await restarted.take(signed(bare, [1, 2]))), 'admitted')
 })
 
 test('a lost trust is requested by id, without falling back to an older one', async (t) => {
@@ -131,14 +131,14 @@ test('a lost trust is requested by id, without falling back to an older one', as
   const node = await nodeOf(network)
   await node.take(second)
   const disk = node.disk.fork()
-  await disk.remove(`home/statements/trusted/${toName(idOfStatement(second))}`)
+  await disk.remove(`home/statements/trusted/${toZ32(idOfStatement(second))}`)
   const restarted = await bareNode(network, { disk })
-  t.is(restarted.authority.believed.trust, null)
+  t.is(restarted.authority.trustState.trust, null)
   t.alike(restarted.authority.wants(node.authority.list()), [idOfStatement(second)])
-  t.is(told(await restarted.take(signed(bare, [1, 2]))), 'refused TRUST_GAP')
+  t.is(verdictText(await restarted.take(signed(bare, [1, 2]))), 'refused TRUST_GAP')
   await restarted.take(second)
-  t.is(restarted.authority.believed.trust?.body.version, 2)
-  t.is(restarted.authority.believed.releases.length, 1, 'the deferred release is admitted')
+  t.is(restarted.authority.trustState.trust?.body.version, 2)
+  t.is(restarted.authority.trustState.releases.length, 1, 'the deferred release is admitted')
 })
 
 test('requests missing statements and additional signatures', async (t) => {
@@ -172,11 +172,11 @@ test('a refused statement is reconsidered under the next trust', async (t) => {
   const early = signed(bare, [11, 12])
   const id: AuthId = { type: 2, id: releaseId, a: 1, b: 1, sigs: 2 }
   t.alike(node.authority.wants([id]), [releaseId])
-  t.is(told(await node.take(early)), 'refused THRESHOLD_NOT_MET')
+  t.is(verdictText(await node.take(early)), 'refused THRESHOLD_NOT_MET')
   t.alike(node.authority.wants([id]), [])
   t.alike(node.authority.wants([{ ...id, sigs: 3 }]), [releaseId], 'a peer has more signatures')
   await node.take(signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2]))
-  t.is(node.authority.believed.releases.length, 1)
+  t.is(node.authority.trustState.releases.length, 1)
 })
 
 test('only input that no honest peer could send is a peer fault', async (t) => {

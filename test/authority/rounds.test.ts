@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { isOtaError, OtaError } from '../../lib/base/errors.ts'
 import { pendingPerKeyMax } from '../../lib/base/limits.ts'
-import { bareNode, nodeOf, told } from '../tools/authority.ts'
+import { bareNode, nodeOf, verdictText } from '../tools/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -31,7 +31,7 @@ test('concurrent statements are evaluated in order as one batch', async (t) => {
   node.authority.onChange(() => notifications++)
   const all = [releases[2]!, network.first, releases[0]!, second, releases[1]!]
   const verdicts = await Promise.all(all.map((item) => node.authority.intake(wire(item), 'feed')))
-  t.alike(verdicts.map(told), [
+  t.alike(verdicts.map(verdictText), [
     'refused TRUST_GAP',
     'admitted',
     'pending TRUST_GAP',
@@ -39,7 +39,7 @@ test('concurrent statements are evaluated in order as one batch', async (t) => {
     'admitted'
   ])
   t.is(notifications, 1, 'listeners are notified once')
-  t.is(node.authority.believed.releases.length, 3, 'early releases were deferred')
+  t.is(node.authority.trustState.releases.length, 3, 'early releases were deferred')
   const admitted = node.events.filter(({ event }) => event === 'authority.admitted')
   t.is(admitted.length, 5, 'one event for each')
   t.ok(admitted.every(({ facts }) => facts['from'] === 'feed'))
@@ -47,7 +47,7 @@ test('concurrent statements are evaluated in order as one batch', async (t) => {
 
 test('a disk error fails the whole batch', async (t) => {
   const node = await nodeOf(network)
-  const before = node.authority.believed
+  const before = node.authority.trustState
   const all = [second, ...releases]
   let writes = 0
   node.disk.beforeWrite = () => {
@@ -55,7 +55,7 @@ test('a disk error fails the whole batch', async (t) => {
   }
   const tries = await Promise.allSettled(all.map((item) => node.authority.intake(wire(item), 'test')))
   t.ok(tries.every((item) => item.status === 'rejected' && isOtaError(item.reason, 'NO_SPACE')))
-  t.is(node.authority.believed, before)
+  t.is(node.authority.trustState, before)
   const ids = all.map((item, index) => ({
     type: index === 0 ? 1 : 2,
     id: idOfStatement(item),
@@ -65,7 +65,7 @@ test('a disk error fails the whole batch', async (t) => {
   }))
   t.is(node.authority.wants(ids).length, all.length, 'all of it is asked for again')
   node.disk.beforeWrite = () => {}
-  for (const item of all) t.is(told(await node.authority.intake(wire(item), 'test')), 'admitted')
+  for (const item of all) t.is(verdictText(await node.authority.intake(wire(item), 'test')), 'admitted')
 })
 
 test('a malformed statement does not affect the rest of its batch', async (t) => {
@@ -75,7 +75,7 @@ test('a malformed statement does not affect the rest of its batch', async (t) =>
     node.authority.intake(wire(second), 'b'),
     node.authority.intake(wire(second), 'c')
   ])
-  t.alike(verdicts.map(told), ['refused NOT_CANONICAL', 'admitted', 'known'])
+  t.alike(verdicts.map(verdictText), ['refused NOT_CANONICAL', 'admitted', 'known'])
 })
 
 test('S99 draft trusts are limited to sixteen per key', async (t) => {
@@ -84,10 +84,10 @@ test('S99 draft trusts are limited to sixteen per key', async (t) => {
     signTrust(network.id, makeTrust({ version: 2 + index, feeds: [idOf(index)] }), [1])
   )
   await Promise.all(drafts.map((item) => node.authority.intake(wire(item), 'test')))
-  t.is(node.authority.believed.held.size, 1 + pendingPerKeyMax)
+  t.is(node.authority.trustState.held.size, 1 + pendingPerKeyMax)
   await node.take(second)
-  t.is(node.authority.believed.trust?.body.version, 2)
-  t.ok(node.authority.believed.held.size <= 2 + pendingPerKeyMax)
+  t.is(node.authority.trustState.trust?.body.version, 2)
+  t.ok(node.authority.trustState.held.size <= 2 + pendingPerKeyMax)
 })
 
 test('S99 a flood of early statements evicts only those of its sender', async (t) => {
@@ -95,11 +95,11 @@ test('S99 a flood of early statements evicts only those of its sender', async (t
   const roles = { release: { members: [11, 12], threshold: 2 } }
   const next = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
   const early = signRelease(network.id, makeRelease(network.id, { seq: 7 }), [11, 12])
-  t.is(told(await node.authority.intake(wire(early), 'honest')), 'refused THRESHOLD_NOT_MET')
+  t.is(verdictText(await node.authority.intake(wire(early), 'honest')), 'refused THRESHOLD_NOT_MET')
   for (let index = 0; index < 200; index++) {
     const junk = signControl(network.id, makeControl(network.id, idOf(index)), [66])
     await node.authority.intake(wire(junk), 'flood')
   }
   await node.take(next)
-  t.is(node.authority.believed.releases.length, 1, 'it waited for its signers')
+  t.is(node.authority.trustState.releases.length, 1, 'it waited for its signers')
 })

@@ -1,16 +1,16 @@
 /** Tests the delta benchmark's helpers and nearest-match selection. */
 import * as fc from 'fast-check'
 import test from 'brittle'
-import { Matches } from '../../lib/artifact/patch/match.ts'
-import { parse } from '../../lib/artifact/patch/parse.ts'
+import { MatchFinder } from '../../lib/artifact/patch/match.ts'
+import { alignTarget } from '../../lib/artifact/patch/parse.ts'
 import { suffixArray } from '../../lib/artifact/patch/suffix.ts'
 import { concat, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { noise } from '../artifact/trees.ts'
-import { known, pairsFor } from './delta/pairs.ts'
+import { knownPairs, pairsFor } from './delta/pairs.ts'
 import { speedTable, table } from './delta/report.ts'
 import type { Row } from './delta/rows.ts'
-import { bestOther, geometricMean, judge } from './delta/targets.ts'
+import { bestOther, geometricMean, checkTargets } from './delta/targets.ts'
 
 test('pairs are named by their id, or as two versions from a registry', (t) => {
   t.alike(
@@ -24,7 +24,7 @@ test('pairs are named by their id, or as two versions from a registry', (t) => {
     ]
   )
   t.is(pairsFor([], false).length, 4, 'defaults to the quick set')
-  t.is(pairsFor([], true), known)
+  t.is(pairsFor([], true), knownPairs)
   for (const arg of ['P99', 'a@1', 'a@1..', '1..2']) {
     try {
       pairsFor([arg], false)
@@ -37,7 +37,7 @@ test('pairs are named by their id, or as two versions from a registry', (t) => {
 
 /** A result row with the given patch size. */
 function row(id: string, patchBytes: number): Row {
-  const pair = known.find((entry) => entry.id === id)
+  const pair = knownPairs.find((entry) => entry.id === id)
   if (pair === undefined) throw new Error(id)
   const yard = { tar: 2e6, zstd: 8e5, zstdLevel: 19, dedupe: 8e5, xdelta: null }
   const others = { patchFrom: 331_974, bsdiff: 336_501 }
@@ -60,7 +60,7 @@ function row(id: string, patchBytes: number): Row {
 }
 
 const verdict = (rows: readonly Row[], id: string): boolean | null | undefined =>
-  judge(rows).find((entry) => entry.id === id)?.isMet
+  checkTargets(rows).find((entry) => entry.id === id)?.isMet
 
 test('a target is met, not met, or not measured', (t) => {
   t.is(bestOther(row('P5', 1))?.name, 'HDiffPatch')
@@ -90,9 +90,9 @@ test('a target is met, not met, or not measured', (t) => {
   t.is(verdict([entry], 'T13'), true)
   const other = { digest: 'd', key: 'other', node: 'v24' }
   t.is(verdict([{ ...entry, identities: [...entry.identities, other] }], 'T13'), false)
-  t.is(judge([]).length, 7)
+  t.is(checkTargets([]).length, 7)
   t.ok(
-    judge([]).every(({ isMet }) => isMet === null),
+    checkTargets([]).every(({ isMet }) => isMet === null),
     'no verdicts without results'
   )
 })
@@ -120,7 +120,7 @@ test('a table keeps its columns', (t) => {
 test('the nearest of equally long matches is chosen', (t) => {
   const [phrase, gap] = [noise(40, 3), noise(5_000, 4)]
   const source = concat([phrase, gap, phrase, gap, phrase])
-  const matches = new Matches(source, phrase, suffixArray(source))
+  const matches = new MatchFinder(source, phrase, suffixArray(source))
   for (const [wanted, at] of [
     [-7, 0],
     [4_000, 5_040],
@@ -134,7 +134,7 @@ test('the nearest match is maximal, and ops cover the target at any distance cos
   const text = fc.uint8Array({ minLength: 1, maxLength: 200, max: 3 })
   fc.assert(
     fc.property(text, text, fc.nat(220), (source, target, wanted) => {
-      const matches = new Matches(source, target, suffixArray(source))
+      const matches = new MatchFinder(source, target, suffixArray(source))
       for (const k of target.keys()) {
         const size = matches.size(k)
         const near = matches.nearest(k, wanted)
@@ -142,7 +142,7 @@ test('the nearest match is maximal, and ops cover the target at any distance cos
         if (isFarther || !isEqual(source, near, target.subarray(k, k + size))) return false
       }
       return [0, 0.5, 2].every((perBit) => {
-        const ops = parse(matches, 2, perBit)
+        const ops = alignTarget(matches, 2, perBit)
         const made = ops.reduce((sum, { copy, extra }) => sum + copy + extra, 0)
         return made === target.length && ops.every(({ copy, extra }) => copy + extra > 0)
       })

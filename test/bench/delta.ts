@@ -14,7 +14,7 @@ import {
 } from './delta/report.ts'
 import { measure, parseRow, type Row } from './delta/rows.ts'
 import { isInstalled } from './delta/run.ts'
-import { judge, without } from './delta/targets.ts'
+import { checkTargets, setMissingTools } from './delta/targets.ts'
 import { tools } from './delta/yardsticks.ts'
 import { readFlags } from '../tools/flags.ts'
 
@@ -65,7 +65,7 @@ async function bench(): Promise<void> {
   const saved = loadRows(file)
   const absent = tools.filter((name) => !isInstalled(name))
   if (absent.length > 0) print(`not installed, so not compared: ${absent.join(', ')}`)
-  without(absent)
+  setMissingTools(absent)
   print(`releases and baseline results are cached in ${cacheFolder}`)
   const rows: Row[] = []
   for (const pair of pairs) {
@@ -87,7 +87,7 @@ async function bench(): Promise<void> {
 }
 
 function report(rows: readonly Row[]): void {
-  const results = judge(rows)
+  const results = checkTargets(rows)
   const parts = [bytesTable(rows), ratioTable(rows)]
   if (rows.some(({ published }) => published !== null)) parts.push(wireTable(rows))
   parts.push(costTable(rows), speedTable(rows), overheadTable(rows), targetTable(results))

@@ -7,9 +7,9 @@
  * `--cell` filters rows by name; `operators` selects the collusion table and `history` the
  * historical-controls table. `--rows` saves finished rows so that a run can resume.
  */
-import { cells, everyJudge, playCell, type Cell, type Outcome } from './gate/cells.ts'
-import { days, playDay } from './gate/history.ts'
-import { playPlot, plots } from './gate/operators.ts'
+import { cells, allAnalyses, runGateScenario, type GateScenario, type Outcome } from './gate/cells.ts'
+import { days, runHistoryScenario } from './gate/history.ts'
+import { runCollusion, collusions } from './gate/operators.ts'
 import { Rows } from './gate/rows.ts'
 import { verdictMs } from './gate/speed.ts'
 import { readFlags } from '../tools/flags.ts'
@@ -38,14 +38,14 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`)
 const share = (count: number): string => `${Number(((100 * count) / runs).toFixed(1))}`
 
 /** Checks the targets for false halts and exposure. */
-function check({ id, nodes }: Cell, { halted, exposed }: Outcome): void {
+function check({ id, nodes }: GateScenario, { halted, exposed }: Outcome): void {
   const isGood = id.startsWith('good/')
   if (isGood && halted > runs / 100) missed.push(`${id}: ${share(halted)} % of them were halted`)
   const isPromised = id.endsWith('/5x at 1%') && nodes >= 3_000
   if (isPromised && exposed > 10) missed.push(`${id}: stopped at ${exposed} %`)
 }
 
-function formatRow(cell: Cell, outcomes: Readonly<Record<string, Outcome>>): string {
+function formatRow(cell: GateScenario, outcomes: Readonly<Record<string, Outcome>>): string {
   const isBad = cell.id.startsWith('bad/')
   const texts = cell.judges.map((name) => {
     const { halted, stalled, exposed } = outcomes[name] ?? { halted: 0, stalled: 0, exposed: 0 }
@@ -62,13 +62,13 @@ let table = ''
 for (const cell of chosen) {
   const [kind = ''] = cell.id.split('/')
   if (kind !== table) {
-    const names = kind === 'trouble' ? everyJudge.slice(0, 1) : everyJudge
+    const names = kind === 'trouble' ? allAnalyses.slice(0, 1) : allAnalyses
     print(`\n${headings[kind] ?? kind}\n| nodes | what | ${names.join(' | ')} |`)
     print(`| ---: | --- | ${names.map(() => '---: |').join(' ')}`)
     table = kind
   }
   const saved = rows.get(cell.id)
-  const outcomes = saved ?? playCell(cell, runs)
+  const outcomes = saved ?? runGateScenario(cell, runs)
   if (saved === undefined) await rows.add(cell.id, runs, outcomes)
   const ours = outcomes['upswell']
   if (ours !== undefined) check(cell, ours)
@@ -78,8 +78,8 @@ for (const cell of chosen) {
 if (values.cell === '' || values.cell === 'operators') {
   print('\ngood release, 1 % base failure rate, colluding operators report false failures:')
   print('halted % @ median exposed %, 20,000 nodes\n| operators | collude | |\n| --- | --- | ---: |')
-  for (const scenario of plots) {
-    const { halted, exposed } = playPlot(scenario, { runs: Math.min(runs, 400), base: 0.01 })
+  for (const scenario of collusions) {
+    const { halted, exposed } = runCollusion(scenario, { runs: Math.min(runs, 400), base: 0.01 })
     const size = scenario.first > 1 ? ', the first with half of all nodes' : ''
     const ended = halted === 0 ? '0' : `${Number((100 * halted).toFixed(1))}@${exposed}`
     print(`| ${scenario.operators}${size} | ${scenario.colluding} | ${ended} |`)
@@ -94,7 +94,7 @@ if (values.cell === '' || values.cell === 'history') {
   print(`| ---: | ${days.map(() => '---:').join(' | ')} |`)
   for (const nodes of [200, 500, 1_000, 3_000]) {
     const texts = days.map((day) => {
-      const both = playDay(day, nodes, Math.min(runs, 300))
+      const both = runHistoryScenario(day, nodes, Math.min(runs, 300))
       return both.map((part) => Number((100 * part).toFixed(1))).join(', ')
     })
     print(`| ${nodes} | ${texts.join(' | ')} |`)

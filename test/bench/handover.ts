@@ -7,11 +7,11 @@ import { Peer } from './handover/peer.ts'
 import { freePort, nginxReload, plainRestart } from './handover/rivals.ts'
 import {
   exclusive,
-  leftOver,
+  countResources,
   openRig,
   overlapped,
   storeChange,
-  takeBacks,
+  measureRollbacks,
   undisturbed,
   type Exclusive
 } from './handover/rounds.ts'
@@ -96,11 +96,11 @@ const passed = await inFolder(async (folder) => {
   const baseline = await undisturbed(rig, baselineMs, rate)
   rows.push(row('no hand-over', 0, baseline.samples))
   await overlapped(rig, 2, rate)
-  const before = leftOver(rig)
+  const before = countResources(rig)
   const over = await overlapped(rig, count - (count % 2), rate)
   rows.push(row('overlap, socket passed', over.rounds, over.samples))
-  const after = leftOver(rig)
-  const back = await takeBacks(rig, Math.min(20, count))
+  const after = countResources(rig)
+  const back = await measureRollbacks(rig, Math.min(20, count))
   print(
     `warm rollback, SIGKILL to next response: p50 ${quantile(back, 0.5).toFixed(1)} ms, p99 ` +
       `${quantile(back, 0.99).toFixed(1)} ms (${back.length} times)`

@@ -9,7 +9,7 @@ import { MIB } from '../../lib/base/units.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { daemonFlags } from '../../lib/host/launcher/run.ts'
 import { writeLargeTree } from './large/tree.ts'
-import type { Done, Job } from './large/worker.ts'
+import type { JobResult, Job } from './large/worker.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
@@ -38,15 +38,15 @@ const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
-function start(job: Job): { readonly child: ChildProcess; readonly done: Promise<Done> } {
+function start(job: Job): { readonly child: ChildProcess; readonly done: Promise<JobResult> } {
   const child = fork(fileURLToPath(new URL('./large/worker.js', import.meta.url)), [], {
     serialization: 'advanced',
     // Match the daemon's flags and environment.
     execArgv: [...daemonFlags],
     env: { MALLOC_ARENA_MAX: '2', ...process.env }
   })
-  const done = new Promise<Done>((resolve, reject) => {
-    child.once('message', (found: Done) => resolve(found))
+  const done = new Promise<JobResult>((resolve, reject) => {
+    child.once('message', (found: JobResult) => resolve(found))
     child.once('exit', (code) => reject(new Error(`${job.do} ended with ${code}`)))
   })
   child.send(job)
@@ -55,7 +55,7 @@ function start(job: Job): { readonly child: ChildProcess; readonly done: Promise
 
 const failures: string[] = []
 
-async function step(name: string, job: Job, bytesMax: number | null): Promise<Done> {
+async function step(name: string, job: Job, bytesMax: number | null): Promise<JobResult> {
   const done = await start(job).done
   const { seconds, cpuS, peakBytes, facts = {} } = done
   const mb = peakBytes / 1e6
@@ -105,7 +105,7 @@ async function bench(root: string): Promise<void> {
 async function runNodeSteps(
   root: string,
   port: number,
-  { first, second }: Readonly<Record<'first' | 'second', NonNullable<Done['artifact']>>>
+  { first, second }: Readonly<Record<'first' | 'second', NonNullable<JobResult['artifact']>>>
 ): Promise<void> {
   const store = join(root, 'node')
   const old = join(root, 'op-1')

@@ -1,12 +1,12 @@
 import { alloc, concat } from '../../lib/base/bytes.ts'
 import { shardBitsFor } from '../../lib/gossip/door/shards.ts'
 import { encodeHave, encodePush, encodeWant } from '../../lib/records/frames/evidence.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import { growGraph } from './scale/graph.ts'
-import { playModel, type Sizes } from './scale/model.ts'
+import { runGossipModel, type Sizes } from './scale/model.ts'
 import { growShards, splitting } from './scale/shards.ts'
 import { rowOf, type Row } from './scale/outcome.ts'
-import { playReal } from './scale/real.ts'
+import { runRealGossip } from './scale/real.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
@@ -59,9 +59,9 @@ function show(row: Row): void {
 
 /** Runs the model with sharded discovery, where half the nodes assume twice as many shards. */
 function sharded(nodes: number): Row {
-  const graph = growShards(nodes, new SimDice(seed), splitting(shardBitsFor(nodes, 0)))
-  const random = new SimDice(seed + 4)
-  const row = rowOf(playModel(graph, random, { spread: 'eager', sizes }), 'eager, in shards')
+  const graph = growShards(nodes, new SeededRandom(seed), splitting(shardBitsFor(nodes, 0)))
+  const random = new SeededRandom(seed + 4)
+  const row = rowOf(runGossipModel(graph, random, { spread: 'eager', sizes }), 'eager, in shards')
   if (row.reachedShare < 0.999) failures.push(`${nodes} nodes in shards: many never got it`)
   return row
 }
@@ -72,20 +72,20 @@ print(`${'nodes'.padStart(9)} ${'how'.padEnd(28)}   median     last  hops    rea
 for (const spread of ['eager', 'lazy'] as const) {
   const models: Row[] = []
   for (let nodes = 1_000; nodes <= maxNodes; nodes *= 10) {
-    const graph = growGraph(nodes, new SimDice(seed))
+    const graph = growGraph(nodes, new SeededRandom(seed))
     const model = rowOf(
-      playModel(graph, new SimDice(seed + 1), { spread, sizes }),
+      runGossipModel(graph, new SeededRandom(seed + 1), { spread, sizes }),
       `${spread}, model`
     )
     models.push(model)
     if (nodes <= maxRealNodes) {
-      const quiet = playReal(graph, new SimDice(seed), { item: null, spread, forMs: playMs })
+      const quiet = runRealGossip(graph, new SeededRandom(seed), { item: null, spread, forMs: playMs })
       const perMinute = (quiet.bytes / nodes / playMs) * 60_000
       if (spread === 'eager')
         print(`${nodes} nodes, idle: ${perMinute.toFixed(0)} B/min each`)
-      const random = new SimDice(seed + 2)
+      const random = new SeededRandom(seed + 2)
       const real = rowOf(
-        playReal(graph, random, { item, spread, forMs: playMs }),
+        runRealGossip(graph, random, { item, spread, forMs: playMs }),
         `${spread}, real code`
       )
       show(real)
@@ -97,8 +97,8 @@ for (const spread of ['eager', 'lazy'] as const) {
     show(model)
     if (spread === 'eager') {
       const weather = { deadShare: 0.2, lostShare: 0.02 }
-      const random = new SimDice(seed + 3)
-      show(rowOf(playModel(graph, random, { spread, sizes, weather }), 'eager, 20 % dead, 2 % lost'))
+      const random = new SeededRandom(seed + 3)
+      show(rowOf(runGossipModel(graph, random, { spread, sizes, weather }), 'eager, 20 % dead, 2 % lost'))
       if (nodes >= maxRealNodes) show(sharded(nodes))
     }
   }

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { isInstalled, run } from './delta/run.ts'
 import { table } from './delta/report.ts'
 import type { Outcome, Setting } from './spread/contest.ts'
-import { makeNet, whyNoNet } from './spread/net.ts'
+import { makeNet, checkNamespaceSupport } from './spread/net.ts'
 import { runAria2, runHttp } from './spread/others.ts'
-import { runOurs } from './spread/ours.ts'
+import { runUpswell } from './spread/ours.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
@@ -52,12 +52,12 @@ const methods: Readonly<Record<string, Method>> = {
   upswell: async (setting) => {
     const tree = join(setting.scratch, 'tree')
     await makeFile(tree, setting.bytes)
-    return await runOurs(setting, tree)
+    return await runUpswell(setting, tree)
   },
   swarm: async (setting) => {
     const tree = join(setting.scratch, 'tree')
     await makeFile(tree, setting.bytes)
-    return await runOurs(setting, tree, 'off')
+    return await runUpswell(setting, tree, 'off')
   },
   http: async (setting) => {
     const wholeS = setting.receivers * uplinkS(setting.bytes, setting.uplinkMbit)
@@ -73,7 +73,7 @@ const methods: Readonly<Record<string, Method>> = {
 
 async function bench(): Promise<void> {
   const { values } = readFlags({ options })
-  const reason = await whyNoNet()
+  const reason = await checkNamespaceSupport()
   if (reason !== null) {
     print(`skipped: ${reason}`)
     return

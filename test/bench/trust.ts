@@ -1,11 +1,11 @@
 import sodium from 'sodium-native'
 import { assert } from '../../lib/base/assert.ts'
-import { Parked } from '../../lib/authority/parked.ts'
-import { Round } from '../../lib/authority/round.ts'
-import { Wants } from '../../lib/authority/wants.ts'
+import { DeferredStatements } from '../../lib/authority/parked.ts'
+import { IntakeBatch } from '../../lib/authority/round.ts'
+import { StatementRequests } from '../../lib/authority/wants.ts'
 import { decodeStatement, type Statement } from '../../lib/records/authority/statement.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { foundNetwork, makeRelease, signRelease, testNowMs, wire } from '../tools/people.ts'
 
@@ -52,33 +52,33 @@ function makeCases(): readonly Case[] {
   })
 }
 
-function initialTrustState(): Believed {
-  const verdict = admit(believeNothing(network.id), network.first, testNowMs)
+function initialTrustState(): TrustState {
+  const verdict = admit(emptyTrustState(network.id), network.first, testNowMs)
   assert(verdict.tag === 'admitted', 'the first trust is admitted')
-  return verdict.believed
+  return verdict.trustState
 }
 
-function admitBatched(before: Believed, cases: readonly Case[]): Believed {
+function admitBatched(before: TrustState, cases: readonly Case[]): TrustState {
   let believed = before
   for (let at = 0; at < cases.length; at += roundMax) {
-    const parts = { inUse: [], parked: new Parked(), wants: new Wants(), nowMs: testNowMs }
-    const round = new Round({ start: believed, ...parts })
+    const parts = { inUse: [], parked: new DeferredStatements(), wants: new StatementRequests(), nowMs: testNowMs }
+    const round = new IntakeBatch({ start: believed, ...parts })
     for (const { bytes } of cases.slice(at, at + roundMax)) {
       const { tag } = round.take({ bytes, from: 'bench' })
       assert(tag === 'admitted', 'every release has a quorum')
     }
-    believed = round.believed()
+    believed = round.finish()
   }
   return believed
 }
 
 /** Admits statements one by one, creating a new trust state each time. */
-function admitSingly(before: Believed, cases: readonly Case[]): Believed {
+function admitSingly(before: TrustState, cases: readonly Case[]): TrustState {
   let believed = before
   for (const { bytes } of cases) {
     const verdict = admit(believed, decodeStatement(bytes), testNowMs)
     assert(verdict.tag === 'admitted', 'every release has a quorum')
-    believed = verdict.believed
+    believed = verdict.trustState
   }
   return believed
 }

@@ -3,19 +3,19 @@
 import test from 'brittle'
 import { alloc, equal, toText } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
-import { demandRole, runBeacon } from '../../lib/cli/publish/online/beacon.ts'
+import { requireBeaconRole, runBeacon } from '../../lib/cli/publish/online/beacon.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import { readActed } from '../../lib/publish/acts/acted.ts'
-import { compareBuild, refuseUntrue } from '../../lib/publish/acts/attest.ts'
+import { readEvidenceJournal } from '../../lib/publish/acts/acted.ts'
+import { compareBuild, checkAttestIntent } from '../../lib/publish/acts/attest.ts'
 import { checkBrakeTime, parseReason } from '../../lib/publish/acts/brake.ts'
 import { highestSeq, signAttest, signBeacon, signBrake } from '../../lib/publish/acts/sign.ts'
-import { draftControl, inForce } from '../../lib/publish/drafts/control.ts'
-import { heldRelease } from '../../lib/publish/drafts/propose.ts'
+import { draftControl, activeBlockers } from '../../lib/publish/drafts/control.ts'
+import { requireRelease } from '../../lib/publish/drafts/propose.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { SimClock } from '../../lib/sim/clock.ts'
 import { sign } from '../../lib/trust/keys.ts'
 import { verifyEvidence } from '../../lib/trust/sign.ts'
-import { believing, brake as brakeOf } from '../tools/acts.ts'
+import { trustStateWith, brake as brakeOf } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {
   foundNetwork,
@@ -31,18 +31,18 @@ import {
   testNowMs
 } from '../tools/people.ts'
 import { testPolicy } from '../tools/policy.ts'
-import { codeOf, deskIn, keyed } from './desks.ts'
+import { codeOf, memoryContext, testSigningKey } from './desks.ts'
 
-const at = (nowMs: number) => ({ key: keyed(1), nowMs })
+const at = (nowMs: number) => ({ key: testSigningKey(1), nowMs })
 const beaconRole = { beacon: { members: [5] }, build: { members: [6, 7], threshold: 1 } }
 
 function setUp() {
   const network = foundNetwork({ roles: beaconRole })
   const r1 = signRelease(network.id, makeRelease(network.id))
   const r2 = signRelease(network.id, makeRelease(network.id, { seq: 2 }))
-  const believed = believing(network, r1, r2)
-  const [first, second] = [r1, r2].map((statement) => heldRelease(believed, idOfStatement(statement)))
-  return { network, believed, first: first!, second: second! }
+  const believed = trustStateWith(network, r1, r2)
+  const [first, second] = [r1, r2].map((statement) => requireRelease(believed, idOfStatement(statement)))
+  return { network, trustState: believed, first: first!, second: second! }
 }
 
 test('brake reasons are parsed, and invalid reasons and durations are rejected', async (t) => {
@@ -59,104 +59,104 @@ test('brake reasons are parsed, and invalid reasons and durations are rejected',
 })
 
 test('a key has one live brake per release, three per epoch, across restarts (S104)', async (t) => {
-  const { believed, first, second } = setUp()
+  const { trustState, first, second } = setUp()
   const disk = new MemoryDisk()
-  const context = deskIn(disk)
+  const context = memoryContext(disk)
   const wish = { reason: 'other', note: 'wait', forMs: HOUR } as const
-  const signed = [await signBrake(context, believed, { release: first, wish }, at(testNowMs))]
+  const signed = [await signBrake(context, trustState, { release: first, wish }, at(testNowMs))]
   t.ok(verifyEvidence(signed[0]!))
-  const again = () => signBrake(context, believed, { release: first, wish }, at(testNowMs + MINUTE))
+  const again = () => signBrake(context, trustState, { release: first, wish }, at(testNowMs + MINUTE))
   t.is(await codeOf(again), 'CONTROL_OUT_OF_BOUNDS', 'while the first is live')
-  signed.push(await signBrake(context, believed, { release: second, wish }, at(testNowMs + MINUTE)))
-  const restarted = deskIn(disk.fork())
+  signed.push(await signBrake(context, trustState, { release: second, wish }, at(testNowMs + MINUTE)))
+  const restarted = memoryContext(disk.fork())
   const later = at(testNowMs + 2 * HOUR)
-  signed.push(await signBrake(restarted, believed, { release: first, wish }, later))
+  signed.push(await signBrake(restarted, trustState, { release: first, wish }, later))
   t.alike(
     signed.map(({ seq }) => seq),
     [1, 2, 3],
     'sequence numbers increase'
   )
   const fourth = at(testNowMs + 9 * HOUR)
-  const more = () => signBrake(restarted, believed, { release: second, wish }, fourth)
+  const more = () => signBrake(restarted, trustState, { release: second, wish }, fourth)
   t.is(await codeOf(more), 'CONTROL_OUT_OF_BOUNDS', 'a fourth in the epoch')
-  t.is((await readActed(restarted, 'p1')).length, 3)
-  const other = { key: keyed(2), nowMs: fourth.nowMs }
-  t.is((await signBrake(restarted, believed, { release: second, wish }, other)).seq, 1)
+  t.is((await readEvidenceJournal(restarted, 'p1')).length, 3)
+  const other = { key: testSigningKey(2), nowMs: fourth.nowMs }
+  t.is((await signBrake(restarted, trustState, { release: second, wish }, other)).seq, 1)
 
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   t.is(pool.offer(signed[0]!.wire, testNowMs).answer, 'accepted', 'nodes accept the brake')
   t.is(pool.brakes(hexOf(first.id), testNowMs).live[0]?.note, 'wait')
   t.alike(pool.brakes(hexOf(first.id), testNowMs + HOUR).live, [], 'it expires')
 })
 
 test('a brake is journaled before it is signed', async (t) => {
-  const { believed, first } = setUp()
+  const { trustState, first } = setUp()
   const disk = new MemoryDisk()
-  const context = deskIn(disk)
+  const context = memoryContext(disk)
   const wish = { reason: 'other', note: 'wait', forMs: HOUR } as const
   let journaled = false
   const key = {
-    ...keyed(1),
+    ...testSigningKey(1),
     sign: async (bytes: Uint8Array) => {
       journaled = disk.journal.some((line) => line === 'append /home/keys/p1.acts')
       return sign(bytes, person(1))
     }
   }
-  await signBrake(context, believed, { release: first, wish }, { key, nowMs: testNowMs })
+  await signBrake(context, trustState, { release: first, wish }, { key, nowMs: testNowMs })
   t.ok(journaled)
   await disk.append('/home/keys/p1.acts', new Uint8Array([0x62, 0x72]))
-  t.is((await readActed(context, 'p1')).length, 1, 'a truncated last line is ignored')
+  t.is((await readEvidenceJournal(context, 'p1')).length, 1, 'a truncated last line is ignored')
   await disk.append('/home/keys/p1.acts', new Uint8Array([0x62, 0x0a]))
-  t.is(await codeOf(() => readActed(context, 'p1')), 'JOURNAL_DAMAGED')
+  t.is(await codeOf(() => readEvidenceJournal(context, 'p1')), 'JOURNAL_DAMAGED')
 })
 
 test('a builder attests a matching tree, and a different one only as a dispute', async (t) => {
-  const { believed, first, network } = setUp()
-  const context = deskIn(new MemoryDisk())
+  const { trustState, first, network } = setUp()
+  const context = memoryContext(new MemoryDisk())
   const artifact = makeArtifact()
   const equals = { index: 0, artifact, treeDigest: artifact.treeDigest, isEqual: true }
   const other = { ...equals, treeDigest: idOf(77), isEqual: false }
-  refuseUntrue(equals, { folder: 'x', dispute: false })
-  refuseUntrue(other, { folder: 'x', dispute: true })
-  t.is(await codeOf(() => refuseUntrue(other, { folder: 'x', dispute: false })), 'BUILD_MISMATCH')
-  t.is(await codeOf(() => refuseUntrue(equals, { folder: 'x', dispute: true })), 'USAGE')
+  checkAttestIntent(equals, { folder: 'x', dispute: false })
+  checkAttestIntent(other, { folder: 'x', dispute: true })
+  t.is(await codeOf(() => checkAttestIntent(other, { folder: 'x', dispute: false })), 'BUILD_MISMATCH')
+  t.is(await codeOf(() => checkAttestIntent(equals, { folder: 'x', dispute: true })), 'USAGE')
   const windows = { folder: '/b', platform: 'win32-x64', here: 'linux-x64' }
   t.is(await codeOf(() => compareBuild(context, first, windows)), 'USAGE', 'no such artifact')
 
-  const signer = { key: keyed(6), nowMs: testNowMs }
+  const signer = { key: testSigningKey(6), nowMs: testNowMs }
   const yes = await signAttest(context, network.id, { release: first, compared: equals }, signer)
   const no = await signAttest(context, network.id, { release: first, compared: other }, signer)
   t.alike([yes.seq, no.seq], [1, 2], 'sequence numbers increase')
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   t.is(pool.offer(yes.wire, testNowMs).answer, 'accepted')
   const hex = hexOf(first.id)
   t.alike(pool.attestations(hex, 0, testNowMs).organisations, ['org-6'])
-  const stranger = { key: keyed(9), nowMs: testNowMs }
+  const stranger = { key: testSigningKey(9), nowMs: testNowMs }
   const untrusted = await signAttest(context, network.id, { release: first, compared: equals }, stranger)
   t.is(pool.offer(untrusted.wire, testNowMs).answer, 'ignored', 'a key the trust does not name (S56)')
 })
 
 test('a beacon publishes every ten minutes with 10% jitter until stopped', async (t) => {
-  const { believed, network } = setUp()
+  const { trustState, network } = setUp()
   const clock = new SimClock(testNowMs)
   const disk = new MemoryDisk()
   const draws = [0, 1, 0.5]
   const context = {
-    ...deskIn(disk, clock),
-    dice: { next: () => draws.shift() ?? 0.5, fill: <T>(bytes: T) => bytes }
+    ...memoryContext(disk, clock),
+    random: { next: () => draws.shift() ?? 0.5, fill: <T>(bytes: T) => bytes }
   }
   const signed: { readonly evidence: Evidence; readonly atMs: number }[] = []
   const stop = new AbortController()
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   const running = runBeacon(
     context,
     {
-      believed: () => believed,
+      trustState: () => trustState,
       kept: () => pool.kept(),
       say: async ({ wire }) => pool.offer(wire, clock.wallMs()),
       told: (evidence) => signed.push({ evidence, atMs: clock.wallMs() })
     },
-    { key: keyed(5), everyMs: 10 * MINUTE, signal: stop.signal }
+    { key: testSigningKey(5), everyMs: 10 * MINUTE, signal: stop.signal }
   )
   await advanceTo(clock, testNowMs + 35 * MINUTE)
   stop.abort('SIGINT')
@@ -182,50 +182,50 @@ test('a beacon publishes every ten minutes with 10% jitter until stopped', async
 })
 
 test('beacon numbers are persisted before signing and exceed those peers hold (S38)', async (t) => {
-  const { believed } = setUp()
+  const { trustState } = setUp()
   const disk = new MemoryDisk()
-  const context = deskIn(disk)
-  const signer = { key: keyed(5), nowMs: testNowMs }
-  const first = await signBeacon(context, believed, 0, signer)
-  const restarted = deskIn(disk.fork())
-  t.is((await signBeacon(restarted, believed, 0, signer)).seq, first.seq + 1)
-  const moved = deskIn(new MemoryDisk())
+  const context = memoryContext(disk)
+  const signer = { key: testSigningKey(5), nowMs: testNowMs }
+  const first = await signBeacon(context, trustState, 0, signer)
+  const restarted = memoryContext(disk.fork())
+  t.is((await signBeacon(restarted, trustState, 0, signer)).seq, first.seq + 1)
+  const moved = memoryContext(new MemoryDisk())
   const peerSeq = highestSeq([first], signer.key.key)
-  t.is((await signBeacon(moved, believed, peerSeq + 40, signer)).seq, 42, 'on a new machine')
+  t.is((await signBeacon(moved, trustState, peerSeq + 40, signer)).seq, 42, 'on a new machine')
   t.is(highestSeq([first], keyOf(1)), 0, 'other keys are ignored')
   disk.beforeWrite = () => {
     throw new Error('the plug is pulled')
   }
   let didSign = false
   const key = { ...signer.key, sign: async () => ((didSign = true), alloc(64)) }
-  await t.exception(async () => await signBeacon(context, believed, 0, { ...signer, key }))
+  await t.exception(async () => await signBeacon(context, trustState, 0, { ...signer, key }))
   t.absent(didSign, 'nothing is signed if the write fails')
 })
 
 test('a beacon stops if the latest trust does not list its key (S48)', async (t) => {
-  const { believed } = setUp()
-  t.is(await codeOf(() => demandRole(believed, keyed(5))), null)
-  t.is(await codeOf(() => demandRole(believed, keyed(1))), 'BAD_KEY')
-  const without = believing(foundNetwork())
+  const { trustState } = setUp()
+  t.is(await codeOf(() => requireBeaconRole(trustState, testSigningKey(5))), null)
+  t.is(await codeOf(() => requireBeaconRole(trustState, testSigningKey(1))), 'BAD_KEY')
+  const without = trustStateWith(foundNetwork())
   const stop = new AbortController()
-  const ports = { believed: () => without, kept: () => [], say: identity, told: identity }
-  const options = { key: keyed(5), everyMs: MINUTE, signal: stop.signal }
-  t.is(await codeOf(() => runBeacon(deskIn(new MemoryDisk()), ports, options)), 'BAD_KEY')
+  const ports = { trustState: () => without, kept: () => [], say: identity, told: identity }
+  const options = { key: testSigningKey(5), everyMs: MINUTE, signal: stop.signal }
+  t.is(await codeOf(() => runBeacon(memoryContext(new MemoryDisk()), ports, options)), 'BAD_KEY')
 })
 
 test('a resume lifts both quorum pauses and single-key brakes', async (t) => {
-  const { network, believed, first } = setUp()
+  const { network, trustState, first } = setUp()
   const pause = signControl(network.id, makeControl(network.id, first.id, { reason: 'looking' }))
-  const paused = believing(
+  const paused = trustStateWith(
     network,
-    ...[...believed.held.values()].map(({ any }) => any.known.statement).filter(isNotFirst),
+    ...[...trustState.held.values()].map(({ parsed }) => parsed.known.statement).filter(isNotFirst),
     pause
   )
   const pool = new Pool(paused)
   const brake = brakeOf({ network: network.id, release: first.id, by: 2, atMs: testNowMs })
   t.is(pool.offer(brake.wire, testNowMs).answer, 'accepted')
   const brakes = pool.brakes(hexOf(first.id), testNowMs).live
-  const known = inForce(paused, first.id, { brakes, disputes: [] })
+  const known = activeBlockers(paused, first.id, { brakes, disputes: [] })
   t.alike(
     known.map(({ what, by, reason }) => ({ what, by, reason })),
     [
@@ -255,14 +255,14 @@ test('a resume lifts both quorum pauses and single-key brakes', async (t) => {
       lifts
     })
   )
-  const resumed = believing(
+  const resumed = trustStateWith(
     network,
-    ...[...paused.held.values()].map(({ any }) => any.known.statement).filter(isNotFirst),
+    ...[...paused.held.values()].map(({ parsed }) => parsed.known.statement).filter(isNotFirst),
     done
   )
-  pool.setContext({ believed: resumed })
+  pool.setContext({ trustState: resumed })
   t.alike(pool.brakes(hexOf(first.id), testNowMs).live, [], 'the brake ends with the resume')
-  t.alike(inForce(resumed, first.id, { brakes: [], disputes: [] }), [])
+  t.alike(activeBlockers(resumed, first.id, { brakes: [], disputes: [] }), [])
   const next = draftControl(resumed, first, { ...options, inForce: [], lifts: [] })
   t.ok(next.body.tag === 'control' && next.body.control.resume === 2, 'the number increases (S65)')
 })
@@ -276,8 +276,8 @@ test('a widen stays within the signed plan (S66)', async (t) => {
   const small = { ...policy, plan: { ...policy.plan, small: true, members: 9, stages: [stage] } }
   const drafted = (plan: typeof policy, to: number) => {
     const statement = signRelease(network.id, makeRelease(network.id, { policy: plan }))
-    const believed = believing(network, statement)
-    return draftControl(believed, heldRelease(believed, idOfStatement(statement)), {
+    const believed = trustStateWith(network, statement)
+    return draftControl(believed, requireRelease(believed, idOfStatement(statement)), {
       action: 'widen',
       reason: '',
       floor: { tag: 'none' },

@@ -2,27 +2,27 @@
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { MINUTE } from '../../lib/base/units.ts'
-import type { Station } from '../../lib/cli/publish/online/station.ts'
+import type { PublisherPeer } from '../../lib/cli/publish/online/station.ts'
 import { waitForPeers } from '../../lib/cli/publish/online/spread.ts'
-import type { Context } from '../../lib/cli/frame/program.ts'
+import type { CommandContext } from '../../lib/cli/frame/program.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
-import { deskIn } from './desks.ts'
+import { memoryContext } from './desks.ts'
 
 /** Waits for peers with these clock skews. Returns the peer count or the error text. */
 async function publishWithSkews(skewsMs: readonly number[]): Promise<number | string> {
-  const desk = deskIn(new MemoryDisk())
+  const desk = memoryContext(new MemoryDisk())
   const wire = {
     peers: () => skewsMs.map((skewMs) => ({ ready: true, skewMs })),
     settled: () => true,
     walk: () => undefined
   }
   // Only these members are used.
-  const station = { wire } as unknown as Station
+  const station = { wire } as unknown as PublisherPeer
   const signal = new AbortController().signal
   const context = { out: { progress: () => undefined }, timeoutMs: null, signal }
   const since = { what: 'brake x', reach: 1, sinceSteadyMs: desk.clock.steadyMs() }
   try {
-    return await waitForPeers(context as unknown as Context, desk, station, since)
+    return await waitForPeers(context as unknown as CommandContext, desk, station, since)
   } catch (error) {
     if (!isOtaError(error)) throw error
     return `${error.code}: ${error.message}; ${error.hint}`

@@ -1,16 +1,16 @@
 // Tests signing on an offline machine that has only a request file and a build.
 import test from 'brittle'
 import { copyFileSync, cpSync, mkdirSync, readdirSync } from 'node:fs'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 test('a signer behind an air gap reviews, rebuilds and signs with the request alone', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const labels = ['a', 'b', 'gap']
-  await signers.found(labels, '--root', '2', '--release', '2', '--draw', 'file:gap.card')
-  signers.layBuild('build', '1.0.0')
+  await signers.createNetwork(labels, '--root', '2', '--release', '2', '--draw', 'file:gap.card')
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1', '--draw', 'gap')
 
   // A second machine with the same key and no network state.
@@ -65,9 +65,9 @@ test('a signer behind an air gap reviews, rebuilds and signs with the request al
 })
 
 test('--key is required with several keys and no trust', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'], '--open')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'], '--open')
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1')
   const offline = signers.person('far')
   for (const label of ['x', 'y']) {

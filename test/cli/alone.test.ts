@@ -1,14 +1,14 @@
 // Tests the commands that need only one key (brake, attest, revoke), offline.
 import test from 'brittle'
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
-import { Inside, InsideDesk, stretchLess } from './inside.ts'
-import { errorOf, hintOf, type Ended } from './signers.ts'
+import { InProcessCli, InProcessSigners, useFastKeyDerivation } from './inside.ts'
+import { errorOf, hintOf, type PublishCliResult } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const yesJson = ['-y', '--json'] as const
 
-function last({ lines }: Ended) {
+function last({ lines }: PublishCliResult) {
   return lines.at(-1)
 }
 
@@ -16,17 +16,17 @@ function last({ lines }: Ended) {
 async function setUpRelease(
   folder: string,
   ...flags: readonly string[]
-): Promise<{ desk: InsideDesk; release: string }> {
-  const desk = new InsideDesk(folder)
-  await desk.found(['a'], ...flags)
-  desk.layBuild('build', '1.0.0')
+): Promise<{ desk: InProcessSigners; release: string }> {
+  const desk = new InProcessSigners(folder)
+  await desk.createNetwork(['a'], ...flags)
+  desk.writeBuild('build', '1.0.0')
   const release = await desk.propose('a', 'r1')
   await commit(desk, 'r1')
   return { desk, release }
 }
 
 /** Signed and committed by `a`. */
-async function commit(desk: InsideDesk, name: string): Promise<void> {
+async function commit(desk: InProcessSigners, name: string): Promise<void> {
   const answers = await desk.sign(name, 'a')
   await desk.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
 }
@@ -113,7 +113,7 @@ test('a key without the role, a wrong pass phrase and a draft are refused', asyn
   const early = await desk.run('a', 'brake', draft.slice(0, 8), ...brakeFlags)
   t.is(errorOf(early), `no release "${draft.slice(0, 8)}" is known`, 'a draft cannot be braked')
 
-  const thief = new Inside(desk.person('a').home, 'pass phrase of z')
+  const thief = new InProcessCli(desk.person('a').home, 'pass phrase of z')
   const wrong = await thief.run('brake', short, '--key', 'a', ...brakeFlags)
   t.is(wrong.exit, 30, 'another pass phrase of the same length')
   t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
@@ -139,8 +139,8 @@ test('a builder attests a matching tree and disputes a different one', async (t)
   const attest = (build: string, ...flags: readonly string[]) =>
     desk.run('a', 'attest', short, '--alone', '--build', build, ...flags, ...yesJson)
 
-  desk.layBuild('mine', '1.0.0')
-  desk.layBuild('other', '1.0.0')
+  desk.writeBuild('mine', '1.0.0')
+  desk.writeBuild('other', '1.0.0')
   writeFileSync(desk.file('other/main.js'), 'process.exit(1)\n')
   const differs = await attest('file:other')
   t.is(differs.exit, 15)
@@ -181,8 +181,8 @@ test('a builder attests a matching tree and disputes a different one', async (t)
 })
 
 test('an invite can be revoked entirely or by slot', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  await desk.found(['a'])
+  const desk = new InProcessSigners(await t.tmp())
+  await desk.createNetwork(['a'])
   await desk.must('a', 'invite', '--slots', '3', '-o', 'file:demo.invite')
   const revoke = (...args: readonly string[]) => desk.run('a', 'revoke', ...args, ...yesJson)
   for (const [args, message] of [

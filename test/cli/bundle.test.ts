@@ -3,48 +3,48 @@ import test from 'brittle'
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { disk } from '../artifact/trees.ts'
-import { hasGit, jail, layRepository, recipe } from '../host/sources.ts'
-import { stretchLess } from './inside.ts'
-import { Machine, World } from './machines.ts'
-import { node } from './operator.ts'
+import { hasGit, jail, createRepository, recipe } from '../host/sources.ts'
+import { useFastKeyDerivation } from './inside.ts'
+import { OfflineNode, OfflinePublisher } from './machines.ts'
+import { runNodeCli } from './operator.ts'
 import { errorOf } from './signers.ts'
 import { repoRoot } from '../tools/paths.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 test('an offline node installs from a bundle', { timeout: 400_000 }, async (t) => {
-  const world = await World.found(await t.tmp())
+  const world = await OfflinePublisher.create(await t.tmp())
   const release = await world.release('1.0.0')
-  const { desk } = world
-  const file = desk.file('r1.bundle')
-  const exported = await desk.run('a', 'export', '-o', file)
+  const { signers } = world
+  const file = signers.file('r1.bundle')
+  const exported = await signers.run('a', 'export', '-o', file)
   t.is(exported.exit, 0, errorOf(exported))
-  t.ok(exported.stdout.includes(`join    ${world.told}`), 'it prints the newest join string')
+  t.ok(exported.stdout.includes(`join    ${world.joinString}`), 'it prints the newest join string')
 
   // Import before the launcher starts.
-  const first = await Machine.lay(t, world.told)
-  const imported = await first.say('import', file)
+  const first = await OfflineNode.create(t, world.joinString)
+  const imported = await first.command('import', file)
   t.is(imported.exit, 0, imported.stderr)
   t.alike(imported.final?.data['releases'], [release])
   first.run(t)
   await first.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
 
   // Import into a running node that has no releases.
-  const second = await Machine.lay(t, world.told)
+  const second = await OfflineNode.create(t, world.joinString)
   second.run(t)
   await second.until(() => true)
-  const liveImport = await second.say('import', file)
+  const liveImport = await second.command('import', file)
   t.is(liveImport.exit, 0, liveImport.stderr)
   await second.until(({ running }) => running?.label === '1.0.0')
 
   // A node can export the release it installed.
-  const copy = desk.file('again.bundle')
-  const again = await second.say('export', release, '-o', copy)
+  const copy = signers.file('again.bundle')
+  const again = await second.command('export', release, '-o', copy)
   t.is(again.exit, 0, again.stderr)
-  t.is(again.final?.data['join'], world.told)
-  const third = await Machine.lay(t, world.told)
-  t.is((await third.say('import', copy)).exit, 0)
-  const twice = await third.say('import', copy)
+  t.is(again.final?.data['join'], world.joinString)
+  const third = await OfflineNode.create(t, world.joinString)
+  t.is((await third.command('import', copy)).exit, 0)
+  const twice = await third.command('import', copy)
   t.alike(
     twice.final?.data['cores'],
     { new: 0, known: 2, left: 0 },
@@ -53,35 +53,35 @@ test('an offline node installs from a bundle', { timeout: 400_000 }, async (t) =
 })
 
 test('a node that reaches only a mirror installs from it', { timeout: 400_000 }, async (t) => {
-  const world = await World.found(await t.tmp())
+  const world = await OfflinePublisher.create(await t.tmp())
   const release = await world.release('1.0.0')
-  const { desk } = world
-  const folder = desk.file('mirror')
-  const made = await desk.must('a', 'export', '--mirror', folder)
+  const { signers } = world
+  const folder = signers.file('mirror')
+  const made = await signers.must('a', 'export', '--mirror', folder)
   t.alike(made['releases'], [release])
-  const machine = await Machine.lay(t, world.told, { mirrors: [folder] })
+  const machine = await OfflineNode.create(t, world.joinString, { mirrors: [folder] })
   machine.run(t)
   await machine.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
 
   // The node exports a mirror of its own through the daemon.
-  const own = desk.file('own')
-  const mirrored = await machine.say('export', '--mirror', own)
+  const own = signers.file('own')
+  const mirrored = await machine.command('export', '--mirror', own)
   t.is(mirrored.exit, 0, mirrored.stderr)
   t.alike(mirrored.final?.data['releases'], [release])
-  const downstream = await Machine.lay(t, world.told, { mirrors: [own] })
+  const downstream = await OfflineNode.create(t, world.joinString, { mirrors: [own] })
   downstream.run(t)
   await downstream.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
-  const two = await machine.say('export', '-o', desk.file('x'), '--mirror', own)
+  const two = await machine.command('export', '-o', signers.file('x'), '--mirror', own)
   t.is(two.exit, 2)
 
   // An imported upgrade still waits for its turn in the rollout.
   const next = await world.release('2.0.0')
-  const file = desk.file('r2.bundle')
-  await desk.must('a', 'export', next, '-o', file)
-  const imported = await machine.say('import', file)
+  const file = signers.file('r2.bundle')
+  await signers.must('a', 'export', next, '-o', file)
+  const imported = await machine.command('import', file)
   t.is(imported.exit, 0, imported.stderr)
   for (;;) {
-    const { final } = await machine.say('why', next)
+    const { final } = await machine.command('why', next)
     const all = final?.data['conditions'] as readonly { id: string; ok: boolean | null }[]
     if (all.find(({ id }) => id === 'ready')?.ok !== true) continue
     t.is(final?.data['first'], 'place', 'the tree is downloaded and the plan still applies')
@@ -90,20 +90,20 @@ test('a node that reaches only a mirror installs from it', { timeout: 400_000 },
 })
 
 test('corrupt bundles and bundles from another network are rejected', async (t) => {
-  const world = await World.found(await t.tmp())
-  const { desk } = world
+  const world = await OfflinePublisher.create(await t.tmp())
+  const { signers } = world
   const release = await world.release('1.0.0')
-  const file = desk.file('r1.bundle')
-  await desk.must('a', 'export', '-o', file)
+  const file = signers.file('r1.bundle')
+  await signers.must('a', 'export', '-o', file)
   const original = readFileSync(file)
   const corrupt = (name: string, bytes: Uint8Array): string => {
-    writeFileSync(desk.file(name), bytes)
-    return desk.file(name)
+    writeFileSync(signers.file(name), bytes)
+    return signers.file(name)
   }
-  const machine = await Machine.lay(t, world.told)
+  const machine = await OfflineNode.create(t, world.joinString)
   const codeOf = async (path: string): Promise<unknown> =>
-    (await machine.say('import', path)).final?.code
-  t.is(await codeOf(desk.file('none')), 'USAGE')
+    (await machine.command('import', path)).final?.code
+  t.is(await codeOf(signers.file('none')), 'USAGE')
   t.is(await codeOf(corrupt('short', original.subarray(0, original.length - 40))), 'INCOMPLETE')
   t.is(await codeOf(corrupt('long', Buffer.concat([original, Buffer.alloc(9)]))), 'LENGTH_EXCEEDED')
   const flipped = Buffer.from(original)
@@ -112,64 +112,64 @@ test('corrupt bundles and bundles from another network are rejected', async (t) 
   t.is(await codeOf(corrupt('text', Buffer.from('a letter to somebody'))), 'NOT_CANONICAL')
 
   // A valid bundle from another network.
-  const other = await World.found(await t.tmp())
+  const other = await OfflinePublisher.create(await t.tmp())
   await other.release('1.0.0')
-  const otherNetwork = other.desk.file('strange.bundle')
-  await other.desk.must('a', 'export', '-o', otherNetwork)
-  const wrong = await machine.say('import', otherNetwork)
+  const otherNetwork = other.signers.file('strange.bundle')
+  await other.signers.must('a', 'export', '-o', otherNetwork)
+  const wrong = await machine.command('import', otherNetwork)
   t.alike([wrong.exit, wrong.final?.code], [11, 'WRONG_NETWORK'])
   t.ok(wrong.final?.message?.includes('belongs to network'), wrong.final?.message)
 
   // Rejected imports leave nothing behind, and a valid one still works.
   const stored = await disk.list(join(machine.home, 'trusted'))
   t.alike(stored, [], 'no statement was stored')
-  const dry = await machine.say('import', file, '--dry-run')
+  const dry = await machine.command('import', file, '--dry-run')
   t.alike([dry.exit, dry.final?.data['cores']], [0, 2])
-  const imported = await machine.say('import', file)
+  const imported = await machine.command('import', file)
   t.alike([imported.exit, imported.final?.data['releases']], [0, [release]])
-  const bare = await Machine.lay(t, world.told)
+  const bare = await OfflineNode.create(t, world.joinString)
   writeFileSync(join(bare.home, 'ota-node.toml'), '')
-  t.is((await bare.say('import', file)).final?.code, 'CONFIG_INVALID', 'no network is named')
+  t.is((await bare.command('import', file)).final?.code, 'CONFIG_INVALID', 'no network is named')
 })
 
 test('export needs exactly one destination and a known release', async (t) => {
-  const world = await World.found(await t.tmp())
-  const { desk } = world
+  const world = await OfflinePublisher.create(await t.tmp())
+  const { signers } = world
   const first = await world.release('1.0.0')
   const second = await world.release('2.0.0')
-  const both = await desk.run('a', 'export', '-o', 'x', '--mirror', 'y')
+  const both = await signers.run('a', 'export', '-o', 'x', '--mirror', 'y')
   t.alike([both.exit, errorOf(both)], [2, 'cannot export a file and a mirror at the same time'])
-  const nowhere = await desk.run('a', 'export')
+  const nowhere = await signers.run('a', 'export')
   t.alike([nowhere.exit, errorOf(nowhere)], [2, 'a bundle must be written to a file'])
-  const unknown = await desk.run('a', 'export', 'zzzzzzzz', '-o', desk.file('x'))
+  const unknown = await signers.run('a', 'export', 'zzzzzzzz', '-o', signers.file('x'))
   t.is(unknown.exit, 2)
-  const older = await desk.must('a', 'export', '1.0.0', '-o', desk.file('old.bundle'))
+  const older = await signers.must('a', 'export', '1.0.0', '-o', signers.file('old.bundle'))
   t.alike(older['releases'], [first])
-  const machine = await Machine.lay(t, world.told)
-  await machine.say('import', desk.file('old.bundle'))
-  const known = (await machine.say('trust')).stdout
+  const machine = await OfflineNode.create(t, world.joinString)
+  await machine.command('import', signers.file('old.bundle'))
+  const known = (await machine.command('trust')).stdout
   t.ok(known.includes(first))
   t.absent(known.includes(second), 'releases without content are left out')
-  const lacking = await machine.say('export', first, '-o', desk.file('z'))
+  const lacking = await machine.command('export', first, '-o', signers.file('z'))
   t.is(lacking.exit, 0, 'a node can re-export before its first run')
 })
 
 /** Packs a repository whose build copies the fixture app. Returns the source file argument. */
-async function packSource({ desk }: World): Promise<string> {
+async function packSource({ signers }: OfflinePublisher): Promise<string> {
   const app = join(repoRoot, 'fixtures', 'apps', 'good')
   const otaJson = JSON.parse(readFileSync(join(app, 'ota.json'), 'utf8')) as object
   const start = ['node', 'server.js', '${PORT}', 'built']
   const copies = ['server.js', 'ota.json'].map(
     (name) => `fs.copyFileSync('${name}', 'dist/${name}')`
   )
-  layRepository(desk.file('repository'), {
+  createRepository(signers.file('repository'), {
     'server.js': readFileSync(join(app, 'server.js'), 'utf8'),
     'ota.json': JSON.stringify({ ...otaJson, version: '1.0.0', start }),
     'build.js': ["const fs = require('fs')", "fs.mkdirSync('dist')", ...copies, ''].join('\n'),
     'ota-build.json': recipe({ env: {}, vendor: [], dependencies: [] })
   })
-  const from = ['--git', desk.file('repository'), '--tag', 'v1', '--into', desk.file('tree')]
-  await desk.must('a', 'pack', ...from, '-o', 'file:app.source')
+  const from = ['--git', signers.file('repository'), '--tag', 'v1', '--into', signers.file('tree')]
+  await signers.must('a', 'pack', ...from, '-o', 'file:app.source')
   return 'file:app.source'
 }
 
@@ -177,14 +177,14 @@ test(
   'S52 a node that builds from source installs only a matching build',
   { skip: jail === null || !hasGit, timeout: 400_000 },
   async (t) => {
-    const world = await World.found(await t.tmp())
-    const { desk } = world
+    const world = await OfflinePublisher.create(await t.tmp())
+    const { signers } = world
     const source = await packSource(world)
-    await world.commit('r1', desk.file('tree'), source)
-    await desk.must('a', 'export', '-o', desk.file('r1.bundle'))
+    await world.commit('r1', signers.file('tree'), source)
+    await signers.must('a', 'export', '-o', signers.file('r1.bundle'))
     const builds = { more: ['[policy]', 'build = true'] }
-    const machine = await Machine.lay(t, world.told, builds)
-    const imported = await machine.say('import', desk.file('r1.bundle'))
+    const machine = await OfflineNode.create(t, world.joinString, builds)
+    const imported = await machine.command('import', signers.file('r1.bundle'))
     t.alike(imported.final?.data['cores'], { new: 3, known: 0, left: 0 }, 'tree, patches, source')
     const running = machine.run(t)
     await machine.until(({ running: now, state }) => now?.label === '1.0.0' && state === 'idle')
@@ -193,13 +193,13 @@ test(
     t.ok(/"?event"?[:=] ?"?built"?/.test(log) || / built /.test(log), 'by its own build')
 
     // The signed tree differs from the build output, so a building node rejects it.
-    const second = await World.found(await t.tmp())
+    const second = await OfflinePublisher.create(await t.tmp())
     const other = await packSource(second)
-    writeFileSync(join(second.desk.file('tree'), 'more.js'), '// from nowhere')
-    await second.commit('r1', second.desk.file('tree'), other)
-    await second.desk.must('a', 'export', '-o', second.desk.file('r1.bundle'))
-    const builder = await Machine.lay(t, second.told, builds)
-    await builder.say('import', second.desk.file('r1.bundle'))
+    writeFileSync(join(second.signers.file('tree'), 'more.js'), '// from nowhere')
+    await second.commit('r1', second.signers.file('tree'), other)
+    await second.signers.must('a', 'export', '-o', second.signers.file('r1.bundle'))
+    const builder = await OfflineNode.create(t, second.joinString, builds)
+    await builder.command('import', second.signers.file('r1.bundle'))
     builder.run(t)
     const status = await builder.until(({ quarantine }) => quarantine.length > 0)
     t.alike([status.quarantine[0]?.why, status.quarantine[0]?.code], ['own', 'BUILD_MISMATCH'])
@@ -212,38 +212,38 @@ test(
 const longTimeout = { timeout: 400_000 }
 
 test('verify checks bundles and mirrors offline', longTimeout, async (t) => {
-  const world = await World.found(await t.tmp())
+  const world = await OfflinePublisher.create(await t.tmp())
   await world.release('1.0.0')
-  const { desk } = world
-  const file = desk.file('r1.bundle')
-  await desk.must('a', 'export', '-o', file)
-  const verified = await node(['verify', file, '--network', world.told, '--json'])
+  const { signers } = world
+  const file = signers.file('r1.bundle')
+  await signers.must('a', 'export', '-o', file)
+  const verified = await runNodeCli(['verify', file, '--network', world.joinString, '--json'])
   t.is(verified.exit, 0, verified.stderr)
   t.alike([verified.final?.data['judged'], verified.final?.data['refused']], [2, 0])
-  const mirror = desk.file('mirror')
-  await desk.must('a', 'export', '--mirror', mirror)
-  const same = await node(['verify', mirror, '--network', world.told, '--json'])
+  const mirror = signers.file('mirror')
+  await signers.must('a', 'export', '--mirror', mirror)
+  const same = await runNodeCli(['verify', mirror, '--network', world.joinString, '--json'])
   t.alike(same.final?.data, verified.final?.data, 'a mirror holds the same')
   const trees = (same.final?.data['trees'] ?? []) as readonly unknown[]
   t.is(trees.length, 1)
   const [core = ''] = readdirSync(join(mirror, 'cores'))
   appendFileSync(join(mirror, 'cores', core), 'x')
-  t.is((await node(['verify', mirror])).exit, 0, 'trailing bytes are ignored')
+  t.is((await runNodeCli(['verify', mirror])).exit, 0, 'trailing bytes are ignored')
   const path = join(mirror, 'cores', core)
   const corrupt = Buffer.from(readFileSync(path))
   corrupt[corrupt.length - 2]! ^= 1
   writeFileSync(path, corrupt)
-  t.is((await node(['verify', mirror, '--json'])).final?.code, 'HASH_MISMATCH')
+  t.is((await runNodeCli(['verify', mirror, '--json'])).final?.code, 'HASH_MISMATCH')
   writeFileSync(path, '')
-  t.is((await node(['verify', mirror, '--json'])).final?.code, 'INCOMPLETE')
-  const carried = await node(['import', mirror])
+  t.is((await runNodeCli(['verify', mirror, '--json'])).final?.code, 'INCOMPLETE')
+  const carried = await runNodeCli(['import', mirror])
   t.ok(carried.stderr.includes('under [mirrors] in the configuration'), carried.stderr)
-  const other = await World.found(await t.tmp())
-  const otherNetwork = await node(['verify', file, '--network', other.told, '--json'])
+  const other = await OfflinePublisher.create(await t.tmp())
+  const otherNetwork = await runNodeCli(['verify', file, '--network', other.joinString, '--json'])
   t.not(otherNetwork.exit, 0, 'of another network')
   const flipped = Buffer.from(readFileSync(file))
   flipped[flipped.length - 100]! ^= 1
   writeFileSync(file, flipped)
-  const broken = await node(['verify', file, '--network', world.told, '--json'])
+  const broken = await runNodeCli(['verify', file, '--network', world.joinString, '--json'])
   t.is(broken.final?.code, 'HASH_MISMATCH')
 })

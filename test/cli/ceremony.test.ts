@@ -5,12 +5,12 @@ import { errorOf, hintOf, Signers } from './signers.ts'
 
 test('two of three signers create a network and publish a release', async (t) => {
   const signers = new Signers(await t.tmp(), { alwaysSpawn: true })
-  const join = await signers.found()
+  const join = await signers.createNetwork()
   const network = join.split('@')[0]
   t.is(join, `${network}@1:${network}`, 'the id of trust 1 is the network id')
   t.is((await signers.run('a', 'join')).stdout, `${join}\n`)
 
-  signers.layBuild('build', '1.0.0')
+  signers.writeBuild('build', '1.0.0')
   const pack = await signers.run('a', 'pack', 'build', '-o', 'app.pack')
   t.ok(/^tree \w{8} {2}linux-x64|darwin-\w+ {2}2 files {2}\d+ B {2}core \w{8}/.test(pack.stdout))
   const release = await signers.propose('r1.req')
@@ -45,7 +45,7 @@ test('two of three signers create a network and publish a release', async (t) =>
   const log = await signers.run('a', 'log')
   t.ok(/release .* admitted {2}2 signatures {2}stable epoch 1 seq 1 "1\.0\.0"/.test(log.stdout))
 
-  signers.layBuild('build', '1.1.0')
+  signers.writeBuild('build', '1.1.0')
   const next = await signers.propose('r2.req')
   const secondReview = await signers.run('a', 'review', 'r2.req')
   t.ok(secondReview.stdout.includes('files +0 -0 ~2'), 'files are compared with the release before')

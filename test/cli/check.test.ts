@@ -2,11 +2,11 @@
 import test from 'brittle'
 import type { Clock } from '../../lib/base/ports.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import { checkNow } from '../../lib/cli/node/check.ts'
+import { checkForUpdates } from '../../lib/cli/node/check.ts'
 import type { PeerView } from '../../lib/gossip/options.ts'
 import type { StatusView } from '../../lib/node/views.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import { nodeOf } from '../tools/authority.ts'
 import { foundNetwork, idOf, idOfStatement, makeRelease, signRelease } from '../tools/people.ts'
@@ -53,7 +53,7 @@ async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) 
     protoHigh: 1,
     skewMs: 0,
     trustVersion: 1,
-    digest: authorityDigest(authority.believed),
+    digest: authorityDigest(authority.trustState),
     member: null,
     ready: true
   })
@@ -77,15 +77,15 @@ async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) 
     asked,
     clock,
     run: async () =>
-      await checkNow({ status }, { clock, authority, pool: new Pool(authority.believed), wire })
+      await checkForUpdates({ status }, { clock, authority, pool: new Pool(authority.trustState), wire })
   }
 }
 
 test('check fetches and lists new statements', async (t) => {
   const { run, asked } = await setUp({ peers: 2, theirs: [release] })
   const { news, newest, asked: count, agree, message } = await run()
-  t.alike(news, [{ id: toName(idOfStatement(release)), type: 'release' }])
-  t.is(newest, toName(idOfStatement(release)))
+  t.alike(news, [{ id: toZ32(idOfStatement(release)), type: 'release' }])
+  t.is(newest, toZ32(idOfStatement(release)))
   t.alike([count, agree], [2, 2])
   t.ok(message.startsWith('2 peers asked: 1 statement came, newest release '), message)
   t.alike(asked, [true, false], 'the search is started and stopped')
@@ -105,7 +105,7 @@ test('an already known newer release is still reported', async (t) => {
   const { run } = await setUp({ peers: 1, theirs: [release], running: { epoch: 1, seq: 0 } })
   await run()
   const { news, newest } = await run()
-  t.alike([news, newest], [[], toName(idOfStatement(release))])
+  t.alike([news, newest], [[], toZ32(idOfStatement(release))])
 })
 
 test('check finishes in bounded time and leaves an existing search running', async (t) => {

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { dropInWarnings } from '../../lib/cli/node/config/layers.ts'
-import { lineOf, linesOf } from '../../lib/cli/node/config/lines.ts'
+import { findKeyLine, indexKeyLines } from '../../lib/cli/node/config/lines.ts'
 import { localApp } from '../../lib/cli/node/config/local.ts'
-import { judgeConfig, readConfig } from '../../lib/cli/node/config/read.ts'
+import { validateConfig, readConfig } from '../../lib/cli/node/config/read.ts'
 import { windowText } from '../../lib/cli/node/config/values.ts'
 
 type Options = Partial<Parameters<typeof readConfig>[0]>
@@ -123,10 +123,10 @@ test('all errors are reported together, each with its line and key', async (t) =
   await mkdir(`${file}.d`)
   await writeFile(join(`${file}.d`, '10-broken.toml'), 'a = 1\nb = \n')
   const env = { OTA_NODE_SWARM_PORT: 'abc' }
-  const { found, faults } = await judgeConfig({ file, named: true, env, flags: { slot: -1 } })
-  t.is(found, null)
+  const { loaded, errors } = await validateConfig({ file, named: true, env, flags: { slot: -1 } })
+  t.is(loaded, null)
   const short = (origin: string): string => origin.replace(file, 'FILE')
-  const messages = faults.map((error) => `${error.key} ${short(error.origin)}:${error.line} ${error.text}`)
+  const messages = errors.map((error) => `${error.key} ${short(error.origin)}:${error.line} ${error.text}`)
   t.alike(messages.map((text) => text.split(' ').slice(0, 2).join(' ')).toSorted(), [
     ' FILE.d/10-broken.toml:2',
     'app.env FILE:6',
@@ -202,8 +202,8 @@ test('the shadow policy of a node counts only if the operator set it', async (t)
 })
 
 test('line numbers are found in tables, arrays of tables and inline values', (t) => {
-  const lines = linesOf('a = 1\n[b."c"]\n# d = 2\nd = 3\n[[e]]\nf = 1\n[[e]]\nf = 2\n')
-  const of = (path: string) => lineOf(lines, path)
+  const lines = indexKeyLines('a = 1\n[b."c"]\n# d = 2\nd = 3\n[[e]]\nf = 1\n[[e]]\nf = 2\n')
+  const of = (path: string) => findKeyLine(lines, path)
   t.alike(['a', 'b.c.d', 'e.0.f', 'e.1.f', 'e.1', 'b.c.x.y', 'z'].map(of), [1, 4, 6, 8, 7, 2, null])
 })
 

@@ -4,8 +4,8 @@ import { Signers } from './signers.ts'
 
 test('a quorum pauses, resumes and aborts a release', async (t) => {
   const signers = new Signers(await t.tmp())
-  await signers.foundAlone('a')
-  signers.layBuild('build', '1.0.0')
+  await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('r1.req')
   await signers.sign('a', 'r1.req', 'r1.sig')
   await signers.must('a', 'commit', 'r1.req', 'r1.sig', '--alone')

@@ -6,23 +6,23 @@ import { readRequest } from '../../lib/publish/papers/request.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 import { disk, prose } from '../artifact/trees.ts'
 import { link, openStore } from '../feed/stores.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
-import { errorOf, hintOf, type Ended, type Line } from './signers.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
+import { errorOf, hintOf, type PublishCliResult, type Line } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const platforms = ['linux-x64', 'darwin-arm64'] as const
 
 /** Writes a build for a platform. Each version changes a few bytes. */
-function writeVersion(signers: InsideDesk, platform: string, version: number): void {
-  signers.layBuild(platform, `1.0.${version}`)
+function writeVersion(signers: InProcessSigners, platform: string, version: number): void {
+  signers.writeBuild(platform, `1.0.${version}`)
   const text = prose(120_000, platform.length)
   for (let at = version; at < text.byteLength; at += 9_001) text[at] = 64 + version
   writeFileSync(signers.file(`${platform}/program.txt`), text)
 }
 
 async function pack(
-  signers: InsideDesk,
+  signers: InProcessSigners,
   platform: string,
   ...flags: readonly string[]
 ): Promise<Line['data']> {
@@ -32,7 +32,7 @@ async function pack(
 
 /** Proposes these packs as `NAME.req`, signs and commits them. */
 async function release(
-  signers: InsideDesk,
+  signers: InProcessSigners,
   name: string,
   packs: readonly string[],
   channel = 'stable'
@@ -43,14 +43,14 @@ async function release(
   return String(id)
 }
 
-async function artifactsIn(signers: InsideDesk, name: string): Promise<readonly Artifact[]> {
+async function artifactsIn(signers: InProcessSigners, name: string): Promise<readonly Artifact[]> {
   const { body } = await readRequest(disk, signers.file(`${name}.req`))
   return body.tag === 'release' ? body.release.artifacts : []
 }
 
 test('S49 a release of two platforms has patches for each, a node fetches its own', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
   const packs = platforms.map((platform) => `file:${platform}.pack`)
   for (const version of [1, 2]) {
     for (const platform of platforms) {
@@ -78,8 +78,8 @@ test('S49 a release of two platforms has patches for each, a node fetches its ow
 })
 
 test('--patch-from selects the patch base and rejects unusable ones', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
   const [linux, darwin] = platforms
   writeVersion(signers, linux, 1)
   await pack(signers, linux)
@@ -89,7 +89,7 @@ test('--patch-from selects the patch base and rejects unusable ones', async (t) 
   const [update] = result['updates'] as readonly { from: string; way: string }[]
   t.alike([update?.from, update?.way], [first, 'patch'])
 
-  const from = async (platform: string, base: string): Promise<Ended> => {
+  const from = async (platform: string, base: string): Promise<PublishCliResult> => {
     const args = [`file:${platform}`, '--platform', platform, '-o', 'file:x.pack']
     return await signers.run('a', 'pack', ...args, '--patch-from', base)
   }
@@ -106,8 +106,8 @@ test('--patch-from selects the patch base and rejects unusable ones', async (t) 
 })
 
 test('review shows download sizes and notes that patches are not rebuilt', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
   const [linux] = platforms
   writeVersion(signers, linux, 1)
   await pack(signers, linux)
@@ -138,8 +138,8 @@ test('review shows download sizes and notes that patches are not rebuilt', async
 })
 
 test('a locked or missing patch base is reported', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
   const [linux] = platforms
   writeVersion(signers, linux, 1)
   await pack(signers, linux)
@@ -165,8 +165,8 @@ test('a locked or missing patch base is reported', async (t) => {
 })
 
 test('the cores of the last ten releases per channel are retained', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
   const [linux] = platforms
   const names = Array.from({ length: 12 }, (_, index) => `r${index + 1}`)
   writeVersion(signers, linux, 50)

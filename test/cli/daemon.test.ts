@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import type { Controlled } from '../../lib/control/api.ts'
+import type { ControlApi } from '../../lib/control/api.ts'
 import { ControlServer } from '../../lib/control/server.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { socketPath } from '../../lib/host/launcher/socket-path.ts'
@@ -29,7 +29,7 @@ async function runCli(home: string, ...argv: readonly string[]): Promise<CliResu
 /** Starts a fake daemon that rejects every command except `hold`. */
 async function startFakeDaemon(t: TestContext, home: string): Promise<string[]> {
   const received: string[] = []
-  const controlled: Controlled = {
+  const controlled: ControlApi = {
     status: async () => await Promise.resolve({}),
     why: async () => await Promise.resolve({}),
     trust: async () => await Promise.resolve({}),

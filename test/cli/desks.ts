@@ -1,6 +1,6 @@
 /** In-memory fixtures for publisher unit tests. */
 import { isOtaError } from '../../lib/base/errors.ts'
-import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import { pathsInHome, type PublisherContext } from '../../lib/publish/desk.ts'
 import type { SigningKey } from '../../lib/publish/papers/keyfile.ts'
 import { SimClock } from '../../lib/sim/clock.ts'
 import { sign } from '../../lib/trust/keys.ts'
@@ -19,13 +19,13 @@ export async function codeOf(fn: () => unknown): Promise<string | null> {
 }
 
 /** A publisher context with an in-memory disk and a simulated clock. */
-export function deskIn(disk: MemoryDisk, clock = new SimClock(testNowMs)): Desk {
+export function memoryContext(disk: MemoryDisk, clock = new SimClock(testNowMs)): PublisherContext {
   const dice = { next: () => 0.5, fill: (bytes: Uint8Array) => bytes.fill(7) }
-  return { disk, clock, dice, places: placesIn('/home') }
+  return { disk, clock, random: dice, places: pathsInHome('/home') }
 }
 
 /** The signing key of test signer `n`. */
-export function keyed(n: number): Pick<SigningKey, 'label' | 'key' | 'sign'> {
+export function testSigningKey(n: number): Pick<SigningKey, 'label' | 'key' | 'sign'> {
   const pair = person(n)
   return { label: `p${n}`, key: pair.key, sign: (bytes) => Promise.resolve(sign(bytes, pair)) }
 }

@@ -3,17 +3,17 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
-import { judgeNetwork, type NetworkFacts } from '../../lib/cli/node/doctor/network.ts'
+import { diagnoseNetwork, type NetworkFacts } from '../../lib/cli/node/doctor/network.ts'
 import { readConfig } from '../../lib/cli/node/config/read.ts'
 import type { NodeStatus } from '../../lib/cli/node/node-status.ts'
 import { VERSION } from '../../lib/cli/version.ts'
 import type { MachineFacts } from '../../lib/host/doctor/examine.ts'
-import { judgeMachine, type Finding, type Insisted } from '../../lib/host/doctor/findings.ts'
+import { diagnoseMachine, type Finding, type DoctorPolicy } from '../../lib/host/doctor/findings.ts'
 import type { Capabilities, CapabilityName } from '../../lib/host/jail/capabilities.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { foundNetwork, testNowMs } from '../tools/people.ts'
-import { node } from './operator.ts'
+import { runNodeCli } from './operator.ts'
 
 const names: readonly CapabilityName[] = [
   'reflink',
@@ -45,12 +45,12 @@ const good: MachineFacts = {
   previous: { release: 'r'.repeat(52), fault: null },
   running: 's'.repeat(52)
 }
-const required: Insisted = { shadow: 'prefer', phoneHome: 'prefer', user: 'relay' }
+const required: DoctorPolicy = { shadow: 'prefer', phoneHome: 'prefer', user: 'relay' }
 
 const states = (findings: readonly Finding[]): string =>
   findings.map(({ id, state }) => `${id} ${state}`).join(', ')
 const machineFinding = (id: string, change: Partial<MachineFacts>, policy = required): Finding | undefined =>
-  judgeMachine({ ...good, ...change }, policy).find((finding) => finding.id === id)
+  diagnoseMachine({ ...good, ...change }, policy).find((finding) => finding.id === id)
 
 const space = (freeBytes: number) => machineFinding('space', { space: { freeBytes, needBytes: 100 } })?.state
 const feeds = (...list: readonly string[]) => ({
@@ -60,7 +60,7 @@ const slot = (value: string) => ({ slot: { slot: 3, invite: 'i', state: value, r
 
 test('a healthy machine passes every check', (t) => {
   const ids = 'modes space jail egress snapshot isolation limits service open-files way-back'
-  t.is(states(judgeMachine(good, required)), ids.replaceAll(/\S+/g, '$& ok').replaceAll('ok ', 'ok, '))
+  t.is(states(diagnoseMachine(good, required)), ids.replaceAll(/\S+/g, '$& ok').replaceAll('ok ', 'ok, '))
 })
 
 test('loose permissions fail, with a command to fix them', (t) => {
@@ -83,10 +83,10 @@ test('free space is compared with what the next install needs', (t) => {
 
 test('a missing capability warns, or fails if it is required', (t) => {
   const none = { ...withCapabilities(), jail: null, why: 'no user namespaces' }
-  const jail = (shadow: Insisted['shadow']) =>
+  const jail = (shadow: DoctorPolicy['shadow']) =>
     machineFinding('jail', { capabilities: none }, { ...required, shadow })?.state
   t.alike([jail('off'), jail('prefer'), jail('require')], ['ok', 'warn', 'fail'])
-  const egress = (phoneHome: Insisted['phoneHome'], ...has: CapabilityName[]) =>
+  const egress = (phoneHome: DoctorPolicy['phoneHome'], ...has: CapabilityName[]) =>
     machineFinding('egress', { capabilities: withCapabilities(...has) }, { ...required, phoneHome })?.state
   t.alike([egress('off'), egress('prefer'), egress('require')], ['ok', 'warn', 'fail'])
   t.is(egress('require', 'netwatch-count'), 'warn')
@@ -112,8 +112,8 @@ test('isolation, limits, service, open files and rollback are checked', (t) => {
 })
 
 const network = foundNetwork()
-const found = admit(believeNothing(network.id), network.first, testNowMs)
-const believed = 'believed' in found && found.believed ? found.believed : null
+const found = admit(emptyTrustState(network.id), network.first, testNowMs)
+const believed = 'trustState' in found && found.trustState ? found.trustState : null
 const status = {
   daemon: VERSION,
   clockSkewMs: 0,
@@ -127,7 +127,7 @@ async function networkFindings(t: { tmp(): Promise<string> }, change: Partial<Ne
   const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
   const expiresMs = believed?.trust?.body.expiresMs ?? 0
   const nowMs = expiresMs - 61 * DAY
-  return judgeNetwork({ nowMs, status, ...feeds('reading'), believed, config, ...change })
+  return diagnoseNetwork({ nowMs, status, ...feeds('reading'), trustState: believed, config, ...change })
 }
 
 test('a connected node passes; some checks are omitted without a daemon', async (t) => {
@@ -142,7 +142,7 @@ test('a trust that expires within sixty days and a wrong clock are reported', as
   const expiresMs = believed?.trust?.body.expiresMs ?? 0
   t.is(await state('trust', { nowMs: expiresMs - 59 * DAY }), 'fail')
   t.is(await state('trust', { nowMs: expiresMs + 1 }), 'fail')
-  t.is(await state('trust', { believed: null }), 'warn')
+  t.is(await state('trust', { trustState: null }), 'warn')
   t.is(await state('clock', { nowMs: 0 }), 'fail', 'earlier than the trust')
   const skew = async (clockSkewMs: number | null) =>
     await state('clock', { status: { ...status, clockSkewMs } })
@@ -192,7 +192,7 @@ test('doctor checks a real home without a daemon and exits with 1 on failure', a
   await chmod(join(home, 'daemon', 'keys'), 0o700)
   await writeFile(join(home, 'daemon', 'keys', 'node'), 'x')
   await chmod(join(home, 'daemon', 'keys', 'node'), 0o644)
-  const { exit, lines } = await node(['doctor', '--home', home, '--json'])
+  const { exit, lines } = await runNodeCli(['doctor', '--home', home, '--json'])
   t.is(exit, 1)
   const final = lines.at(-1) as { readonly code: string }
   t.is(final.code, 'FAULTS_FOUND')
@@ -207,6 +207,6 @@ test('doctor checks a real home without a daemon and exits with 1 on failure', a
   t.ok(isOk('addons') && isOk('packages'), 'the installation is checked')
   t.is(isOk('jail-node'), isOk('jail'), 'Node runs in the jail, if there is one')
   t.ok(findings.length >= 13, `${findings.length} checks ran`)
-  const absent = await node(['doctor', '--home', join(home, 'none'), '--json'])
+  const absent = await runNodeCli(['doctor', '--home', join(home, 'none'), '--json'])
   t.is(absent.exit, 1)
 })

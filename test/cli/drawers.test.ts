@@ -4,10 +4,10 @@ import { decodeEntry } from '../../lib/records/authority/entries.ts'
 import { decodeAnswer } from '../../lib/records/people.ts'
 import { readLineFile } from '../../lib/publish/papers/line.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 async function proofLength(path: string): Promise<number> {
   const { entry } = decodeAnswer(await readLineFile(realDisk(), path))
@@ -15,9 +15,9 @@ async function proofLength(path: string): Promise<number> {
 }
 
 test("a release cannot be committed without its drawer's value", async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2', '--draw', 'file:c.card')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2', '--draw', 'file:c.card')
+  signers.writeBuild('build', '1.0.0')
   const unknown = await signers.run(
     'a',
     'propose',
@@ -44,7 +44,7 @@ test("a release cannot be committed without its drawer's value", async (t) => {
   const committed = await signers.run('a', 'commit', 'file:r1.req', ...answers, value, '--alone', '-y')
   t.is(committed.exit, 0, errorOf(committed))
 
-  signers.layBuild('build', '1.1.0')
+  signers.writeBuild('build', '1.1.0')
   await signers.propose('a', 'r2', '--draw', 'c')
   const next = await signers.run('c', 'review', 'file:r2.req')
   t.ok(next.stdout.includes('draw 1\n'), 'draw numbers are never used twice')
@@ -63,13 +63,13 @@ test("a release cannot be committed without its drawer's value", async (t) => {
 })
 
 test('a drawer added by a new trust can supply a value', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'], '--open')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'], '--open')
   await signers.newKeys('d')
   await signers.must('a', 'trust', 'propose', '--add', 'draw=file:d.card', '-o', 'file:t2.req')
   const t2 = await signers.sign('t2', 'a')
   await signers.must('a', 'commit', 'file:t2.req', ...t2, '--alone')
-  signers.layBuild('build', '1.0.0')
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1', '--draw', 'd')
   // d has not joined and has no trust, so the anchor on d's card is used.
   const answers = await signers.sign('r1', 'a', 'd')

@@ -6,11 +6,11 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { toName } from '../../lib/trust/names.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 interface Token {
   /** The `--sign-with` value. */
@@ -35,14 +35,14 @@ else if (how === 'keep') { writeFileSync(file + '.seen', message); process.stdou
 else process.stdout.write(signature)
 `
 
-function newToken(signers: InsideDesk, name: string): Token {
+function newToken(signers: InProcessSigners, name: string): Token {
   const { privateKey, publicKey } = generateKeyPairSync('ed25519')
   const script = signers.file('my token.mjs')
   writeFileSync(script, program)
   writeFileSync(signers.file(name), privateKey.export({ format: 'der', type: 'pkcs8' }))
   return {
     command: `${process.execPath} '${script}' ${signers.file(name)}`,
-    key: toName(rawPublicKey(publicKey))
+    key: toZ32(rawPublicKey(publicKey))
   }
 }
 
@@ -51,7 +51,7 @@ function rawPublicKey(key: KeyObject): Uint8Array {
 }
 
 test('an external program signs the exact request bytes, and no seed is stored', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const token = newToken(signers, 'token')
   const newKeyArgs = ['keys', 'new', '--label', 'h', '--sign-with', token.command, '--public', token.key]
   const info = await signers.must('h', ...newKeyArgs, '-o', 'file:h.card')
@@ -83,7 +83,7 @@ test('an external program signs the exact request bytes, and no seed is stored',
   const committed = await signers.run('a', 'commit', 'file:t1.req', ...answers, '-y')
   t.is(committed.exit, 0, errorOf(committed))
 
-  signers.layBuild('build', '1.0.0')
+  signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('a', 'r1', '--draw', 'h')
   const signed = await signers.run('h', 'sign', 'file:r1.req', ...recording, '-y', '-o', 'file:r1.h.sig')
   t.is(signed.exit, 0, errorOf(signed))
@@ -108,7 +108,7 @@ test('an external program signs the exact request bytes, and no seed is stored',
 })
 
 test('a signing program that fails, hangs or returns bad output is rejected', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   await signers.newKeys('a')
   const token = newToken(signers, 'token')
   const newKeyArgs = ['keys', 'new', '--label', 'h', '--public', token.key, '--sign-with']
@@ -145,7 +145,7 @@ test('a signing program that fails, hangs or returns bad output is rejected', as
 })
 
 test('the journal also guards external keys, even after a failed signature', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const token = newToken(signers, 'token')
   const newKeyArgs = ['keys', 'new', '--label', 'h', '--sign-with', token.command, '--public', token.key]
   await signers.must('h', ...newKeyArgs, '-o', 'file:h.card')
@@ -154,7 +154,7 @@ test('the journal also guards external keys, even after a failed signature', asy
   const signWith = ['--sign-with', token.command]
   await signers.must('h', 'sign', 'file:t1.req', ...signWith, '-o', 'file:t1.h.sig')
   await signers.must('h', 'commit', 'file:t1.req', 'file:t1.h.sig')
-  signers.layBuild('build', '1.0.0')
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('h', 'r1')
   await signers.propose('h', 'other', '--label', '1.0.1')
   // The number is journaled before the program fails, as after a crash.
@@ -206,7 +206,7 @@ function sshKey(file: string, kind = 'ed25519'): string {
 }
 
 test('an Ed25519 key in ssh-agent can create a card and sign', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const agent = await sshAgent(signers.folder, (fn) => t.teardown(fn))
   if (agent === null) {
     skipTest(t, 'there is no ssh-agent and ssh-add on this machine')
@@ -235,7 +235,7 @@ test('an Ed25519 key in ssh-agent can create a card and sign', async (t) => {
 })
 
 test('a missing or misbehaving ssh-agent is reported', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const token = newToken(signers, 'token')
   const newKeyArgs = ['keys', 'new', '--label', 's', '--sign-with', 'ssh-agent', '--public', token.key]
   const unset = await signers.run('s', ...newKeyArgs)

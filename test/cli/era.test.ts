@@ -9,7 +9,7 @@ test(
   { timeout: 240_000 },
   async (t) => {
     const signers = new Signers(await t.tmp())
-    await signers.foundAlone('a')
+    await signers.createSoloNetwork('a')
     const signAndCommit = async (file: string): Promise<void> => {
       await signers.sign('a', `${file}.req`, `${file}.sig`)
       await signers.must('a', 'commit', `${file}.req`, `${file}.sig`, '--alone')

@@ -1,10 +1,10 @@
 /** Tests which recorded failures `status` and `why` display. */
 import test from 'brittle'
 import type { Failure } from '../../lib/host/diagnostics/failures.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { idOfStatement } from '../tools/people.ts'
-import { node } from './operator.ts'
-import { second, served } from './served.ts'
+import { runNodeCli } from './operator.ts'
+import { second, serveNode } from './served.ts'
 
 function failure(release: string, output: string): Failure {
   const cause = { message: 'exited', exitCode: 1, signal: null, errno: null, probe: null }
@@ -13,12 +13,12 @@ function failure(release: string, output: string): Failure {
 
 test('status and why show the failures of the releases they are about', async (t) => {
   const home = await t.tmp()
-  const next = toName(idOfStatement(second))
+  const next = toZ32(idOfStatement(second))
   const failures = [failure('o'.repeat(52), 'OBSOLETE'), failure(next, 'NEXT')]
-  const box = await served(t, home, failures)
+  const box = await serveNode(t, home, failures)
   failures.push(failure(box.node.runs() ?? '', 'RUNNING'))
   const shown = async (...args: string[]) => {
-    const { stdout } = await node([...args, '--home', home], {})
+    const { stdout } = await runNodeCli([...args, '--home', home], {})
     return stdout.match(/OBSOLETE|NEXT|RUNNING/g)?.join() ?? ''
   }
   t.ok(/^(NEXT,)?RUNNING$/.test(await shown('status')))

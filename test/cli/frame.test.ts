@@ -1,6 +1,6 @@
 // Tests the shared CLI framework with a sample program run in memory.
 import test from 'brittle'
-import { hinted, placeTyped } from '../../lib/cli/frame/hinted.ts'
+import { insertHomeFlags, formatHomeFlags } from '../../lib/cli/frame/hinted.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { runProgram, type Command, type Program } from '../../lib/cli/frame/program.ts'
 
@@ -11,7 +11,7 @@ const commands: readonly Command[] = [
     flags: { label: { type: 'text' } },
     args: { min: 0, max: 0, what: 'no word' },
     run: async ({ flags, out }) => {
-      out.result('key', { label: flags.need('label') }, `key ${flags.need('label')}`)
+      out.result('key', { label: flags.required('label') }, `key ${flags.required('label')}`)
       return { data: { keys: 1 } }
     }
   },
@@ -199,7 +199,7 @@ function noop(): void {
 
 function hintFor(text: string, ...argv: readonly string[]): string {
   const names = ['run', 'config', 'config check', 'quarantine ls']
-  return hinted(text, { program: 'ota-node', names, place: placeTyped(argv) })
+  return insertHomeFlags(text, { program: 'ota-node', names, place: formatHomeFlags(argv) })
 }
 
 test('hints repeat the --home and --config flags of the command', (t) => {

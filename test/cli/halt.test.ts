@@ -1,17 +1,17 @@
 // When `watch` sees a halt, it offers to draft and sign an abort. Only the rollout data is faked.
 import test from 'brittle'
 import { existsSync, writeFileSync } from 'node:fs'
-import { runProgram, type Context } from '../../lib/cli/frame/program.ts'
-import { needAuthority } from '../../lib/cli/publish/belief.ts'
-import { deskOf } from '../../lib/cli/publish/desk.ts'
+import { runProgram, type CommandContext } from '../../lib/cli/frame/program.ts'
+import { requireAuthority } from '../../lib/cli/publish/belief.ts'
+import { createPublisherContext } from '../../lib/cli/publish/desk.ts'
 import { watchFlags } from '../../lib/cli/publish/flags.ts'
-import type { Row } from '../../lib/cli/publish/online/sight.ts'
+import type { ChannelStatus } from '../../lib/cli/publish/online/sight.ts'
 import { offerAbort } from '../../lib/cli/publish/verbs/watch.ts'
-import { heldRelease } from '../../lib/publish/drafts/propose.ts'
-import { fromName } from '../../lib/trust/names.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { requireRelease } from '../../lib/publish/drafts/propose.ts'
+import { fromZ32 } from '../../lib/trust/names.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 /** A fake terminal that answers each prompt with the next line. */
 class FakeTerminal {
@@ -39,13 +39,13 @@ class FakeTerminal {
 }
 
 /** Runs the abort prompt for a halted release with the given input lines. */
-async function promptAbort(signers: InsideDesk, release: string, input: readonly string[]) {
+async function promptAbort(signers: InProcessSigners, release: string, input: readonly string[]) {
   const output: string[] = []
   const sink = { write: (text: string) => output.push(text), isTTY: false }
-  const run = async (context: Context): Promise<void> => {
-    const publisher = deskOf(context)
-    const authority = await needAuthority(publisher)
-    const known = heldRelease(authority.believed, fromName(release))
+  const run = async (context: CommandContext): Promise<void> => {
+    const publisher = createPublisherContext(context)
+    const authority = await requireAuthority(publisher)
+    const known = requireRelease(authority.trustState, fromZ32(release))
     await offerAbort(context, publisher, authority, haltedRow(known))
   }
   const cwd = process.cwd()
@@ -75,7 +75,7 @@ async function promptAbort(signers: InsideDesk, release: string, input: readonly
   }
 }
 
-function haltedRow(release: Row['release']): Row {
+function haltedRow(release: ChannelStatus['release']): ChannelStatus {
   return {
     channel: 'stable',
     release,
@@ -111,9 +111,9 @@ function haltedRow(release: Row['release']): Row {
 }
 
 test('watch offers to sign an abort after a halt', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('a', 'r1')
   const answers = await signers.sign('r1', 'a', 'b')
   await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
@@ -145,9 +145,9 @@ test('watch offers to sign an abort after a halt', async (t) => {
 })
 
 test('watch shows the vote tally', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
+  signers.writeBuild('build', '1.0.0')
   const plan = { plan: 'small', votes: { need: 50, within: '24h', of: 3 } }
   writeFileSync(signers.file('plan.json'), JSON.stringify(plan))
   await signers.propose('a', 'r1', '--plan', 'file:plan.json', '--nodes', '3')

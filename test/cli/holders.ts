@@ -1,8 +1,8 @@
 import { copyFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { splitCommand } from '../../lib/host/signer/argv.ts'
-import { Inside } from './inside.ts'
-import type { Ended } from './signers.ts'
+import { InProcessCli } from './inside.ts'
+import type { PublishCliResult } from './signers.ts'
 
 /** How many leading and trailing lines of long output the transcript keeps. */
 const shown = { first: 12, last: 3 }
@@ -13,10 +13,10 @@ const prompt = /^(?:new )?pass phrase (?:of|for) |^the same again/
  * Signers in separate folders who share only the files they send. Records each command and its
  * output in a transcript.
  */
-export class Holders {
+export class TranscriptSigners {
   readonly root: string
   readonly transcript: string[] = []
-  readonly #signers = new Map<string, Inside>()
+  readonly #signers = new Map<string, InProcessCli>()
   readonly #network: readonly string[]
 
   constructor(root: string, bootstrap: string) {
@@ -25,7 +25,7 @@ export class Holders {
   }
 
   /** Adds a comment to the transcript. */
-  say(text: string): void {
+  comment(text: string): void {
     this.transcript.push('', `# ${text}`)
   }
 
@@ -36,7 +36,7 @@ export class Holders {
   join(label: string): void {
     mkdirSync(join(this.folder(label)), { recursive: true })
     const home = join(this.folder(label), '.upswell')
-    this.#signers.set(label, new Inside(home, 'the same for all, so that a thief needs one'))
+    this.#signers.set(label, new InProcessCli(home, 'the same for all, so that a thief needs one'))
   }
 
   /** Copies files from one signer's folder to others. */
@@ -49,15 +49,15 @@ export class Holders {
   }
 
   /** Runs a command line in a signer's folder. `online` adds the network flags. */
-  async type(
+  async run(
     label: string,
     line: string,
     options: { readonly online?: boolean } = {}
-  ): Promise<Ended> {
+  ): Promise<PublishCliResult> {
     const args = splitCommand(line)
     const flags = options.online === true ? this.#network : []
     const result = await this.#inFolder(label, async (cli) => await cli.run(...args, ...flags, '-y'))
-    this.#write(label, line, seen(result))
+    this.#write(label, line, outputLines(result))
     if (result.exit !== 0) this.transcript.push(`  (exit ${result.exit})`)
     return result
   }
@@ -67,8 +67,8 @@ export class Holders {
     label: string,
     line: string,
     options: { readonly online?: boolean } = {}
-  ): Promise<Ended> {
-    const result = await this.type(label, line, options)
+  ): Promise<PublishCliResult> {
+    const result = await this.run(label, line, options)
     if (result.exit !== 0) throw new Error(`${label}$ ota-publish ${line}: ${result.stderr}`)
     return result
   }
@@ -84,7 +84,7 @@ export class Holders {
    * Runs `action` in a signer's folder. It changes the working directory, so calls must not
    * overlap.
    */
-  async #inFolder<T>(label: string, action: (cli: Inside) => Promise<T>): Promise<T> {
+  async #inFolder<T>(label: string, action: (cli: InProcessCli) => Promise<T>): Promise<T> {
     const cli = this.#signers.get(label)
     if (cli === undefined) throw new Error(`unknown signer ${label}`)
     const cwd = process.cwd()
@@ -111,7 +111,7 @@ export class Holders {
 }
 
 /** A command's output lines, without prompts and blank lines. */
-export function seen({ stdout, stderr }: Ended): readonly string[] {
+export function outputLines({ stdout, stderr }: PublishCliResult): readonly string[] {
   return `${stdout}${stderr}`.trimEnd().split('\n').filter(isOutput)
 }
 

@@ -3,7 +3,7 @@ import test, { type TestContext } from 'brittle'
 import { concat, equal, type Bytes } from '../../lib/base/bytes.ts'
 import type { Code } from '../../lib/base/codes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import type { Dice } from '../../lib/base/ports.ts'
+import type { Random } from '../../lib/base/ports.ts'
 import { joinOfInvite, readInvite } from '../../lib/cli/node/invite.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { toLine } from '../../lib/publish/papers/line.ts'
@@ -14,13 +14,13 @@ import {
 } from '../../lib/records/authority/membership.ts'
 import { encodeInviteFile, type InviteFile } from '../../lib/records/people.ts'
 import { openIdentity, openKeyPair } from '../../lib/replica/identity.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
 import { sign } from '../../lib/trust/keys.ts'
 import { verifyMembership } from '../../lib/trust/membership.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { foundNetwork, keyOf, nodePair, person, testNowMs } from '../tools/people.ts'
 
@@ -46,13 +46,13 @@ function makeInviteFile(slots: number, issuedMs = testNowMs, notAfterMs = 0): In
 }
 
 /** A random source that returns fixed values. */
-function fixedRandom(next: number, fill = 1): Dice {
+function fixedRandom(next: number, fill = 1): Random {
   return { next: () => next, fill: (bytes) => bytes.fill(fill) }
 }
 
 interface Options {
   readonly disk?: MemoryDisk
-  readonly dice?: Dice
+  readonly random?: Random
   readonly nowMs?: number
   readonly invite?: InviteFile | null
   readonly slot?: number | null
@@ -60,7 +60,7 @@ interface Options {
 
 async function identity(options: Options = {}) {
   const { disk = new MemoryDisk(), nowMs = testNowMs, invite = null, slot = null } = options
-  return await openIdentity({ disk, dice: options.dice ?? fixedRandom(0), nowMs }, folder, { invite, slot })
+  return await openIdentity({ disk, random: options.random ?? fixedRandom(0), nowMs }, folder, { invite, slot })
 }
 
 function slotIn(membership: Bytes | null): number | null {
@@ -69,24 +69,24 @@ function slotIn(membership: Bytes | null): number | null {
 
 test('without an invite a node has a key and no slot', async (t) => {
   const disk = new MemoryDisk()
-  const { pair, membership } = await identity({ disk, dice: fixedRandom(0, 5) })
+  const { pair, membership } = await identity({ disk, random: fixedRandom(0, 5) })
   t.is(membership, null)
   t.alike(disk.files(), [`${folder}/node`])
-  const again = await identity({ disk: disk.fork(), dice: fixedRandom(0, 6) })
+  const again = await identity({ disk: disk.fork(), random: fixedRandom(0, 6) })
   t.alike(again.pair.key, pair.key, 'the key is made once')
-  const other = await identity({ dice: fixedRandom(0, 6) })
+  const other = await identity({ random: fixedRandom(0, 6) })
   t.unlike(other.pair.key, pair.key)
 })
 
 test('claiming an invite slot gives a valid membership', async (t) => {
   const { pair, membership } = await identity({ invite: makeInviteFile(20), slot: 19 })
   t.is(slotIn(membership), 19)
-  const verdict = admit(believeNothing(network.id), network.first, testNowMs)
+  const verdict = admit(emptyTrustState(network.id), network.first, testNowMs)
   t.is(verdict.tag, 'admitted')
   if (verdict.tag !== 'admitted') return
   const decoded = decodeMembership(membership!)
   t.ok(equal(decoded.certificate.node, pair.key))
-  const verified = verifyMembership(verdict.believed, decoded, testNowMs)
+  const verified = verifyMembership(verdict.trustState, decoded, testNowMs)
   t.is(verified.tag, 'seat')
 })
 
@@ -110,7 +110,7 @@ test('an out-of-range slot is a usage error and is not stored', async (t) => {
 test('an unspecified slot is chosen at random from the full range', async (t) => {
   const drawn = []
   for (const value of [0, 0.5, 0.999_999]) {
-    const { membership } = await identity({ invite: makeInviteFile(20), dice: fixedRandom(value) })
+    const { membership } = await identity({ invite: makeInviteFile(20), random: fixedRandom(value) })
     drawn.push(slotIn(membership))
   }
   t.alike(drawn, [0, 10, 19])
@@ -119,7 +119,7 @@ test('an unspecified slot is chosen at random from the full range', async (t) =>
 test('membership persists across restarts, regardless of later options', async (t) => {
   const disk = new MemoryDisk()
   const first = await identity({ disk, invite: makeInviteFile(20), slot: 4 })
-  const later: Options = { disk: disk.fork(), dice: fixedRandom(0.9, 9), nowMs: testNowMs + 1 }
+  const later: Options = { disk: disk.fork(), random: fixedRandom(0.9, 9), nowMs: testNowMs + 1 }
   t.alike(
     (await identity({ ...later, invite: makeInviteFile(20), slot: 5 })).membership,
     first.membership
@@ -201,7 +201,7 @@ test('an invite file provides the checkpoint, and other files are rejected', asy
   t.ok(equal(join.network, network.id))
   t.ok(join.checkpoint?.version === 1 && equal(join.checkpoint.id, network.id))
   const text = formatJoin(join.network, join.checkpoint)
-  t.is(text, `${toName(network.id)}@1:${toName(network.id)}`)
+  t.is(text, `${toZ32(network.id)}@1:${toZ32(network.id)}`)
   await disk.writeDurable('other', toLine(Uint8Array.of(9)))
   for (const [path, code] of [
     ['none', 'USAGE'],

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import sodium from 'sodium-native'
 import { publishProgram } from '../../lib/cli/publish/table.ts'
 import { runProgram } from '../../lib/cli/frame/program.ts'
-import type { Keyboard } from '../../lib/cli/frame/prompt.ts'
-import type { Ended, Line } from './signers.ts'
+import type { InputStream } from '../../lib/cli/frame/prompt.ts'
+import type { PublishCliResult, Line } from './signers.ts'
 
 /** Captures an output stream. */
 class OutputCapture {
@@ -27,7 +27,7 @@ class OutputCapture {
 }
 
 /** A fake terminal that gives the same answer to every prompt. */
-class FakeTerminal implements Keyboard {
+class FakeTerminal implements InputStream {
   readonly isTTY = true
   readonly #answer: string
   readonly #typed: Uint8Array[]
@@ -60,10 +60,10 @@ class FakeTerminal implements Keyboard {
 }
 
 /** Runs one `ota-publish` command in this process. */
-export async function runInside(
+export async function runInProcess(
   argv: readonly string[],
-  { env, passphrase, typed = [] }: Pick<Inside, 'env' | 'passphrase'> & { typed?: Uint8Array[] }
-): Promise<Ended> {
+  { env, passphrase, typed = [] }: Pick<InProcessCli, 'env' | 'passphrase'> & { typed?: Uint8Array[] }
+): Promise<PublishCliResult> {
   const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
   const exit = await runProgram(publishProgram(), {
     argv,
@@ -77,7 +77,7 @@ export async function runInside(
 }
 
 /** Runs commands with one signer's home and passphrase. */
-export class Inside {
+export class InProcessCli {
   readonly home: string
   readonly passphrase: string
   readonly env: Readonly<Record<string, string | undefined>>
@@ -94,8 +94,8 @@ export class Inside {
     this.env = env
   }
 
-  async run(...args: readonly string[]): Promise<Ended> {
-    return await runInside([...args, '--home', this.home], this)
+  async run(...args: readonly string[]): Promise<PublishCliResult> {
+    return await runInProcess([...args, '--home', this.home], this)
   }
 
   /** Starts a long-running command, waits until it prints `ready`, and returns a stop function. */
@@ -139,9 +139,9 @@ function jsonLines(stdout: string): readonly Line[] {
 }
 
 /** Signers with separate homes and a shared working folder. */
-export class InsideDesk {
+export class InProcessSigners {
   readonly folder: string
-  readonly #signers = new Map<string, Inside>()
+  readonly #signers = new Map<string, InProcessCli>()
 
   constructor(folder: string) {
     this.folder = folder
@@ -151,10 +151,10 @@ export class InsideDesk {
     return join(this.folder, name)
   }
 
-  person(label: string, env: Inside['env'] = {}): Inside {
+  person(label: string, env: InProcessCli['env'] = {}): InProcessCli {
     const known = this.#signers.get(label)
     if (known !== undefined) return known
-    const person = new Inside(this.file(`home-${label}`), `pass phrase of ${label}`, env)
+    const person = new InProcessCli(this.file(`home-${label}`), `pass phrase of ${label}`, env)
     this.#signers.set(label, person)
     return person
   }
@@ -173,16 +173,16 @@ export class InsideDesk {
   }
 
   /** Expands `file:NAME` in arguments to a path in the shared folder. */
-  words(...args: readonly string[]): string[] {
+  expandPaths(...args: readonly string[]): string[] {
     return args.map((arg) => arg.replaceAll(/\bfile:/g, `${this.folder}/`))
   }
 
-  async run(label: string, ...args: readonly string[]): Promise<Ended> {
-    return await this.person(label).run(...this.words(...args))
+  async run(label: string, ...args: readonly string[]): Promise<PublishCliResult> {
+    return await this.person(label).run(...this.expandPaths(...args))
   }
 
   async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
-    return await this.person(label).must(...this.words(...args))
+    return await this.person(label).must(...this.expandPaths(...args))
   }
 
   /** Signs `NAME.req` as each signer. Returns the paths of the `NAME.LABEL.sig` files. */
@@ -200,7 +200,7 @@ export class InsideDesk {
    * Creates a network, committed by the first signer, and returns its join string. Extra flags go
    * to `init`.
    */
-  async found(labels: readonly string[], ...flags: readonly string[]): Promise<string> {
+  async createNetwork(labels: readonly string[], ...flags: readonly string[]): Promise<string> {
     await this.newKeys(...labels)
     const [first = ''] = labels
     const cards = labels.flatMap((label) => ['--card', `file:${label}.card`])
@@ -212,7 +212,7 @@ export class InsideDesk {
   }
 
   /** Writes a minimal two-file app. */
-  layBuild(name: string, version: string, overrides: object = {}): void {
+  writeBuild(name: string, version: string, overrides: object = {}): void {
     mkdirSync(this.file(name), { recursive: true })
     writeFileSync(this.file(`${name}/main.js`), `console.log('${version}')\n`)
     const otaJson = {
@@ -242,7 +242,7 @@ export class InsideDesk {
  * Lowers the key derivation cost (normally a second and 256 MiB per key). Key files created
  * afterwards open only in this process.
  */
-export function stretchLess(): void {
+export function useFastKeyDerivation(): void {
   const original = sodium.crypto_pwhash_async.bind(sodium)
   sodium.crypto_pwhash_async = async (key, passphrase, salt, ...cost) =>
     await original(key, passphrase, salt, 1, 8_192, cost[2])

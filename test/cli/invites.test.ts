@@ -5,7 +5,7 @@ import { makeInvite, parseLabel } from '../../lib/publish/drafts/invite.ts'
 import { draftRevoke } from '../../lib/publish/drafts/revoke.ts'
 import { decodeInviteFile } from '../../lib/records/people.ts'
 import { verifyMembership } from '../../lib/trust/membership.ts'
-import { believing } from '../tools/acts.ts'
+import { trustStateWith } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {
   foundNetwork,
@@ -18,20 +18,20 @@ import {
   signRevoke,
   testNowMs
 } from '../tools/people.ts'
-import { codeOf, deskIn, keyed } from './desks.ts'
+import { codeOf, memoryContext, testSigningKey } from './desks.ts'
 
 const makeLabels = (count: number, value: string) =>
   Array.from({ length: count }, (_, n) => ({ name: `label-${n}`, value }))
 
 test('slots or a whole invite can be revoked, but only once', async (t) => {
   const network = foundNetwork()
-  const believed = believing(network)
+  const believed = trustStateWith(network)
   const invite = nodePair(1_000_001).key
   const { body } = draftRevoke(believed, { invite, slots: [300, 2, 2] }, testNowMs)
   t.ok(body.tag === 'revoke' && body.revoke.slots.length === 2)
   const many = Array.from({ length: 257 }, (_, slot) => slot)
   t.is(await codeOf(() => draftRevoke(believed, { invite, slots: many }, testNowMs)), 'USAGE')
-  const revoked = believing(
+  const revoked = trustStateWith(
     network,
     signRevoke(network.id, makeRevoke(network.id, invite, { slots: [2] }))
   )
@@ -41,18 +41,18 @@ test('slots or a whole invite can be revoked, but only once', async (t) => {
   const seatOf = (slot: number) => {
     const membership = makeMembership({ network: network.id, slot, node: slot })
     const draft = draftRevoke(believed, { invite, slots: [2] }, testNowMs)
-    const after = believing(network, signed(draft.statement, [4]))
+    const after = trustStateWith(network, signed(draft.statement, [4]))
     return verifyMembership(after, membership, testNowMs).tag
   }
   t.alike([2, 3].map(seatOf), ['refused', 'seat'], 'only the revoked slot loses membership')
-  const open = believing(foundNetwork({ membership: 'open' }))
+  const open = trustStateWith(foundNetwork({ membership: 'open' }))
   t.is(await codeOf(() => draftRevoke(open, { invite, slots: [] }, testNowMs)), 'USAGE')
 })
 
 test('an unusable invite is not created', async (t) => {
-  const context = deskIn(new MemoryDisk())
-  const believed = believing(foundNetwork())
-  const unlocked = { ...keyed(4), pair: person(4), feed: idOf(1), drawRoot: idOf(2) }
+  const context = memoryContext(new MemoryDisk())
+  const believed = trustStateWith(foundNetwork())
+  const unlocked = { ...testSigningKey(4), pair: person(4), feed: idOf(1), drawRoot: idOf(2) }
   const key = { ...unlocked, drawSecret: alloc(32), isElsewhere: false }
   const create = (labels: readonly { name: string; value: string }[], notAfterMs = 0) =>
     makeInvite(context, believed, { key, options: { slots: 3, labels, notAfterMs, nowMs: testNowMs } })

@@ -14,8 +14,8 @@ import { encodeInviteFile } from '../../lib/records/people.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
 import { sign } from '../../lib/trust/keys.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { node } from './operator.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { runNodeCli } from './operator.ts'
 import { foundNetwork, keyOf, nodePair, person, wire, type TestNetwork } from '../tools/people.ts'
 
 const network = foundNetwork()
@@ -53,23 +53,23 @@ async function configOf(home: string) {
 test('a bare invite file is enough: it carries network and checkpoint', async (t) => {
   const home = join(await t.tmp(), 'home')
   const invite = await writeInvite(t)
-  const result = await node(['join', invite, '--slot', '3', '--home', home, '--json'])
+  const result = await runNodeCli(['join', invite, '--slot', '3', '--home', home, '--json'])
   t.is(result.exit, 0)
   const config = await configOf(home)
   t.alike([config.network, config.invite, config.slot], [joinOf(network), invite, 3])
   t.alike(await readdir(home), ['ota-node.toml'], 'keys are made at the first run')
-  const again = await node(['join', invite, '--slot', '3', '--home', home])
+  const again = await runNodeCli(['join', invite, '--slot', '3', '--home', home])
   t.is(again.exit, 0)
   t.ok(again.stdout.includes('already'))
 })
 
 test('a join string works alone or with --invite', async (t) => {
   const home = await t.tmp()
-  t.is((await node(['join', joinOf(network), '--home', home])).exit, 0)
+  t.is((await runNodeCli(['join', joinOf(network), '--home', home])).exit, 0)
   t.alike([(await configOf(home)).network, (await configOf(home)).invite], [joinOf(network), null])
   const second = await t.tmp()
   const invite = await writeInvite(t)
-  const result = await node(['join', joinOf(network), '--invite', invite, '--home', second])
+  const result = await runNodeCli(['join', joinOf(network), '--invite', invite, '--home', second])
   t.is(result.exit, 0)
   t.is((await configOf(second)).invite, invite)
 })
@@ -77,18 +77,18 @@ test('a join string works alone or with --invite', async (t) => {
 test('an invite of another network, and one given twice, are refused', async (t) => {
   const home = await t.tmp()
   const invite = await writeInvite(t)
-  const wrong = await node(['join', joinOf(other), '--invite', invite, '--home', home, '--json'])
+  const wrong = await runNodeCli(['join', joinOf(other), '--invite', invite, '--home', home, '--json'])
   t.alike([wrong.exit, wrong.final?.code], [11, 'WRONG_NETWORK'])
-  const twice = await node(['join', invite, '--invite', invite, '--home', home, '--json'])
+  const twice = await runNodeCli(['join', invite, '--invite', invite, '--home', home, '--json'])
   t.alike([twice.exit, twice.final?.code], [2, 'USAGE'])
-  const slot = await node(['join', joinOf(network), '--slot', '3', '--home', home, '--json'])
+  const slot = await runNodeCli(['join', joinOf(network), '--slot', '3', '--home', home, '--json'])
   t.alike([slot.exit, slot.final?.message], [2, '--slot needs an invite'])
   t.alike(await readdir(home), [])
 })
 
 test('a slot the invite does not have is refused before anything is written', async (t) => {
   const home = await t.tmp()
-  const result = await node(['join', await writeInvite(t), '--slot', '20', '--home', home, '--json'])
+  const result = await runNodeCli(['join', await writeInvite(t), '--slot', '20', '--home', home, '--json'])
   t.is(result.exit, 2)
   t.is(result.final?.message, 'slot 20 is outside the invite, which has 20')
   t.is(result.final?.hint, 'choose a slot from 0 to 19')
@@ -97,7 +97,7 @@ test('a slot the invite does not have is refused before anything is written', as
 
 test('an expired, forged or malformed invite is rejected', async (t) => {
   const home = await t.tmp()
-  const expired = await node([
+  const expired = await runNodeCli([
     'join',
     await writeInvite(t, { notAfterMs: 2_000 }),
     '--home',
@@ -107,7 +107,7 @@ test('an expired, forged or malformed invite is rejected', async (t) => {
   t.alike([expired.exit, expired.final?.code], [16, 'NOT_ELIGIBLE'])
   t.is(expired.final?.message, 'the invite has expired')
   t.ok(expired.final?.hint?.includes('ota-publish invite'))
-  const forged = await node([
+  const forged = await runNodeCli([
     'join',
     await writeInvite(t, { enrol: keyOf(5) }),
     '--home',
@@ -117,53 +117,53 @@ test('an expired, forged or malformed invite is rejected', async (t) => {
   t.alike([forged.exit, forged.final?.code], [11, 'BAD_SIGNATURE'])
   const path = join(await t.tmp(), 'note.txt')
   await writeFile(path, 'no invite\n')
-  const none = await node(['join', path, '--home', home, '--json'])
+  const none = await runNodeCli(['join', path, '--home', home, '--json'])
   t.alike([none.exit, none.final?.code], [11, 'NOT_CANONICAL'])
-  const typo = await node(['join', 'nowhere.invite', '--home', home, '--json'])
+  const typo = await runNodeCli(['join', 'nowhere.invite', '--home', home, '--json'])
   t.alike([typo.exit, typo.final?.code], [2, 'USAGE'])
   t.alike(await readdir(home), [])
 })
 
 test('a home cannot join a second network', async (t) => {
   const home = await t.tmp()
-  await node(['join', joinOf(network), '--home', home])
+  await runNodeCli(['join', joinOf(network), '--home', home])
   const before = await readFile(join(home, 'ota-node.toml'), 'utf8')
-  const result = await node(['join', joinOf(other), '--home', home, '--json'])
+  const result = await runNodeCli(['join', joinOf(other), '--home', home, '--json'])
   t.alike([result.exit, result.final?.code], [2, 'CONFIG_INVALID'])
   t.ok(result.final?.hint?.includes('a separate home'))
   t.is(await readFile(join(home, 'ota-node.toml'), 'utf8'), before)
   const usedHome = await t.tmp()
   await mkdir(join(usedHome, 'trusted'))
-  await writeFile(join(usedHome, 'trusted', toName(network.id)), wire(network.first))
-  const conflict = await node(['join', joinOf(other), '--home', usedHome, '--json'])
+  await writeFile(join(usedHome, 'trusted', toZ32(network.id)), wire(network.first))
+  const conflict = await runNodeCli(['join', joinOf(other), '--home', usedHome, '--json'])
   t.alike([conflict.exit, conflict.final?.code], [2, 'CONFIG_INVALID'], 'detected from stored statements')
-  t.is((await node(['join', joinOf(network), '--home', usedHome])).exit, 0)
+  t.is((await runNodeCli(['join', joinOf(network), '--home', usedHome])).exit, 0)
 })
 
 test('settings missing from an existing config are reported, not written', async (t) => {
   const home = await t.tmp()
   const file = join(home, 'ota-node.toml')
-  const text = `network = "${toName(network.id)}"\nlevel = "stage"\n`
+  const text = `network = "${toZ32(network.id)}"\nlevel = "stage"\n`
   await writeFile(file, text)
   const invite = await writeInvite(t)
-  const result = await node(['join', invite, '--slot', '1', '--home', home, '--json'])
+  const result = await runNodeCli(['join', invite, '--slot', '1', '--home', home, '--json'])
   t.is(result.final?.code, 'CONFIG_INVALID')
   t.ok(result.final?.message?.includes(`invite = "${invite}"`))
-  const withCheckpoint = await node(['join', joinOf(network), '--home', home, '--json'])
+  const withCheckpoint = await runNodeCli(['join', joinOf(network), '--home', home, '--json'])
   t.ok(withCheckpoint.final?.message?.includes(`network = "${joinOf(network)}"`), 'the checkpoint is suggested')
-  t.is((await node(['join', toName(network.id), '--home', home])).exit, 0)
+  t.is((await runNodeCli(['join', toZ32(network.id), '--home', home])).exit, 0)
   t.is(await readFile(file, 'utf8'), text)
   await writeFile(file, 'level = "stage"\n')
-  const bare = await node(['join', joinOf(network), '--home', home, '--json'])
+  const bare = await runNodeCli(['join', joinOf(network), '--home', home, '--json'])
   t.ok(bare.final?.message?.endsWith('names no network'))
 })
 
 test('a dry run validates its input and writes nothing', async (t) => {
   const home = join(await t.tmp(), 'home')
-  const result = await node(['join', await writeInvite(t), '--home', home, '--dry-run'])
+  const result = await runNodeCli(['join', await writeInvite(t), '--home', home, '--dry-run'])
   t.is(result.exit, 0)
   t.ok(result.stdout.startsWith('would write '))
-  const slot = await node(['join', await writeInvite(t), '--slot', '99', '--home', home, '--dry-run'])
+  const slot = await runNodeCli(['join', await writeInvite(t), '--slot', '99', '--home', home, '--dry-run'])
   t.is(slot.exit, 2)
   t.alike(await readdir(join(home, '..')), [])
 })

@@ -6,9 +6,9 @@ import { MemoryDisk } from '../tools/memory-disk.ts'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { CoreHasher } from '../../lib/artifact/corekey.ts'
-import { importBundle, type ImportView } from '../../lib/cli/node/bundle/import.ts'
-import type { Shelf } from '../../lib/cli/node/bundle/ports.ts'
-import { writeBundle, type Carried } from '../../lib/feed/bundle/write.ts'
+import { importBundle, type ImportSummary } from '../../lib/cli/node/bundle/import.ts'
+import type { BundleStorage } from '../../lib/cli/node/bundle/ports.ts'
+import { writeBundle, type CoreSource } from '../../lib/feed/bundle/write.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { disk, noise } from '../artifact/trees.ts'
@@ -29,7 +29,7 @@ import { codeOf } from '../tools/refusal.ts'
 const network = foundNetwork()
 const blocks = [noise(300, 1), noise(200, 2)]
 
-function makeCore(all: readonly Bytes[]): Carried {
+function makeCore(all: readonly Bytes[]): CoreSource {
   const hasher = new CoreHasher()
   for (const block of all) hasher.push(block)
   async function* each(): AsyncGenerator<Bytes> {
@@ -43,12 +43,12 @@ const artifact: Artifact = { ...makeArtifact(), tree: tree.core, patch: null }
 const body = makeRelease(network.id, { artifacts: [artifact] })
 
 interface Fixture {
-  readonly shelf: Shelf
+  readonly deps: BundleStorage
   readonly node: TestNode
   /** Keys of the cores that are stored, in hex. */
   readonly stored: Set<string>
   /** Store operations and trust state changes, in order. */
-  readonly deeds: string[]
+  readonly operations: string[]
 }
 
 /** Creates import dependencies with a fake store. */
@@ -58,7 +58,7 @@ async function setUp(t: TestContext, diskState: 'full' | 'empty' | 'breaks' = 'e
   const stored = new Set<string>()
   const operations: string[] = []
   node.authority.onChange(() => operations.push('believed'))
-  const deps: Shelf = {
+  const deps: BundleStorage = {
     disk: { ...disk, freeBytes: async () => await Promise.resolve(diskState === 'full' ? 1_000 : 1e12) },
     home,
     authority: node.authority,
@@ -82,19 +82,19 @@ async function setUp(t: TestContext, diskState: 'full' | 'empty' | 'breaks' = 'e
       }
     },
     nowMs: () => testNowMs,
-    hear: () => ({ answer: 'ignored', id: null, spread: 'none', ref: null }),
-    versionOf: () => null
+    offerEvidence: () => ({ answer: 'ignored', id: null, spread: 'none', ref: null }),
+    versionFolder: () => null
   }
-  return { shelf: deps, node, stored, deeds: operations }
+  return { deps, node, stored, operations }
 }
 
 interface Content {
   readonly statements: readonly Statement[]
-  readonly cores?: readonly Carried[]
+  readonly cores?: readonly CoreSource[]
   readonly evidence?: readonly Bytes[]
 }
 
-async function importContent({ shelf: deps }: Fixture, content: Content): Promise<ImportView> {
+async function importContent({ deps }: Fixture, content: Content): Promise<ImportSummary> {
   const file = join(deps.home, 'file.bundle')
   const { statements, cores = [tree], evidence = [] } = content
   const records = [...statements.map(wire), ...evidence]
@@ -107,8 +107,8 @@ test('cores are stored before the release is announced', async (t) => {
   const view = await importContent(fixture, { statements: [network.first, signRelease(network.id, body)] })
   t.alike(view.statements, { new: 2, known: 0, refused: 0 })
   t.alike(view.cores, { new: 1, known: 0, left: 0 })
-  t.is(fixture.deeds[0], 'stored 2')
-  t.ok(fixture.deeds.includes('believed'))
+  t.is(fixture.operations[0], 'stored 2')
+  t.ok(fixture.operations.includes('believed'))
   const again = await importContent(fixture, { statements: [network.first, signRelease(network.id, body)] })
   t.alike(again.statements, { new: 0, known: 2, refused: 0 })
   t.alike(again.cores, { new: 0, known: 1, left: 0 })
@@ -119,10 +119,10 @@ test('cores of a release below its threshold are not stored', async (t) => {
   const short = signRelease(network.id, body, [1])
   t.is(await codeOf(importContent(fixture, { statements: [network.first, short] })), 'THRESHOLD_NOT_MET')
   t.is(fixture.stored.size, 0)
-  t.is(fixture.node.authority.believed.releases.length, 0)
+  t.is(fixture.node.authority.trustState.releases.length, 0)
   const completed = await importContent(fixture, { statements: [signRelease(network.id, body, [2])] })
   t.is(completed.cores.left, 0, 'the second signature admits the release and its core')
-  t.is(fixture.node.authority.believed.releases.length, 1)
+  t.is(fixture.node.authority.trustState.releases.length, 1)
 })
 
 test('cores that no release needs here are skipped', async (t) => {
@@ -147,7 +147,7 @@ test('a trust rotation is applied before the statements that depend on it', asyn
   const release = signRelease(network.id, { ...body, head })
   const view = await importContent(fixture, { statements: [release, second, network.first] })
   t.alike(view.statements.refused, 0)
-  t.is(fixture.node.authority.believed.trust?.body.version, 2)
+  t.is(fixture.node.authority.trustState.trust?.body.version, 2)
   t.is(fixture.stored.size, 1)
   const alone = await setUp(t)
   t.is(await codeOf(importContent(alone, { statements: [release] })), 'TRUST_GAP', 'without its trust')
@@ -158,8 +158,8 @@ test('on a full disk, neither cores nor statements are imported', async (t) => {
     const fixture = await setUp(t, diskState)
     const content = { statements: [network.first, signRelease(network.id, body)] }
     t.is(await codeOf(importContent(fixture, content)), 'NO_SPACE')
-    t.alike([fixture.stored.size, fixture.deeds.length], [0, 0], diskState)
-    t.is(fixture.node.authority.believed.trust, null)
+    t.alike([fixture.stored.size, fixture.operations.length], [0, 0], diskState)
+    t.is(fixture.node.authority.trustState.trust, null)
   }
 })
 

@@ -43,7 +43,7 @@ test('--dry-run validates and writes nothing', async (t) => {
   const dry = ['keys', 'new', '--label', 'a', '--dry-run', '--json']
   t.is((await signers.run('a', ...dry)).exit, 0)
   t.is((await signers.run('a', 'keys', 'list')).stdout, '')
-  signers.layBuild('build', '1.0.0')
+  signers.writeBuild('build', '1.0.0')
   t.is((await signers.run('a', 'pack', 'build', '-o', 'x.pack', '--dry-run')).exit, 0)
   t.absent(existsSync(signers.file('x.pack')))
   writeFileSync(signers.file('build/ota.json'), '{"ota":1}')

@@ -8,16 +8,16 @@ import type { TrustDump } from '../../lib/cli/node/dump/types.ts'
 import { callDaemon } from '../../lib/control/client.ts'
 import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 import type { StatusView } from '../../lib/node/views.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { World } from '../subscribe/world.ts'
-import { node, type Said } from './operator.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { LoopbackPublisher } from '../subscribe/world.ts'
+import { runNodeCli, type NodeCliResult } from './operator.ts'
 import { binPath } from '../tools/paths.ts'
 
 const bin = binPath('ota-node')
 const apps = 'fixtures/apps/good'
 
 /** Starts `ota-node run` with the publisher as its only peer. Stopped at teardown. */
-function start(t: TestContext, home: string, publisher: World): () => Promise<void> {
+function start(t: TestContext, home: string, publisher: LoopbackPublisher): () => Promise<void> {
   const networkFlags = ['--network', publisher.join, '--peers', publisher.address, '--bootstrap', 'none']
   const args = ['run', '--home', home, ...networkFlags, '--host', '127.0.0.1', '--level', 'auto']
   const child = spawn(process.execPath, [bin, ...args], { stdio: 'ignore' })
@@ -42,33 +42,33 @@ async function until(home: string, matches: (status: StatusView) => boolean): Pr
   }
 }
 
-function dumpIn({ lines }: Said): TrustDump {
+function dumpIn({ lines }: NodeCliResult): TrustDump {
   return lines.find(({ tag }) => tag === 'trust')?.data as unknown as TrustDump
 }
 
 test('queries work against a running daemon, and against its files once it stops', async (t) => {
-  const publisher = await World.found(t)
+  const publisher = await LoopbackPublisher.create(t)
   const files: Record<string, string> = {}
   for (const name of await readdir(apps)) files[name] = await readFile(join(apps, name), 'utf8')
   const release = await publisher.release(1, files)
   const home = join(await t.tmp(), 'home')
   const stop = start(t, home, publisher)
   await until(home, ({ running }) => running?.label === '1.0.1')
-  const query = async (...args: readonly string[]): Promise<Said> =>
-    await node([...args, '--home', home, '--json'])
+  const query = async (...args: readonly string[]): Promise<NodeCliResult> =>
+    await runNodeCli([...args, '--home', home, '--json'])
 
   const status = await query('status')
   t.is(status.exit, 0, status.stderr)
   t.alike(status.final?.data['freshness'], { state: 'none', ageMs: null, claim: null })
   t.is(status.final?.data['slot'], null, 'no invite, no slot')
-  const textStatus = await node(['status', '--home', home])
+  const textStatus = await runNodeCli(['status', '--home', home])
   t.ok(/^freshness +none: /m.test(textStatus.stdout))
   t.ok(/^trust +1, expires .* 36[34] days left$/m.test(textStatus.stdout))
 
   const none = await query('check')
   t.alike([none.exit, none.final?.code], [4, 'NOTHING_TO_DO'])
 
-  const why = await node(['why', release.name.slice(0, 8), '--long', '--home', home])
+  const why = await runNodeCli(['why', release.name.slice(0, 8), '--long', '--home', home])
   t.is(why.exit, 0)
   t.ok(why.stdout.split('\n').filter((line) => line.includes('not reached yet')).length <= 2)
   t.ok(/^place \d+\.\d % of the order$/m.test(why.stdout))
@@ -91,10 +91,10 @@ test('queries work against a running daemon, and against its files once it stops
   await stop()
   const dump = dumpIn(await query('trust'))
   t.is(dump.source, 'files')
-  t.is(dump.network.id, toName(publisher.network.id))
+  t.is(dump.network.id, toZ32(publisher.network.id))
   t.is(dump.feeds[0]?.state, 'unknown')
-  const verified = await node(['verify', home, '--json'])
+  const verified = await runNodeCli(['verify', home, '--json'])
   t.is(verified.exit, 0, 'the whole home verifies')
-  const tree = await node(['verify', join(home, 'versions', release.name), '--json'])
+  const tree = await runNodeCli(['verify', join(home, 'versions', release.name), '--json'])
   t.is(tree.exit, 0, tree.stderr)
 })

@@ -9,32 +9,32 @@ import { callDaemon } from '../../lib/control/client.ts'
 import { livingPid } from '../../lib/host/launcher/pids.ts'
 import type { NodeStatus } from '../demo/fleet.ts'
 import { start as startProgram, stop } from '../demo/proc.ts'
-import { InsideDesk } from './inside.ts'
-import { node, type Said } from './operator.ts'
+import { InProcessSigners } from './inside.ts'
+import { runNodeCli, type NodeCliResult } from './operator.ts'
 import { repoRoot } from '../tools/paths.ts'
 import { reservePort } from '../tools/ports.ts'
 import { signalGroup } from '../../lib/host/signal-group.ts'
 
 /** A single signer of an open network. Releases an app that responds with its label. */
-export class World {
-  readonly desk: InsideDesk
-  readonly told: string
+export class OfflinePublisher {
+  readonly signers: InProcessSigners
+  readonly joinString: string
   /** Overrides the default rollout plan. */
   plan: object | null = null
 
-  private constructor(signers: InsideDesk, joinString: string) {
-    this.desk = signers
-    this.told = joinString
+  private constructor(signers: InProcessSigners, joinString: string) {
+    this.signers = signers
+    this.joinString = joinString
   }
 
-  static async found(folder: string): Promise<World> {
-    const signers = new InsideDesk(folder)
-    return new World(signers, await signers.found(['a'], '--open'))
+  static async create(folder: string): Promise<OfflinePublisher> {
+    const signers = new InProcessSigners(folder)
+    return new OfflinePublisher(signers, await signers.createNetwork(['a'], '--open'))
   }
 
   /** Commits a version of the fixture app and returns the release id. */
   async release(label: string): Promise<string> {
-    const { desk: signers } = this
+    const { signers } = this
     const app = join(repoRoot, 'fixtures', 'apps', 'good')
     const folder = signers.file(`build-${label}`)
     cpSync(app, folder, { recursive: true })
@@ -47,7 +47,7 @@ export class World {
 
   /** Commits a folder, optionally with a source pack, and returns the release id. */
   async commit(name: string, folder: string, source: string | null = null): Promise<string> {
-    const { desk: signers } = this
+    const { signers } = this
     await signers.must('a', 'pack', folder, '-o', `file:${name}.pack`)
     const kind = ['--channel', 'stable', '--kind', 'code', '-o', `file:${name}.req`]
     const sources = source === null ? [] : [source]
@@ -62,14 +62,14 @@ export class World {
 }
 
 /** A node with peer discovery disabled. */
-export class Machine {
+export class OfflineNode {
   readonly home: string
 
   constructor(home: string) {
     this.home = home
   }
 
-  static async lay(
+  static async create(
     t: TestContext,
     joinString: string,
     {
@@ -77,10 +77,10 @@ export class Machine {
       more = [],
       app = []
     }: Partial<Record<'mirrors' | 'more' | 'app', string[]>> = {}
-  ): Promise<Machine> {
+  ): Promise<OfflineNode> {
     // Keep the path short enough for Unix socket addresses.
     const home = await mkdtemp(join(tmpdir(), 'upswell-file-'))
-    const machine = new Machine(home)
+    const machine = new OfflineNode(home)
     const lines = [
       `network = "${joinString}"`,
       '[app]',
@@ -100,13 +100,13 @@ export class Machine {
     return machine
   }
 
-  async say(...argv: readonly string[]): Promise<Said> {
-    return await this.at(this.home, ...argv)
+  async command(...argv: readonly string[]): Promise<NodeCliResult> {
+    return await this.commandAt(this.home, ...argv)
   }
 
   /** Runs an `ota-node` command against the given home. */
-  async at(home: string, ...argv: readonly string[]): Promise<Said> {
-    return await node([...argv, '--home', home, '--json'])
+  async commandAt(home: string, ...argv: readonly string[]): Promise<NodeCliResult> {
+    return await runNodeCli([...argv, '--home', home, '--json'])
   }
 
   run(t: TestContext): { stop: () => Promise<void> } {

@@ -3,9 +3,9 @@ import test from 'brittle'
 import { readFileSync } from 'node:fs'
 import { releaseBytesMax, statementBytesMax } from '../../lib/base/limits.ts'
 import { KIB } from '../../lib/base/units.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 /** Length of the z-base-32 encoding. */
 function encodedLength(bytes: number): number {
@@ -13,10 +13,10 @@ function encodedLength(bytes: number): number {
 }
 
 test('cards, requests and answers fit in an email', async (t) => {
-  const cli = new InsideDesk(await t.tmp())
+  const cli = new InProcessSigners(await t.tmp())
   const signers = ['a', 'b', 'c', 'd', 'e']
-  await cli.found(signers, '--root', '3', '--release', '3', '--draw', 'file:e.card')
-  cli.layBuild('build', '1.0.0')
+  await cli.createNetwork(signers, '--root', '3', '--release', '3', '--draw', 'file:e.card')
+  cli.writeBuild('build', '1.0.0')
   await cli.propose('a', 'r1', '--draw', 'e', '--plan', 'standard', '--nodes', '1000000')
   await cli.sign('r1', 'a', 'e')
   await cli.must('a', 'trust', 'propose', '--expires', '90d', '-o', 'file:t2.req')

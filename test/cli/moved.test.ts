@@ -1,18 +1,18 @@
 // A copy of a publisher's store must not be used, because it would fork the feeds.
 import test from 'brittle'
 import { cpSync, rmSync } from 'node:fs'
-import { Inside, InsideDesk, stretchLess } from './inside.ts'
+import { InProcessCli, InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 test('a copied store fails with STORE_MOVED, and the original still works', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'], '--open')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'], '--open')
+  signers.writeBuild('build', '1.0.0')
   const home = signers.person('a').home
   cpSync(home, signers.file('copy'), { recursive: true })
-  const copy = new Inside(signers.file('copy'), 'pass phrase of a')
+  const copy = new InProcessCli(signers.file('copy'), 'pass phrase of a')
   await signers.propose('a', 'r1')
   const answers = await signers.sign('r1', 'a')
   const commit = ['commit', signers.file('r1.req'), ...answers, '--alone', '-y']

@@ -9,11 +9,11 @@ import { readConfig } from '../../lib/cli/node/config/read.ts'
 import { splitCommand } from '../../lib/host/signer/argv.ts'
 import { encodeJournalLine } from '../../lib/records/journal.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { idOfStatement, testNowMs } from '../tools/people.ts'
-import { isShown } from '../docs/page.ts'
-import { node } from './operator.ts'
-import { network, second, served } from './served.ts'
+import { matchesOutput } from '../docs/page.ts'
+import { runNodeCli } from './operator.ts'
+import { network, second, serveNode } from './served.ts'
 
 interface Command {
   readonly command: string
@@ -48,13 +48,13 @@ async function runCommand(command: string, home: string): Promise<string> {
   const [program, ...args] = splitCommand(command)
   if (program !== 'ota-node') throw new Error(`the page runs ${program}`)
   const env = { XDG_STATE_HOME: home, XDG_CONFIG_HOME: home }
-  const { stdout, stderr } = await node([...args, '--home', home], env)
+  const { stdout, stderr } = await runNodeCli([...args, '--home', home], env)
   return (stdout + stderr).replaceAll(home, '/srv/demo')
 }
 
 test('the commands in docs/operate.md give the documented output', async (t) => {
   const home = await t.tmp()
-  const box = await served(t, home)
+  const box = await serveNode(t, home)
   const joinString = formatJoin(network.id, { version: 1, id: network.id })
   await writeFile(join(home, 'ota-node.toml'), `network = "${joinString}"\n`)
   const parts = readPage(await readFile('docs/operate.md', 'utf8'))
@@ -71,9 +71,9 @@ test('the commands in docs/operate.md give the documented output', async (t) => 
       const { running } = await box.node.status()
       const command = part.command
         .replace('RUNNING', running?.release.slice(0, 8) ?? '')
-        .replace('NEXT', toName(idOfStatement(second)).slice(0, 8))
+        .replace('NEXT', toZ32(idOfStatement(second)).slice(0, 8))
       const output = await runCommand(command, home)
-      const ok = isShown(output, part.expected)
+      const ok = matchesOutput(output, part.expected)
       if (!ok) t.comment(`${part.command} says:\n${output}`)
       t.ok(ok, part.command)
       count += 1

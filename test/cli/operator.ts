@@ -12,7 +12,7 @@ export interface Line {
 }
 
 /** The result of one command. */
-export interface Said {
+export interface NodeCliResult {
   readonly exit: number
   readonly stdout: string
   readonly stderr: string
@@ -24,13 +24,13 @@ export interface Said {
 const noop = (): void => undefined
 
 /** Runs a command with `env` as its entire environment. */
-export async function node(
+export async function runNodeCli(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {
     XDG_STATE_HOME: '/nowhere',
     XDG_CONFIG_HOME: '/nowhere'
   }
-): Promise<Said> {
+): Promise<NodeCliResult> {
   const stdout: string[] = []
   const stderr: string[] = []
   const exit = await runProgram(nodeProgram(), {

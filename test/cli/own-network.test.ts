@@ -4,11 +4,11 @@ import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } fro
 import { join } from 'node:path'
 import type { NodeStatus } from '../../lib/cli/node/node-status.ts'
 import { plan } from '../e2e/world.ts'
-import { stretchLess } from './inside.ts'
-import { Machine, World } from './machines.ts'
+import { useFastKeyDerivation } from './inside.ts'
+import { OfflineNode, OfflinePublisher } from './machines.ts'
 import { binPath } from '../tools/paths.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const program = JSON.stringify(binPath('ota-node'))
 
@@ -18,39 +18,39 @@ const crashing = 'process.exitCode = 7\n'
 
 /** A node that follows a self-update network as well as its app's network. */
 class SelfUpdateFixture {
-  readonly machine: Machine
-  readonly own: World
+  readonly machine: OfflineNode
+  readonly publisher: OfflinePublisher
   readonly self: string
 
-  private constructor(machine: Machine, publisher: World) {
+  private constructor(machine: OfflineNode, publisher: OfflinePublisher) {
     this.machine = machine
-    this.own = publisher
+    this.publisher = publisher
     this.self = join(machine.home, 'self')
   }
 
   /** Creates both networks and imports the app's first release. */
-  static async lay(t: TestContext): Promise<SelfUpdateFixture> {
+  static async create(t: TestContext): Promise<SelfUpdateFixture> {
     const folder = await t.tmp()
     for (const name of ['app', 'own']) mkdirSync(join(folder, name))
-    const app = await World.found(join(folder, 'app'))
-    const publisher = await World.found(join(folder, 'own'))
+    const app = await OfflinePublisher.create(join(folder, 'app'))
+    const publisher = await OfflinePublisher.create(join(folder, 'own'))
     publisher.plan = plan
-    const more = ['[self]', `network = "${publisher.told}"`]
-    const fixture = new SelfUpdateFixture(await Machine.lay(t, app.told, { more }), publisher)
+    const more = ['[self]', `network = "${publisher.joinString}"`]
+    const fixture = new SelfUpdateFixture(await OfflineNode.create(t, app.joinString, { more }), publisher)
     await app.release('1.0.0')
-    await fixture.carry(app, fixture.machine.home)
+    await fixture.transfer(app, fixture.machine.home)
     return fixture
   }
 
-  async carry({ desk }: World, home: string): Promise<void> {
-    await desk.must('a', 'export', '-o', desk.file('now.bundle'))
-    const { exit, stderr } = await this.machine.at(home, 'import', desk.file('now.bundle'))
+  async transfer({ signers }: OfflinePublisher, home: string): Promise<void> {
+    await signers.must('a', 'export', '-o', signers.file('now.bundle'))
+    const { exit, stderr } = await this.machine.commandAt(home, 'import', signers.file('now.bundle'))
     if (exit !== 0) throw new Error(`import: ${stderr}`)
   }
 
   /** Publishes and imports a daemon release, and returns its id. */
   async release(label: string, script: string | null): Promise<string> {
-    const folder = this.own.desk.file(`daemon-${label}`)
+    const folder = this.publisher.signers.file(`daemon-${label}`)
     mkdirSync(folder)
     if (script !== null) writeFileSync(join(folder, 'daemon.mjs'), script)
     const otaJson = {
@@ -63,10 +63,10 @@ class SelfUpdateFixture {
       state: { class: 'none' }
     }
     writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJson))
-    const release = await this.own.commit(`d${label}`, folder)
+    const release = await this.publisher.commit(`d${label}`, folder)
     // Let the next release supersede this one instead of queuing.
-    this.own.plan = { ...plan, supersedes: release }
-    await this.carry(this.own, this.self)
+    this.publisher.plan = { ...plan, supersedes: release }
+    await this.transfer(this.publisher, this.self)
     return release
   }
 
@@ -94,7 +94,7 @@ test(
     timeout: 300_000
   },
   async (t) => {
-    const fixture = await SelfUpdateFixture.lay(t)
+    const fixture = await SelfUpdateFixture.create(t)
     const { machine } = fixture
     let launcher = machine.run(t)
     await machine.until(({ running, state }) => running !== null && state === 'idle')

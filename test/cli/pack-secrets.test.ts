@@ -5,10 +5,10 @@ import { execFileSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { makeBundle } from '../../lib/host/source/git.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const pack = ['pack', 'file:build', '-o', 'file:r.pack']
 const propose = ['propose', 'file:r.pack', '--kind', 'code', '-o', 'file:r.req']
@@ -16,9 +16,9 @@ const propose = ['propose', 'file:r.pack', '--kind', 'code', '-o', 'file:r.req']
 async function project(
   t: TestContext,
   files: Record<string, string | Buffer>
-): Promise<InsideDesk> {
-  const signers = new InsideDesk(await t.tmp())
-  signers.layBuild('build', '1.0.0')
+): Promise<InProcessSigners> {
+  const signers = new InProcessSigners(await t.tmp())
+  signers.writeBuild('build', '1.0.0')
   for (const [name, content] of Object.entries(files)) {
     mkdirSync(dirname(signers.file(`build/${name}`)), { recursive: true })
     writeFileSync(signers.file(`build/${name}`), content)
@@ -40,7 +40,7 @@ test('pack, review and sign name possible secrets without printing them', async 
     'tls/cert.pem': '-----BEGIN CERTIFICATE-----\nAAAA',
     'tls/server.pem': key
   })
-  await signers.found(['a', 'b', 'c'])
+  await signers.createNetwork(['a', 'b', 'c'])
   const sign = ['sign', 'file:r.req', '--key', 'a', '-o', 'file:r.sig', '-y']
   const packed = await signers.run('a', ...pack, '--no-patches', '--quiet')
   await signers.must('a', ...propose)
@@ -71,7 +71,7 @@ test(
       'keep.log': 'x'
     })
     symlinkSync('/absolute', signers.file('build/link.log'))
-    await signers.found(['a', 'b', 'c'])
+    await signers.createNetwork(['a', 'b', 'c'])
     const exclude = ['--exclude', './.env']
     const { excluded, secrets } = await signers.must('a', ...pack, ...exclude)
     t.alike(excluded, ['.env', '.git', 'link.log', 'logs/a.log'])
@@ -84,7 +84,7 @@ test(
     writeFileSync(signers.file('build/.git/HEAD'), 'changed after pack')
     await signers.must('a', 'commit', 'file:r.req', ...(await signers.sign('r', 'a', 'b')), '--alone')
     cpSync(signers.file('build'), signers.file('next'), { recursive: true, verbatimSymlinks: true })
-    signers.layBuild('next', '2.0.0')
+    signers.writeBuild('next', '2.0.0')
     const { updates } = await signers.must('a', 'pack', 'file:next', '-o', 'file:n.pack', ...exclude)
     t.ok(Array.isArray(updates) && updates.length === 1)
   }

@@ -15,11 +15,11 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { KIB, MIB } from '../../lib/base/units.ts'
 import { noise, prose } from '../artifact/trees.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 import { binPath } from '../tools/paths.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const bin = binPath('ota-publish')
 
@@ -153,10 +153,10 @@ const invalidCases: readonly InvalidCase[] = [
 ]
 
 test('S33 pack refuses every hostile name and type with its path', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   for (const [index, { what, names, lay, platform }] of invalidCases.entries()) {
     const name = `build-${index}`
-    signers.layBuild(name, '1.0.0')
+    signers.writeBuild(name, '1.0.0')
     lay(signers.file(name))
     const flags = platform === undefined ? [] : ['--platform', platform]
     const refused = await signers.run('a', 'pack', `file:${name}`, ...flags, '-o', `file:${name}.pack`)
@@ -167,10 +167,10 @@ test('S33 pack refuses every hostile name and type with its path', async (t) => 
 })
 
 test('pack warns about files that make downloads larger', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
   const lay = (seed: number): void => {
-    signers.layBuild('build', `1.0.${seed}`)
+    signers.writeBuild('build', `1.0.${seed}`)
     writeFileSync(signers.file('build/sealed.bin'), noise(MIB + 1, seed))
     writeFileSync(signers.file('build/assets.gz'), gzipSync(noise(300 * KIB, 3)))
     writeFileSync(signers.file('build/plain.txt'), prose(300 * KIB))
@@ -200,8 +200,8 @@ test('pack warns about files that make downloads larger', async (t) => {
 })
 
 test('--patch-memory must be a valid, sufficient size', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  signers.writeBuild('build', '1.0.0')
   const pack = async (...flags: readonly string[]) =>
     await signers.run('a', 'pack', 'file:build', '-o', 'file:r.pack', ...flags)
   const little = await pack('--patch-memory', '100M')
@@ -226,8 +226,8 @@ test('--patch-memory must be a valid, sufficient size', async (t) => {
 })
 
 test('SIGINT stops pack and removes its temporary files', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  signers.writeBuild('build', '1.0.0')
   writeFileSync(signers.file('build/large.txt'), prose(24 * MIB))
   const args = ['pack', signers.file('build'), '-o', signers.file('r.pack'), '--home', signers.file('home')]
   const child = spawn(process.execPath, [bin, ...args], { stdio: ['ignore', 'ignore', 'pipe'] })
@@ -248,8 +248,8 @@ test('SIGINT stops pack and removes its temporary files', async (t) => {
 })
 
 test('pack warns when the byte proxy hides client addresses', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  signers.writeBuild('build', '1.0.0')
   const listen = [
     { name: 'open', default: '0.0.0.0:6379' },
     { name: 'local', default: '127.0.0.1:6380' },

@@ -1,6 +1,6 @@
 // Tests wrapping help text to the terminal width.
 import test from 'brittle'
-import { fitPage } from '../../lib/cli/frame/page.ts'
+import { wrapHelp } from '../../lib/cli/frame/page.ts'
 import { nodeProgram } from '../../lib/cli/node/table.ts'
 import { publishProgram } from '../../lib/cli/publish/table.ts'
 
@@ -19,7 +19,7 @@ Example:
 
 test('help is wrapped to the width, except for examples', (t) => {
   t.is(
-    fitPage(page, 44),
+    wrapHelp(page, 44),
     `Usage: ota-test pack TREE [--platform P]
            [--patch-from RELEASE]...
            [-o PACK]
@@ -42,7 +42,7 @@ test('every help page fits 80 columns without losing words', (t) => {
   ])
   t.ok(pages.length > 60, `${pages.length} pages`)
   for (const text of pages) {
-    const fitted = fitPage(text, 80)
+    const fitted = wrapHelp(text, 80)
     const wide = fitted.split('\n').find((line) => line.length > 80 && !/^ *\$ /.test(line))
     t.absent(wide, wide)
     t.alike(fitted.split(/\s+/), text.trimEnd().split(/\s+/))

@@ -1,17 +1,17 @@
 // Tests how the publisher validates, diffs and displays parameters before signing.
 import { rmSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const rate = { type: 'integer', min: 1, max: 100, default: 10, restart: 'nothing' }
 const mode = { type: 'choice', of: ['fast', 'safe'], default: 'safe' }
 
 /** Writes the same program with a new version and parameters. */
-function writeVersion(signers: InsideDesk, version: string, params: object | null): void {
-  signers.layBuild('build', version, { level: 2, params: { rate, mode } })
+function writeVersion(signers: InProcessSigners, version: string, params: object | null): void {
+  signers.writeBuild('build', version, { level: 2, params: { rate, mode } })
   writeFileSync(signers.file('build/main.js'), 'console.log(1)\n')
   const file = signers.file('build/params.json')
   if (params === null) rmSync(file)
@@ -19,8 +19,8 @@ function writeVersion(signers: InsideDesk, version: string, params: object | nul
 }
 
 test('a parameter release is validated and compared with the previous release', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b'], '--root', '2', '--release', '2')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b'], '--root', '2', '--release', '2')
   writeVersion(signers, '1.0.0', { rate: 20 })
   await signers.propose('a', 'r1')
   const answers = await signers.sign('r1', 'a', 'b')

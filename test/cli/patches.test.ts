@@ -5,10 +5,10 @@ import { readRequest } from '../../lib/publish/papers/request.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 import { disk, prose } from '../artifact/trees.ts'
 import { link as connect, openStore, type TestStore } from '../feed/stores.ts'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import type { Line } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 /** A 2 MB file in which each version changes different bytes. */
 function program(version: number, size = 2_000_000): Uint8Array {
@@ -19,13 +19,13 @@ function program(version: number, size = 2_000_000): Uint8Array {
   return text
 }
 
-function writeVersion(signers: InsideDesk, version: number, size?: number): void {
-  signers.layBuild('build', `1.0.${version}`)
+function writeVersion(signers: InProcessSigners, version: number, size?: number): void {
+  signers.writeBuild('build', `1.0.${version}`)
   writeFileSync(signers.file('build/program.txt'), program(version, size))
 }
 
 /** Packs, proposes, signs and commits `build`. Returns the result of `pack`. */
-async function release(signers: InsideDesk, name: string): Promise<Line['data']> {
+async function release(signers: InProcessSigners, name: string): Promise<Line['data']> {
   const packed = await signers.must('a', 'pack', 'file:build', '-o', `file:${name}.pack`)
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', `file:${name}.req`]
   await signers.must('a', 'propose', `file:${name}.pack`, ...kind)
@@ -34,7 +34,7 @@ async function release(signers: InsideDesk, name: string): Promise<Line['data']>
   return packed
 }
 
-async function artifactIn(signers: InsideDesk, name: string): Promise<Artifact> {
+async function artifactIn(signers: InProcessSigners, name: string): Promise<Artifact> {
   const { body } = await readRequest(disk, signers.file(`${name}.req`))
   const artifact = body.tag === 'release' ? body.release.artifacts[0] : undefined
   if (artifact === undefined) throw new Error(`${name} has no artifact`)
@@ -61,8 +61,8 @@ interface Download {
 }
 
 test('an update is predicted and downloaded as a patch', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'])
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
   writeVersion(signers, 1)
   const first = await release(signers, 'r1')
   t.alike(first['updates'], [], 'no release before it')

@@ -1,13 +1,13 @@
 // A node's position in the rollout order can be recomputed, which exposes tampering.
 import test from 'brittle'
 import { equal, toHex } from '../../lib/base/bytes.ts'
-import { checkPlace, placeLines } from '../../lib/cli/node/words/place.ts'
-import { placeOf } from '../../lib/crowd/draws.ts'
-import type { PlaceView, WhyView } from '../../lib/node/views.ts'
+import { verifyPosition, formatPosition } from '../../lib/cli/node/words/place.ts'
+import { drawPosition } from '../../lib/crowd/draws.ts'
+import type { PositionView, WhyView } from '../../lib/node/views.ts'
 import { releaseSeed } from '../../lib/trust/belief/drawers.ts'
-import { believeNothing, releaseOf } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState, findHeldRelease } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { drawProof } from '../../lib/trust/views/draw-proof.ts'
 import {
   drawEntry,
@@ -27,7 +27,7 @@ const drawers = [1, 2].map(keyOf).toSorted((a, b) => Buffer.compare(a, b))
 
 function placeWith(named: readonly Uint8Array[]): {
   readonly release: string
-  readonly place: PlaceView
+  readonly place: PositionView
 } {
   const fields = named.length === 0 ? {} : { drawers: named, drawNumber: 41 }
   const bare = signRelease(
@@ -38,39 +38,39 @@ function placeWith(named: readonly Uint8Array[]): {
   const drawn = [1, 2].filter((n) => named.some((key) => equal(key, keyOf(n))))
   const entries = drawn.map((n) => drawEntry(bare, n, anchors[n - 1]!, 41))
   const statement = { ...bare, entries: [...bare.entries, ...entries] }
-  let believed = believeNothing(network.id)
+  let believed = emptyTrustState(network.id)
   for (const item of [network.first, statement]) {
     const verdict = admit(believed, item, testNowMs)
     if (verdict.tag !== 'admitted') throw new Error(JSON.stringify(verdict.tag))
-    believed = verdict.believed
+    believed = verdict.trustState
   }
-  const known = releaseOf(believed, idOfStatement(statement))!
+  const known = findHeldRelease(believed, idOfStatement(statement))!
   const seed = releaseSeed(known)
   const { key } = nodePair(5)
   const proof = drawProof(believed, known)
   const place = {
     ppm: 372_000,
-    u: placeOf(seed, key).toString(16).padStart(16, '0'),
+    u: drawPosition(seed, key).toString(16).padStart(16, '0'),
     seed: toHex(seed),
-    nodeKey: toName(key),
+    nodeKey: toZ32(key),
     proof:
       proof &&
       proof.named.map(({ label, key: drawer, value, index, path, root }) => ({
         label,
-        key: toName(drawer),
+        key: toZ32(drawer),
         value: toHex(value),
         index,
         path: path.map(toHex),
         root: toHex(root)
       }))
   }
-  return { release: toName(known.id), place }
+  return { release: toZ32(known.id), place }
 }
 
 const valid = placeWith(drawers)
 
 test('S59 the draw values prove the seed, and the seed proves the position', (t) => {
-  t.alike(checkPlace(valid.release, valid.place), {
+  t.alike(verifyPosition(valid.release, valid.place), {
     drawers: [
       { label: valid.place.proof![0]!.label, ok: true },
       { label: valid.place.proof![1]!.label, ok: true }
@@ -79,7 +79,7 @@ test('S59 the draw values prove the seed, and the seed proves the position', (t)
     place: true
   })
   const bare = placeWith([])
-  t.alike(checkPlace(bare.release, bare.place), { drawers: [], seed: true, place: true })
+  t.alike(verifyPosition(bare.release, bare.place), { drawers: [], seed: true, place: true })
 })
 
 const flip = (hex: string): string => `${hex.startsWith('0') ? '1' : '0'}${hex.slice(1)}`
@@ -98,18 +98,18 @@ test('S100 a changed value, path, root, index, seed, position or node is detecte
     { ...first!, key: 'no key' }
   ]
   for (const [at, changed] of proofs.entries()) {
-    const { drawers: results } = checkPlace(release, { ...place, proof: [changed, second!] })
+    const { drawers: results } = verifyPosition(release, { ...place, proof: [changed, second!] })
     t.alike([results[0]?.ok, results[1]?.ok], [false, true], `change ${at}`)
   }
-  const valueGone = checkPlace(release, { ...place, proof: [proofs[0]!, second!] })
+  const valueGone = verifyPosition(release, { ...place, proof: [proofs[0]!, second!] })
   t.absent(valueGone.seed, 'the seed does not follow from another value')
-  t.absent(checkPlace(release, { ...place, proof: [second!, first!] }).seed, 'key order counts')
-  t.absent(checkPlace(release, { ...place, proof: null }).seed, 'missing proof')
-  t.absent(checkPlace(release, { ...place, seed: flip(place.seed) }).seed)
-  t.absent(checkPlace(release, { ...place, u: flip(place.u) }).place)
-  t.absent(checkPlace(release, { ...place, nodeKey: toName(nodePair(6).key) }).place)
-  t.absent(checkPlace(toName(network.id), place).seed, 'another release')
-  t.alike(checkPlace('nonsense', place).seed, false)
+  t.absent(verifyPosition(release, { ...place, proof: [second!, first!] }).seed, 'key order counts')
+  t.absent(verifyPosition(release, { ...place, proof: null }).seed, 'missing proof')
+  t.absent(verifyPosition(release, { ...place, seed: flip(place.seed) }).seed)
+  t.absent(verifyPosition(release, { ...place, u: flip(place.u) }).place)
+  t.absent(verifyPosition(release, { ...place, nodeKey: toZ32(nodePair(6).key) }).place)
+  t.absent(verifyPosition(toZ32(network.id), place).seed, 'another release')
+  t.alike(verifyPosition('nonsense', place).seed, false)
 })
 
 const why: WhyView = {
@@ -124,15 +124,15 @@ const why: WhyView = {
 }
 
 test('the text output shows the position, each value and the formula', (t) => {
-  const lines = placeLines(why)
+  const lines = formatPosition(why)
   t.is(lines[0], 'place 37.2 % of the order')
   t.is(lines.filter((line) => line.startsWith('  ok  drawer p')).length, 2)
   t.ok(lines.includes(`  ok  seed  ${valid.place.seed}`))
   t.ok(lines.includes(`  ok  place ${valid.place.u}  of node ${valid.place.nodeKey}`))
   t.ok(lines.at(-2)?.includes('H("cohort", seed, node key)'))
-  const steered = placeLines({ ...why, ...placeWith([]) })
+  const steered = formatPosition({ ...why, ...placeWith([]) })
   t.ok(steered.includes('  no drawer is named: the order could be steered by the drafter'))
-  const forged = placeLines({ ...why, place: { ...valid.place, u: '0'.repeat(16) } })
+  const forged = formatPosition({ ...why, place: { ...valid.place, u: '0'.repeat(16) } })
   t.ok(forged.some((line) => line.startsWith('  no  place')))
-  t.alike(placeLines({ ...why, place: null }), [])
+  t.alike(formatPosition({ ...why, place: null }), [])
 })

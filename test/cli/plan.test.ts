@@ -5,8 +5,8 @@ import { errorOf, Signers } from './signers.ts'
 
 test('a policy that could widen by mistake is refused with its path (S57)', async (t) => {
   const signers = new Signers(await t.tmp())
-  await signers.foundAlone('a')
-  signers.layBuild('build', '1.0.0')
+  await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
   await signers.must('a', 'pack', 'build', '-o', 'app.pack')
   const propose = ['propose', 'app.pack', '--channel', 'stable', '--kind', 'code']
   const bad: readonly [string, string][] = [
@@ -26,7 +26,7 @@ test('a policy that could widen by mistake is refused with its path (S57)', asyn
   }
   const preset = await signers.run('a', ...propose, '--plan', 'standart')
   t.is(errorOf(preset), '--plan: "standart" is neither a preset nor a file')
-  signers.layBuild('build', '2.0.0-rc.1')
+  signers.writeBuild('build', '2.0.0-rc.1')
   await signers.must('a', 'pack', 'build', '-o', 'app.pack')
   const prerelease = await signers.run('a', ...propose)
   t.is(errorOf(prerelease), '"2.0.0-rc.1" is a pre-release, channel stable takes none')

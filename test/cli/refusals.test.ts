@@ -5,8 +5,8 @@ import { errorOf, hintOf, Signers } from './signers.ts'
 
 test('a wrong build, a reused number, a wrong file and an unknown key are rejected', async (t) => {
   const signers = new Signers(await t.tmp())
-  await signers.found()
-  signers.layBuild('build', '1.0.0')
+  await signers.createNetwork()
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('r1.req')
   await signers.sign('b', 'r1.req', 'r1.b.sig')
 

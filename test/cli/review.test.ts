@@ -1,12 +1,12 @@
 // Tests the review shown before signing, which is derived from the signed bytes.
 import test from 'brittle'
 import { chmodSync, cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
-async function release(signers: InsideDesk, name: string, ...flags: string[]): Promise<string> {
+async function release(signers: InProcessSigners, name: string, ...flags: string[]): Promise<string> {
   const id = await signers.propose('a', name, ...flags)
   const answers = await signers.sign(name, 'a', 'b')
   await signers.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
@@ -14,13 +14,13 @@ async function release(signers: InsideDesk, name: string, ...flags: string[]): P
 }
 
 test('review shows what changed since the last release: files, hooks, policy', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('build', '1.0.0')
   writeFileSync(signers.file('build/old.txt'), 'gone next time')
   writeFileSync(signers.file('build/run.sh'), '#!/bin/sh\n')
   const r1 = await release(signers, 'r1')
-  signers.layBuild('build', '2.0.0', {
+  signers.writeBuild('build', '2.0.0', {
     network: { expect: ['tcp:db.example.test:5432'] },
     state: { class: 'snapshot', schema: 2, from: [1, 2], kinds: { rows: { is: 'durable' } } },
     migrate: { run: ['node', 'up.js'] },
@@ -69,13 +69,13 @@ test('review shows what changed since the last release: files, hooks, policy', a
 })
 
 test('review explains why nodes cannot upgrade from the previous release (S50)', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
   const check = { run: ['node', 'check.js'] }
   const kinds = { rows: { is: 'durable' }, cache: { is: 'ephemeral' } }
-  signers.layBuild('build', '1.0.0', { state: { class: 'snapshot', schema: 1, kinds }, check })
+  signers.writeBuild('build', '1.0.0', { state: { class: 'snapshot', schema: 1, kinds }, check })
   await release(signers, 'r1')
-  signers.layBuild('build', '2.0.0', { state: { class: 'snapshot', schema: 2 }, check })
+  signers.writeBuild('build', '2.0.0', { state: { class: 'snapshot', schema: 2 }, check })
   await signers.propose('a', 'r2')
   const { stdout } = await signers.run('a', 'review', 'file:r2.req')
   const from = 'no node goes on from the last release'
@@ -87,10 +87,10 @@ test('review explains why nodes cannot upgrade from the previous release (S50)',
 })
 
 test('builds are checked per platform, and unchecked platforms are listed', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
-  signers.layBuild('linux', '1.0.0')
-  signers.layBuild('mac', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('linux', '1.0.0')
+  signers.writeBuild('mac', '1.0.0')
   writeFileSync(signers.file('mac/only-mac'), 'x')
   for (const [name, platform] of [
     ['linux', 'linux-arm64'],
@@ -129,9 +129,9 @@ test('builds are checked per platform, and unchecked platforms are listed', asyn
 })
 
 test('any difference in the build is rejected before signing', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1')
   const changes: readonly [string, () => void][] = [
     ['one byte more', () => writeFileSync(signers.file('mine/main.js'), "console.log('1.0.0') \n")],
@@ -150,7 +150,7 @@ test('any difference in the build is rejected before signing', async (t) => {
 })
 
 test('a trust review lists added and removed signers and all other changes', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const beacon = ['--beacon', 'file:n.card', '--builder', 'acme=file:n.card', '--attest', '1']
   await signers.newKeys('n', 'd')
   const cards = ['a', 'b', 'c'].flatMap((label) => ['--card', `file:${label}.card`])
@@ -183,18 +183,18 @@ test('a trust review lists added and removed signers and all other changes', asy
   ]) {
     t.ok(line.test(review.stdout), String(line))
   }
-  signers.layBuild('build', '1.0.0')
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1')
   const release1 = await signers.run('a', 'review', 'file:r1.req')
   t.ok(release1.stdout.includes('attestations of 1 organisation before any node installs it'))
 })
 
 test('a control review shows its release and every limit it sets', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('build', '1.0.0')
   const r1 = (await release(signers, 'r1')).slice(0, 8)
-  signers.layBuild('build', '2.0.0')
+  signers.writeBuild('build', '2.0.0')
   const r2 = (await release(signers, 'r2', '--plan', 'short', '--nodes', '3000')).slice(0, 8)
   const abort = ['abort', r2, '--floor', r1, '--reason', 'loses\u200b data', '-o', 'file:abort.req']
   await signers.must('a', ...abort)

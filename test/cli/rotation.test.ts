@@ -4,8 +4,8 @@ import { errorOf, hintOf, Signers } from './signers.ts'
 
 test('a trust that drops a signer is rejected until live releases regain a quorum', async (t) => {
   const signers = new Signers(await t.tmp())
-  await signers.found()
-  signers.layBuild('build', '1.0.0')
+  await signers.createNetwork()
+  signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('r1.req')
   const short = release.slice(0, 8)
   await Promise.all(['a', 'b'].map(async (label) => await signers.sign(label, 'r1.req', `r1.${label}.sig`)))

@@ -4,8 +4,8 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import sodium from 'sodium-native'
 import { toHex } from '../../lib/base/bytes.ts'
-import { Inside, InsideDesk, stretchLess } from './inside.ts'
-import { errorOf, type Ended } from './signers.ts'
+import { InProcessCli, InProcessSigners, useFastKeyDerivation } from './inside.ts'
+import { errorOf, type PublishCliResult } from './signers.ts'
 
 interface Secret {
   readonly what: string
@@ -14,7 +14,7 @@ interface Secret {
 
 /** Secret buffers passed to sodium since the last inspection. */
 const tracked: Secret[] = []
-stretchLess()
+useFastKeyDerivation()
 watchSodium()
 
 function watchSodium(): void {
@@ -48,7 +48,7 @@ function inspectBuffers(): { readonly left: readonly string[]; readonly looked: 
 }
 
 test('each ceremony step zeroes its secrets', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const steps: [string, () => Promise<unknown>, number][] = [
     ['keys new', async () => await signers.newKeys('a', 'b'), 12],
     [
@@ -69,7 +69,7 @@ test('each ceremony step zeroes its secrets', async (t) => {
     [
       'propose and sign as a drawer',
       async () => {
-        signers.layBuild('build', '1.0.0')
+        signers.writeBuild('build', '1.0.0')
         await signers.propose('a', 'r1', '--draw', 'a')
         await signers.sign('r1', 'a')
       },
@@ -86,10 +86,10 @@ test('each ceremony step zeroes its secrets', async (t) => {
 })
 
 test('a failing command zeroes its secrets', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'], '--open')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'], '--open')
   inspectBuffers()
-  const wrong = new Inside(signers.person('a').home, 'not the pass phrase')
+  const wrong = new InProcessCli(signers.person('a').home, 'not the pass phrase')
   const args = ['sign', signers.file('t1.req'), '-y', '-o', signers.file('again.sig')]
   const refused = await wrong.run(...args)
   t.is(refused.exit, 30)
@@ -104,7 +104,7 @@ test('a failing command zeroes its secrets', async (t) => {
   t.alike(inspectBuffers().left, [], 'an answer that cannot be written')
 
   // The journal refuses after the key is unlocked.
-  signers.layBuild('build', '1.0.0')
+  signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1')
   await signers.propose('a', 'r1-again', '--label', '1.0.1')
   await signers.sign('r1', 'a')
@@ -119,7 +119,7 @@ test('a failing command zeroes its secrets', async (t) => {
   const brokenHome = join(signers.folder, 'shut')
   mkdirSync(join(brokenHome, 'keys'), { recursive: true })
   writeFileSync(join(brokenHome, 'feeds'), 'no folder')
-  const failed = await new Inside(brokenHome, 'x').run('keys', 'new', '--label', 'x')
+  const failed = await new InProcessCli(brokenHome, 'x').run('keys', 'new', '--label', 'x')
   t.not(failed.exit, 0)
   const after = inspectBuffers()
   t.alike(after.left, [], 'a key that could not be written')
@@ -127,15 +127,15 @@ test('a failing command zeroes its secrets', async (t) => {
 })
 
 test('a passphrase is read only from a descriptor or a terminal', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const env = { UPSWELL_PASSPHRASE: 'x', PASSPHRASE: 'x' }
   const card = ['-o', signers.file('a.card')]
   const flag = await signers.run('a', 'keys', 'new', '--label', 'a', '--passphrase', 'x', ...card)
   t.is(flag.exit, 2)
   t.is(errorOf(flag), 'unknown flag --passphrase')
-  const typed = new Inside(signers.file('home-t'), 'typed', env)
+  const typed = new InProcessCli(signers.file('home-t'), 'typed', env)
   await typed.must('keys', 'new', '--label', 'a', ...card)
-  const other = new Inside(signers.file('home-t'), 'x', env)
+  const other = new InProcessCli(signers.file('home-t'), 'x', env)
   const init = ['init', '--name', 'x', '--solo', '--open', '-y']
   t.is((await other.run(...init)).exit, 30, 'environment variables are ignored')
   t.is((await typed.run(...init)).exit, 0)
@@ -149,14 +149,14 @@ test('a passphrase is read only from a descriptor or a terminal', async (t) => {
 })
 
 test('a descriptor supplies one passphrase for all keys, or one line per key', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  const one = new Inside(signers.file('home'), 'of x')
-  const two = new Inside(signers.file('home'), 'of y')
+  const signers = new InProcessSigners(await t.tmp())
+  const one = new InProcessCli(signers.file('home'), 'of x')
+  const two = new InProcessCli(signers.file('home'), 'of y')
   await one.must('keys', 'new', '--label', 'x', '-o', signers.file('x.card'))
   await two.must('keys', 'new', '--label', 'y', '-o', signers.file('y.card'))
   const cards = ['--card', signers.file('x.card'), '--card', signers.file('y.card'), '--open']
   await one.must('init', '--name', 'demo', ...cards, '-o', signers.file('t1.req'))
-  const signWith = async (text: string): Promise<Ended> => {
+  const signWith = async (text: string): Promise<PublishCliResult> => {
     writeFileSync(signers.file('secret'), text)
     const fd = openSync(signers.file('secret'), 'r')
     try {

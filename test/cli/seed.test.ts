@@ -5,8 +5,8 @@ import { errorOf, hintOf, Signers } from './signers.ts'
 
 test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 }, async (t) => {
   const signers = new Signers(await t.tmp())
-  const join = await signers.foundAlone('a')
-  signers.layBuild('build', '1.0.0')
+  const join = await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('r1.req')
   await signers.sign('a', 'r1.req', 'r1.sig')
   await signers.must('a', 'commit', 'r1.req', 'r1.sig', '--alone')

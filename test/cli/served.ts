@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
-import { controlledBy } from '../../lib/cli/node/controlled.ts'
+import { createControlHandlers } from '../../lib/cli/node/controlled.ts'
 import { zoneOffset } from '../../lib/cli/node/config/zone.ts'
 import { ControlServer } from '../../lib/control/server.ts'
 import type { Failure } from '../../lib/host/diagnostics/failures.ts'
@@ -11,7 +11,7 @@ import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { Box } from '../node/box.ts'
+import { NodeHarness } from '../node/box.ts'
 import { foundNetwork, makeRelease, nodePair, signRelease } from '../tools/people.ts'
 
 /** An open network signed with test keys. */
@@ -29,18 +29,18 @@ export const second = release(2)
 /**
  * Starts a node that runs the first release and knows of the second, and serves its control socket.
  */
-export async function served(
+export async function serveNode(
   t: TestContext,
   home: string,
   failures: readonly Failure[] = []
-): Promise<Box> {
+): Promise<NodeHarness> {
   const windows = [{ days: 127, startMinute: 120, lengthMs: 3 * HOUR, tz: 'Europe/Berlin' }]
-  const box = await Box.open(network, { wants: { windows, zone: zoneOffset } })
+  const box = await NodeHarness.open(network, { wants: { windows, zone: zoneOffset } })
   t.teardown(() => box.close())
-  await box.take(network.first, first)
+  await box.deliver(network.first, first)
   await box.node.attach()
   await box.run(20 * MINUTE)
-  await box.take(second)
+  await box.deliver(second)
   await box.run(MINUTE)
   const { authority, pool } = box
   const deps = {
@@ -65,7 +65,7 @@ export async function served(
         params: null
       })
   }
-  const control = controlledBy(box.node, deps, { take: unsupported, give: unsupported })
+  const control = createControlHandlers(box.node, deps, { importBundle: unsupported, exportBundle: unsupported })
   await mkdir(join(home, 'run'), { recursive: true })
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await server.ready()

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import pLimit from 'p-limit'
 import { binPath } from '../tools/paths.ts'
 import { cacheDerivedKeys } from '../tools/key-cache.ts'
-import { runInside } from './inside.ts'
+import { runInProcess } from './inside.ts'
 
 const bin = binPath('ota-publish')
 
@@ -16,7 +16,7 @@ const lowMemory = ['--memory', '64MiB']
 /** In-process commands take turns, because they share the working directory. */
 const exclusive = pLimit(1)
 
-export interface Ended {
+export interface PublishCliResult {
   readonly exit: number | null
   readonly stdout: string
   readonly stderr: string
@@ -40,27 +40,27 @@ export interface Line {
 
 /** Signers with separate keys and homes, and a shared working folder. */
 export class Signers {
-  readonly desk: string
+  readonly folder: string
   readonly #alwaysSpawn: boolean
 
   /** `alwaysSpawn` makes `must` start a process too. */
   constructor(folder: string, { alwaysSpawn = false } = {}) {
-    this.desk = folder
+    this.folder = folder
     this.#alwaysSpawn = alwaysSpawn
     cacheDerivedKeys()
   }
 
   file(name: string): string {
-    return join(this.desk, name)
+    return join(this.folder, name)
   }
 
   /** Spawns `ota-publish` as a signer, with the passphrase available on descriptor 3. */
-  async run(label: string, ...args: readonly string[]): Promise<Ended> {
+  async run(label: string, ...args: readonly string[]): Promise<PublishCliResult> {
     return await this.runAs(label, label, ...args)
   }
 
   /** Like `run`, with the passphrase of `keyOwner`. */
-  async runAs(label: string, keyOwner: string, ...args: readonly string[]): Promise<Ended> {
+  async runAs(label: string, keyOwner: string, ...args: readonly string[]): Promise<PublishCliResult> {
     const child = this.#spawn(label, args)
     const secret = child.stdio[3]
     if (secret !== null && secret !== undefined && 'end' in secret) {
@@ -99,7 +99,7 @@ export class Signers {
   }
 
   #env(label: string): NodeJS.ProcessEnv {
-    const home = join(this.desk, `home-${label}`)
+    const home = join(this.folder, `home-${label}`)
     return {
       PATH: process.env['PATH'],
       XDG_CONFIG_HOME: join(home, 'config'),
@@ -109,21 +109,21 @@ export class Signers {
 
   #spawn(label: string, args: readonly string[]): ChildProcess {
     return spawn(process.execPath, [bin, ...args], {
-      cwd: this.desk,
+      cwd: this.folder,
       env: this.#env(label),
       stdio: ['ignore', 'pipe', 'pipe', 'pipe']
     })
   }
 
-  async #runInProcess(label: string, args: readonly string[]): Promise<Ended> {
+  async #runInProcess(label: string, args: readonly string[]): Promise<PublishCliResult> {
     // The passphrase is typed instead, and only if the command line offered one.
     const at = args.indexOf('--passphrase-fd')
     const argv = at === -1 ? args : args.toSpliced(at, 2)
     const passphrase = at === -1 ? '' : `pass phrase of ${label}`
     const cwd = process.cwd()
-    process.chdir(this.desk)
+    process.chdir(this.folder)
     try {
-      return await runInside(argv, { env: this.#env(label), passphrase })
+      return await runInProcess(argv, { env: this.#env(label), passphrase })
     } finally {
       process.chdir(cwd)
     }
@@ -143,7 +143,7 @@ export class Signers {
   }
 
   /** Creates a 2-of-3 network, committed by `a`, and returns its join string. */
-  async found(): Promise<string> {
+  async createNetwork(): Promise<string> {
     await Promise.all(['a', 'b', 'c'].map(async (label) => await this.newKey(label)))
     const cards = ['a', 'b', 'c'].flatMap((label) => ['--card', `${label}.card`])
     const roles = ['--root', '2', '--release', '2', '--enroller', 'a.card']
@@ -158,7 +158,7 @@ export class Signers {
   }
 
   /** Creates a network with one key in every role. */
-  async foundAlone(label: string): Promise<string> {
+  async createSoloNetwork(label: string): Promise<string> {
     const solo = ['init', '--name', 'demo', '--solo', ...lowMemory, '--passphrase-fd', '3']
     const { join: text } = await this.must(label, ...solo)
     return String(text)
@@ -181,7 +181,7 @@ export class Signers {
   }
 
   /** Writes a minimal two-file app. */
-  layBuild(folder: string, version: string): void {
+  writeBuild(folder: string, version: string): void {
     mkdirSync(this.file(folder), { recursive: true })
     writeFileSync(this.file(`${folder}/main.js`), `console.log('${version}')\n`)
     const otaJson = {
@@ -207,13 +207,13 @@ function jsonLines(stdout: string): readonly Line[] {
 }
 
 /** The first line of an error on stderr, without the program's name. */
-export function errorOf({ stderr }: Ended): string {
+export function errorOf({ stderr }: PublishCliResult): string {
   const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: error: '))
   return line?.slice('ota-publish: error: '.length) ?? ''
 }
 
 /** The hint on stderr, without the program's name. */
-export function hintOf({ stderr }: Ended): string {
+export function hintOf({ stderr }: PublishCliResult): string {
   const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: hint: '))
   return line?.slice('ota-publish: hint: '.length) ?? ''
 }

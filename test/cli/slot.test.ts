@@ -1,11 +1,11 @@
 // Tests the reported state of a node's invite slot: waiting, held, doubled or refused.
 import test from 'brittle'
 import { Pool } from '../../lib/crowd/pool.ts'
-import { slotOf } from '../../lib/cli/node/slot.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { inviteSlotStatus } from '../../lib/cli/node/slot.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   makeMembership,
@@ -19,18 +19,18 @@ const network = foundNetwork()
 const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
 const identity = { pair: nodePair(1), membership: membership.wire }
 
-function trustStateWith(...statements: readonly Parameters<typeof admit>[1][]): Believed {
-  let believed = believeNothing(network.id)
+function trustStateWith(...statements: readonly Parameters<typeof admit>[1][]): TrustState {
+  let believed = emptyTrustState(network.id)
   for (const statement of [network.first, ...statements]) {
     const verdict = admit(believed, statement, testNowMs)
-    if (!('believed' in verdict) || verdict.believed === null) throw new Error(verdict.tag)
-    believed = verdict.believed
+    if (!('trustState' in verdict) || verdict.trustState === null) throw new Error(verdict.tag)
+    believed = verdict.trustState
   }
   return believed
 }
 
-function stateOf(believed: Believed, pool: Pool): string | undefined {
-  return slotOf(identity, { believed, pool }, testNowMs)?.state
+function stateOf(believed: TrustState, pool: Pool): string | undefined {
+  return inviteSlotStatus(identity, { trustState: believed, pool }, testNowMs)?.state
 }
 
 test('a slot is held once the membership is in the pool', (t) => {
@@ -39,8 +39,8 @@ test('a slot is held once the membership is in the pool', (t) => {
   t.is(stateOf(believed, pool), 'waiting')
   pool.offer(membership.wire, testNowMs)
   t.is(stateOf(believed, pool), 'held')
-  const view = slotOf(identity, { believed, pool }, testNowMs)
-  t.alike([view?.slot, view?.invite], [3, toName(membership.invite.invite)])
+  const view = inviteSlotStatus(identity, { trustState: believed, pool }, testNowMs)
+  t.alike([view?.slot, view?.invite], [3, toZ32(membership.invite.invite)])
 })
 
 test('S103 a slot claimed by a second node is doubled', (t) => {
@@ -57,8 +57,8 @@ test('a revoked slot is refused; without a trust it waits; without a slot it is 
   const revoke = makeRevoke(network.id, membership.invite.invite, { slots: [3] })
   const believed = trustStateWith(signRevoke(network.id, revoke))
   t.is(stateOf(believed, new Pool(believed)), 'refused')
-  const empty = believeNothing(network.id)
+  const empty = emptyTrustState(network.id)
   t.is(stateOf(empty, new Pool(empty)), 'waiting')
   const nonMember = { ...identity, membership: null }
-  t.is(slotOf(nonMember, { believed, pool: new Pool(believed) }, testNowMs), null)
+  t.is(inviteSlotStatus(nonMember, { trustState: believed, pool: new Pool(believed) }, testNowMs), null)
 })

@@ -2,11 +2,11 @@
 import test from 'brittle'
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { stretchLess } from './inside.ts'
-import { Machine, World } from './machines.ts'
+import { useFastKeyDerivation } from './inside.ts'
+import { OfflineNode, OfflinePublisher } from './machines.ts'
 import { skipTest } from '../tools/skip.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const user = { uid: 64_711, gid: 64_712 }
 
@@ -33,8 +33,8 @@ test(
   { timeout: 180_000 },
   async (t) => {
     if (process.getuid?.() !== 0) return skipTest(t, 'needs root')
-    const world = await World.found(await t.tmp())
-    const folder = world.desk.file('curious')
+    const world = await OfflinePublisher.create(await t.tmp())
+    const folder = world.signers.file('curious')
     mkdirSync(folder)
     writeFileSync(join(folder, 'main.cjs'), probeApp)
     const otaJson = {
@@ -51,9 +51,9 @@ test(
     writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJson))
     await world.commit('r1', folder)
     const app = [`user = "${user.uid}:${user.gid}"`]
-    const machine = await Machine.lay(t, world.told, { app })
-    await world.desk.must('a', 'export', '-o', world.desk.file('r1.bundle'))
-    const imported = await machine.say('import', world.desk.file('r1.bundle'))
+    const machine = await OfflineNode.create(t, world.joinString, { app })
+    await world.signers.must('a', 'export', '-o', world.signers.file('r1.bundle'))
+    const imported = await machine.command('import', world.signers.file('r1.bundle'))
     t.is(imported.exit, 0, imported.stderr)
     machine.run(t)
     const status = await machine.until(({ running, state }) => running !== null && state === 'idle')

@@ -4,16 +4,16 @@ import { execFileSync } from 'node:child_process'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const longTimeout = { timeout: 180_000 }
 
 test('a folder, an archive and a single program can be packed', longTimeout, async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  signers.writeBuild('build', '1.0.0')
   const packDigest = async (input: string): Promise<unknown> =>
     (await signers.must('a', 'pack', input, '-o', 'file:x.pack'))['treeDigest']
   const folder = await packDigest('file:build')
@@ -44,9 +44,9 @@ test('a folder, an archive and a single program can be packed', longTimeout, asy
 })
 
 test('detached signatures are added to a reproducible build', longTimeout, async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
+  signers.writeBuild('build', '1.0.0')
   cpSync(signers.file('build'), signers.file('mine'), { recursive: true })
   const pack = async (tree: string, ...flags: readonly string[]) =>
     await signers.must('a', 'pack', tree, ...flags, '-o', 'file:r1.pack')

@@ -1,13 +1,13 @@
 // Tests replacing some or all signers while a release is live.
 import test from 'brittle'
-import { InsideDesk, stretchLess } from './inside.ts'
+import { InProcessSigners, useFastKeyDerivation } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
-async function setUpRelease(signers: InsideDesk): Promise<string> {
-  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
-  signers.layBuild('build', '1.0.0')
+async function setUpRelease(signers: InProcessSigners): Promise<string> {
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('a', 'r1')
   const answers = await signers.sign('r1', 'a', 'b')
   await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
@@ -15,7 +15,7 @@ async function setUpRelease(signers: InsideDesk): Promise<string> {
 }
 
 test('a whole quorum is swapped without giving up the live release (S91)', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const release = await setUpRelease(signers)
   const short = release.slice(0, 8)
   await signers.newKeys('d', 'e', 'f')
@@ -67,7 +67,7 @@ test('a whole quorum is swapped without giving up the live release (S91)', async
 })
 
 test('a key without a role can sign only releases, with a warning', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   const release = await setUpRelease(signers)
   await signers.newKeys('d')
   // d joins the network but has no role in it.
@@ -102,7 +102,7 @@ test('a key without a role can sign only releases, with a warning', async (t) =>
 })
 
 test('trust rotate and trust revoke apply to every role of a signer', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
+  const signers = new InProcessSigners(await t.tmp())
   await setUpRelease(signers)
   await signers.newKeys('d')
   const rotate = ['trust', 'rotate', '--drop', 'a', '--add', 'file:d.card', '-o', 'file:t2.req']
@@ -148,9 +148,9 @@ test('trust rotate and trust revoke apply to every role of a signer', async (t) 
 })
 
 test('drafts skip numbers already signed, and a higher number can be requested', async (t) => {
-  const signers = new InsideDesk(await t.tmp())
-  await signers.found(['a', 'b'], '--release', '2', '--root', '2')
-  signers.layBuild('build', '1.0.0')
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b'], '--release', '2', '--root', '2')
+  signers.writeBuild('build', '1.0.0')
   const seqOf = async (label: string, ...extra: string[]): Promise<unknown> => {
     await signers.must(label, 'pack', 'file:build', '-o', 'file:x.pack')
     const kind = ['--channel', 'stable', '--kind', 'code', '-o', 'file:x.req']

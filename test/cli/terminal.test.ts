@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { EXIT } from '../../lib/base/codes.ts'
 import { terminalLog } from '../../lib/cli/node/log.ts'
-import { node } from './operator.ts'
+import { runNodeCli } from './operator.ts'
 
 test('the terminal log shows only important events, as sentences', (t) => {
   const lines: string[] = []
@@ -39,7 +39,7 @@ test('any home folder name gives a valid service name', async (t) => {
   const home = join(await t.tmp(), 'my_app (old)')
   mkdirSync(home)
   writeFileSync(join(home, 'ota-node.toml'), `network = "${'y'.repeat(52)}"\n`)
-  const { stdout, stderr } = await node(['install', '--home', home, '--dry-run'])
+  const { stdout, stderr } = await runNodeCli(['install', '--home', home, '--dry-run'])
   t.ok(stdout.includes('/ota-node@my-app-old-.service'), stderr)
   t.ok(stdout.includes(`--home "${home}"`))
 })

@@ -3,8 +3,8 @@ import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { formatSize } from '../../lib/base/units.ts'
-import { amount, escapeText, table } from '../../lib/cli/frame/text.ts'
-import { findByName } from '../../lib/trust/find-by-name.ts'
+import { pluralize, escapeText, formatTable } from '../../lib/cli/frame/text.ts'
+import { findByIdPrefix } from '../../lib/trust/find-by-name.ts'
 import {
   formatDuration,
   formatShare,
@@ -14,7 +14,7 @@ import {
   parseSize
 } from '../../lib/cli/frame/units.ts'
 import { suggest } from '../../lib/cli/frame/suggest.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 
 function usageError(fn: () => unknown): string {
   try {
@@ -74,10 +74,10 @@ test('numbers are shown in the largest fitting unit', (t) => {
   t.is(formatDuration(3_600_000), '1 h')
   t.is(formatDuration(250), '250 ms')
   t.is(formatShare(372_000), '37.2 %')
-  t.is(amount(1, 'file'), '1 file')
-  t.is(amount(2, 'file'), '2 files')
+  t.is(pluralize(1, 'file'), '1 file')
+  t.is(pluralize(2, 'file'), '2 files')
   t.alike(
-    table([
+    formatTable([
       ['a', 'bb'],
       ['ccc', 'd']
     ]),
@@ -97,20 +97,20 @@ test('untrusted text is escaped and truncated', (t) => {
 
 test('an id can be abbreviated to an unambiguous prefix', (t) => {
   const ids: Bytes[] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
-  const name = toName(ids[1]!)
-  t.is(findByName(name, ids, 'release'), ids[1])
-  t.is(findByName(name.slice(0, 8), ids, 'release'), ids[1])
+  const name = toZ32(ids[1]!)
+  t.is(findByIdPrefix(name, ids, 'release'), ids[1])
+  t.is(findByIdPrefix(name.slice(0, 8), ids, 'release'), ids[1])
   t.is(
-    usageError(() => findByName('abc', ids, 'release')),
+    usageError(() => findByIdPrefix('abc', ids, 'release')),
     '"abc" is too short for the id of a release'
   )
   t.is(
-    usageError(() => findByName('zzzzzz', ids, 'release')),
+    usageError(() => findByIdPrefix('zzzzzz', ids, 'release')),
     'no release "zzzzzz" is known'
   )
   const samePrefix = new Uint8Array(ids[1]!)
   samePrefix[31] = 9
-  t.ok(usageError(() => findByName(name.slice(0, 8), [...ids, samePrefix], 'release')).includes('is ambiguous: 2 matches'))
+  t.ok(usageError(() => findByIdPrefix(name.slice(0, 8), [...ids, samePrefix], 'release')).includes('is ambiguous: 2 matches'))
 })
 
 test('a suggestion is at most two edits away', (t) => {

@@ -5,12 +5,12 @@ import test from 'brittle'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Fleet } from '../demo/fleet.ts'
-import { layApp, openGround, plan, runs, until } from '../e2e/world.ts'
-import { Holders } from './holders.ts'
-import { stretchLess } from './inside.ts'
+import { writeAppRelease, createFleetEnvironment, plan, runs, until } from '../e2e/world.ts'
+import { TranscriptSigners } from './holders.ts'
+import { useFastKeyDerivation } from './inside.ts'
 import { errorOf } from './signers.ts'
 
-stretchLess()
+useFastKeyDerivation()
 
 const online = { online: true }
 
@@ -19,8 +19,8 @@ test(
   { timeout: 240_000 },
   async (t) => {
     const startedMs = performance.now()
-    const { root, bootstrap, layFleet } = await openGround(t, 3)
-    const signers = new Holders(root, bootstrap)
+    const { root, bootstrap, layFleet } = await createFleetEnvironment(t, 3)
+    const signers = new TranscriptSigners(root, bootstrap)
     t.teardown(() => {
       for (const line of signers.transcript) t.comment(line)
       t.comment(`${signers.transcript.length} lines in ${secondsSince(startedMs)} s`)
@@ -34,14 +34,14 @@ test(
     const fleet = await layFleet(join(signers.folder('cem'), 'demo.invite'))
     await install(signers, fleet)
 
-    signers.say('Cem replaces his signing key and keeps his enrolment key.')
+    signers.comment('Cem replaces his signing key and keeps his enrolment key.')
     await signers.must('cem', 'keys new --label cem-2')
     signers.send('cem', ['ana'], 'cem-2.card')
     await signers.must('ana', 'trust rotate --drop cem --add cem-2.card -o t2.req')
     signers.send('ana', ['ben', 'cem'], 't2.req')
     await signers.must('ben', 'trust review t2.req')
     const t2 = await collectSignatures(signers, 't2', { ana: ['ana'], ben: ['ben'], cem: ['cem', 'cem-2'] })
-    const rotation = await signers.type(
+    const rotation = await signers.run(
       'ana',
       `trust commit t2.req ${t2} --seeds 1 --timeout 40s`,
       online
@@ -56,7 +56,7 @@ test(
 
     await theft(signers, root, fleet)
     t.ok(fleet.members.some(runs({ label: '999999.0.0' })), 'a stolen quorum can release')
-    const seized = await signers.type('thief', 'trust commit t3.req t3.ana.sig t3.ben.sig --alone')
+    const seized = await signers.run('thief', 'trust commit t3.req t3.ana.sig t3.ben.sig --alone')
     t.is(seized.exit, 10, 'and cannot change keys: root needs three')
 
     await recover(signers)
@@ -65,7 +65,7 @@ test(
       ben: ['ben', 'ben-2'],
       cem: ['cem-2']
     })
-    const recovery = await signers.type(
+    const recovery = await signers.run(
       'ana',
       `trust commit t3.req ${t3} --seeds 1 --timeout 40s`,
       online
@@ -73,15 +73,15 @@ test(
     t.is(recovery.exit, 0, errorOf(recovery))
     t.ok(recovery.stderr.includes('epoch 2 ends'))
 
-    const { label } = await layApp({ root }, '2.0.0')
-    signers.say('A normal release, signed by two of the new keys.')
+    const { label } = await writeAppRelease({ root }, '2.0.0')
+    signers.comment('A normal release, signed by two of the new keys.')
     await signers.must('ana', `pack ${join(root, 'releases', label)} -o r2.pack`)
     await signers.must(
       'ana',
       'propose r2.pack --channel stable --kind code --plan quick.json --nodes 3 -o r2.req'
     )
     const r2 = await collectSignatures(signers, 'r2', { ana: ['ana-2'], cem: ['cem-2'] })
-    const done = await signers.type('ana', `commit r2.req ${r2} --seeds 3 --timeout 60s`, online)
+    const done = await signers.run('ana', `commit r2.req ${r2} --seeds 3 --timeout 60s`, online)
     t.is(done.exit, 0, errorOf(done))
     await until(fleet, 'the normal release', () => fleet.members.every(runs({ label })))
     const trusts = fleet.members.map(({ status }) => status?.trust?.version)
@@ -94,8 +94,8 @@ function secondsSince(startedMs: number): number {
   return Math.round((performance.now() - startedMs) / 1_000)
 }
 
-async function createNetwork(signers: Holders): Promise<void> {
-  signers.say('Each makes a key and sends the card; any 2 release, all 3 together change keys.')
+async function createNetwork(signers: TranscriptSigners): Promise<void> {
+  signers.comment('Each makes a key and sends the card; any 2 release, all 3 together change keys.')
   for (const signer of ['ana', 'ben', 'cem']) await signers.must(signer, `keys new --label ${signer}`)
   await signers.must('cem', 'keys new --label door')
   signers.send('ben', ['ana'], 'ben.card')
@@ -106,42 +106,42 @@ async function createNetwork(signers: Holders): Promise<void> {
   await signers.must('ben', 'review t1.req')
   const t1 = await collectSignatures(signers, 't1', { ana: ['ana'], ben: ['ben'], cem: ['cem', 'door'] })
   await signers.must('ana', `commit t1.req ${t1}`)
-  signers.say('Cem joins offline by committing the same trust and answers.')
+  signers.comment('Cem joins offline by committing the same trust and answers.')
   signers.send('ana', ['cem'], ...t1.split(' '))
   await signers.must('cem', `commit t1.req ${t1}`)
   await signers.must('cem', 'invite --slots 3 --key door -o demo.invite')
 }
 
-async function firstRelease(signers: Holders, root: string): Promise<void> {
-  const { folder } = await layApp({ root }, '1.0.0')
-  signers.say('The first release: Ben rebuilds it before he signs.')
+async function firstRelease(signers: TranscriptSigners, root: string): Promise<void> {
+  const { folder } = await writeAppRelease({ root }, '1.0.0')
+  signers.comment('The first release: Ben rebuilds it before he signs.')
   await signers.must('ana', `pack ${folder} -o r1.pack`)
   await signers.must('ana', 'propose r1.pack --channel stable --kind code --plan quick.json -o r1.req')
   signers.send('ana', ['ben'], 'r1.req')
   await signers.must('ben', `sign r1.req --build ${folder} -o r1.ben.sig`)
   signers.send('ben', ['ana'], 'r1.ben.sig')
-  const short = await signers.type('ana', 'commit r1.req r1.ben.sig --alone')
+  const short = await signers.run('ana', 'commit r1.req r1.ben.sig --alone')
   if (short.exit !== 10) throw new Error('expected one of two signatures to be rejected')
   await signers.must('ana', 'sign r1.req -o r1.ana.sig')
   await signers.must('ana', 'commit r1.req r1.ana.sig r1.ben.sig --alone')
 }
 
 /** Seeds until all three nodes run the first release. */
-async function install(signers: Holders, fleet: Fleet): Promise<void> {
+async function install(signers: TranscriptSigners, fleet: Fleet): Promise<void> {
   const stop = await signers.start('ana', 'seeding', 'seed')
   for (const member of fleet.members) fleet.start(member)
   await until(fleet, 'first install', () => fleet.members.every(runs({ label: '1.0.0' })))
   await stop()
 }
 
-async function theft(signers: Holders, root: string, fleet: Fleet): Promise<void> {
-  signers.say('A thief has the keys of Ana and Ben, and their pass phrases.')
+async function theft(signers: TranscriptSigners, root: string, fleet: Fleet): Promise<void> {
+  signers.comment('A thief has the keys of Ana and Ben, and their pass phrases.')
   for (const signer of ['ana', 'ben']) {
     await signers.must(signer, `keys export --label ${signer} -o ${signer}.key`)
     signers.send(signer, ['thief'], `${signer}.key`)
     await signers.must('thief', `keys import ${signer}.key`)
   }
-  const { folder } = await layApp({ root }, '999999.0.0')
+  const { folder } = await writeAppRelease({ root }, '999999.0.0')
   const followed = await signers.must('ana', 'join')
   await signers.must('thief', `join ${followed.stdout.trim()}`, online)
   await signers.must('thief', `pack ${folder} -o bad.pack`)
@@ -155,8 +155,8 @@ async function theft(signers: Holders, root: string, fleet: Fleet): Promise<void
   await signers.must('thief', 'sign t3.req')
 }
 
-async function recover(signers: Holders): Promise<void> {
-  signers.say('The three agree by telephone: new keys for Ana and Ben, and a new epoch.')
+async function recover(signers: TranscriptSigners): Promise<void> {
+  signers.comment('The three agree by telephone: new keys for Ana and Ben, and a new epoch.')
   for (const signer of ['ana', 'ben']) await signers.must(signer, `keys new --label ${signer}-2`)
   signers.send('ben', ['ana'], 'ben-2.card')
   const changes = ['root', 'release', 'brake'].flatMap((role) =>
@@ -169,7 +169,7 @@ async function recover(signers: Holders): Promise<void> {
 
 /** Signs with the given keys and sends the answers to Ana. Returns the file names for `commit`. */
 async function collectSignatures(
-  signers: Holders,
+  signers: TranscriptSigners,
   name: string,
   keys: Readonly<Record<string, readonly string[]>>
 ): Promise<string> {

@@ -5,7 +5,7 @@ import test, { type TestContext } from 'brittle'
 import { Authority } from '../../lib/authority/authority.ts'
 import { toHex } from '../../lib/base/bytes.ts'
 import type { Clock } from '../../lib/base/ports.ts'
-import { controlledBy } from '../../lib/cli/node/controlled.ts'
+import { createControlHandlers } from '../../lib/cli/node/controlled.ts'
 import type { TrustDump } from '../../lib/cli/node/dump/types.ts'
 import { ControlServer } from '../../lib/control/server.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
@@ -15,9 +15,9 @@ import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 import type { Node } from '../../lib/node/node.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
-import { node } from './operator.ts'
+import { runNodeCli } from './operator.ts'
 import {
   foundNetwork,
   idOf,
@@ -39,7 +39,7 @@ import {
 } from '../tools/people.ts'
 
 const network = foundNetwork()
-const name = toName
+const name = toZ32
 const idName = (statement: Statement): string => name(idOfStatement(statement))
 
 async function homeWith(
@@ -58,7 +58,7 @@ async function homeWith(
 }
 
 async function readDump(home: string): Promise<TrustDump> {
-  const result = await node(['trust', '--home', home, '--json'])
+  const result = await runNodeCli(['trust', '--home', home, '--json'])
   if (result.exit !== 0) throw new Error(result.stderr)
   const line = result.lines.find(({ tag }) => tag === 'trust')
   return line?.data as unknown as TrustDump
@@ -97,7 +97,7 @@ test('the dump shows the network, the trust and its roles', async (t) => {
     [1, 2]
   )
   t.is(dump.join, formatJoin(network.id, { version: 2, id: idOfStatement(second) }))
-  t.is(dump.digest, name(authorityDigest(authority.believed)), 'the digest matches')
+  t.is(dump.digest, name(authorityDigest(authority.trustState)), 'the digest matches')
   t.alike(dump.fork, [])
   t.alike(dump.feeds, [{ key: name(idOf(9)), state: 'unknown', length: 0, peers: 0 }])
   t.is(dump.freshness.state, 'none', 'no beacon is listed')
@@ -232,21 +232,21 @@ test('the text output is JSON with control characters escaped', async (t) => {
   const era = signEra(network.id, makeEra(network.id))
   const pause = makeControl(network.id, idOfStatement(release), { reason: label })
   const { home } = await homeWith(t, [release, era, signControl(network.id, pause)])
-  const result = await node(['trust', '--home', home])
+  const result = await runNodeCli(['trust', '--home', home])
   t.is(result.exit, 0)
   t.ok(/^[\n -~]*$/.test(result.stdout))
   t.is((JSON.parse(result.stdout) as TrustDump).controls[0]?.reason, label, 'it round-trips')
 })
 
 test('an empty or corrupt home gives an error code', async (t) => {
-  const empty = await node(['trust', '--home', await t.tmp(), '--json'])
+  const empty = await runNodeCli(['trust', '--home', await t.tmp(), '--json'])
   t.alike([empty.exit, empty.final?.code], [12, 'TRUST_GAP'])
   const { home } = await homeWith(t, [first])
   await writeFile(join(home, 'trusted', name(network.id)), 'no statement')
-  const broken = await node(['trust', '--home', home, '--json'])
+  const broken = await runNodeCli(['trust', '--home', home, '--json'])
   t.alike([broken.exit, broken.final?.code], [12, 'BOOTSTRAP_MISMATCH'])
   const before = (await readdir(home, { recursive: true })).toSorted()
-  await node(['trust', '--home', home])
+  await runNodeCli(['trust', '--home', home])
   t.alike((await readdir(home, { recursive: true })).toSorted(), before, 'no file is moved')
 })
 
@@ -271,7 +271,7 @@ test('a running daemon gives the same dump plus feed states', async (t) => {
     clock: steadyClock,
     identity: { pair: nodePair(1), membership: null },
     authority,
-    pool: new Pool(authority.believed),
+    pool: new Pool(authority.trustState),
     store: {
       feeds: () => [{ key: idOf(9), state: 'forked' as const, isDead: false, length: 7, peers: 2 }]
     },
@@ -287,7 +287,7 @@ test('a running daemon gives the same dump plus feed states', async (t) => {
     give: async () => await Promise.reject(new Error('nothing is exported here'))
   }
   // `trust` does not use the node.
-  const controlled = controlledBy({} as Node, deps, unused)
+  const controlled = createControlHandlers({} as Node, deps, unused)
   await mkdir(join(home, 'run'), { recursive: true })
   const server = new ControlServer(controlled, socketPath(join(home, 'run'), 'ctl.sock'))
   await server.ready()
@@ -296,5 +296,5 @@ test('a running daemon gives the same dump plus feed states', async (t) => {
   t.is(dump.source, 'daemon')
   t.alike(dump.feeds, [{ key: name(idOf(9)), state: 'forked', length: 7, peers: 2 }])
   t.alike({ ...dump, source: 'files', feeds: files.feeds }, files)
-  t.is(toHex(authority.believed.network), toHex(network.id))
+  t.is(toHex(authority.trustState.network), toHex(network.id))
 })

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { fromText, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { parseMoment } from '../../lib/host/date-time.ts'
-import { faultText, judgeConfig } from '../../lib/cli/node/config/read.ts'
+import { parseDateTime } from '../../lib/host/date-time.ts'
+import { formatConfigError, validateConfig } from '../../lib/cli/node/config/read.ts'
 import { planValues } from '../../lib/cli/publish/plan.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 
@@ -15,10 +15,10 @@ test('a config is read in any common encoding, and errors suggest a fix', async 
   const file = join(await t.tmp(), 'ota-node.toml')
   const parse = async (bytes: Bytes, env = {}): Promise<string> => {
     await writeFile(file, bytes)
-    const { found, faults } = await judgeConfig({ file, named: true, env, flags: {} })
-    const [error] = faults
-    if (error !== undefined) return faultText(error).replace(file, 'F')
-    return `${found?.config.level} ${found?.config.channel}`
+    const { loaded, errors } = await validateConfig({ file, named: true, env, flags: {} })
+    const [error] = errors
+    if (error !== undefined) return formatConfigError(error).replace(file, 'F')
+    return `${loaded?.config.level} ${loaded?.config.channel}`
   }
   const text = 'level = "stage"\r\nchannel = "beta"\r\n'
   t.is(await parse(asUtf16(text)), 'stage beta')
@@ -91,10 +91,10 @@ test('a plan is read in any common encoding, and ambiguous input is rejected', (
 })
 
 test('dates must be valid and default to the local time zone', async (t) => {
-  t.is(parseMoment('2026-11-21', 'it', 0), new Date(2026, 10, 21).getTime())
-  t.is(parseMoment('2026-11-21 18:00', 'it', 0), new Date(2026, 10, 21, 18).getTime())
-  t.is(parseMoment('2026-11-21 18:00:00 +01:00', 'it', 0), Date.UTC(2026, 10, 21, 17))
+  t.is(parseDateTime('2026-11-21', 'it', 0), new Date(2026, 10, 21).getTime())
+  t.is(parseDateTime('2026-11-21 18:00', 'it', 0), new Date(2026, 10, 21, 18).getTime())
+  t.is(parseDateTime('2026-11-21 18:00:00 +01:00', 'it', 0), Date.UTC(2026, 10, 21, 17))
   for (const text of ['2026-02-30', '2026-02-30T10:00Z', '21.11.2026', '2026-11-21 6pm']) {
-    await t.exception(() => parseMoment(text, 'it', 0), /it must be a time, got/, text)
+    await t.exception(() => parseDateTime(text, 'it', 0), /it must be a time, got/, text)
   }
 })

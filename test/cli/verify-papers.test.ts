@@ -2,7 +2,7 @@
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { encodeManifest, treeDigest, bytesOf } from '../../lib/artifact/manifest.ts'
+import { encodeManifest, treeDigest, totalFileBytes } from '../../lib/artifact/manifest.ts'
 import { scanTree } from '../../lib/artifact/scan.ts'
 import { concat, fromText, toText } from '../../lib/base/bytes.ts'
 import { realDisk } from '../../lib/host/disk.ts'
@@ -13,9 +13,9 @@ import type { EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
 import { encodeCard, encodeInviteFile } from '../../lib/records/people.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { sign } from '../../lib/trust/keys.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
-import { node, type Said } from './operator.ts'
+import { runNodeCli, type NodeCliResult } from './operator.ts'
 import {
   foundNetwork,
   idOf,
@@ -41,7 +41,7 @@ async function createHome(t: TestContext, ...statements: readonly Statement[]): 
   const home = await t.tmp()
   await mkdir(join(home, 'trusted'))
   for (const record of [network.first, ...statements]) {
-    await writeFile(join(home, 'trusted', toName(idOfStatement(record))), wire(record))
+    await writeFile(join(home, 'trusted', toZ32(idOfStatement(record))), wire(record))
   }
   return home
 }
@@ -52,12 +52,12 @@ async function writeTemp(t: TestContext, bytes: Uint8Array): Promise<string> {
   return path
 }
 
-async function verify(path: string, home: string | null = null): Promise<Said> {
+async function verify(path: string, home: string | null = null): Promise<NodeCliResult> {
   const homeFlags = home === null ? [] : ['--home', home]
-  return await node(['verify', path, ...homeFlags, '--json'])
+  return await runNodeCli(['verify', path, ...homeFlags, '--json'])
 }
 
-function firstRow({ lines }: Said): Readonly<Record<string, unknown>> | undefined {
+function firstRow({ lines }: NodeCliResult): Readonly<Record<string, unknown>> | undefined {
   return lines.find(({ tag }) => tag === 'statement')?.data
 }
 
@@ -112,7 +112,7 @@ test('a feed dump gives one row per statement or piece of evidence', async (t) =
     wire(release),
     wire(network.first)
   ]
-  const text = `${blocks.map(toName).join('\n')}\n\nnonsense\n`
+  const text = `${blocks.map(toZ32).join('\n')}\n\nnonsense\n`
   const result = await verify(await writeTemp(t, fromText(text)))
   const rows = result.lines.filter(({ tag }) => tag === 'statement').map(({ data }) => data)
   t.alike(
@@ -134,7 +134,7 @@ test('a card must be signed by its own key', async (t) => {
   const result = await verify(await writeTemp(t, toLine(card)))
   t.alike(
     [result.exit, firstRow(result)?.['what'], firstRow(result)?.['id']],
-    [0, 'card of "carol"', toName(keyOf(3))]
+    [0, 'card of "carol"', toZ32(keyOf(3))]
   )
   const broken = toText(toLine(card)).replaceAll(/.{76}/g, '$&\r\n')
   const mailed = await verify(await writeTemp(t, fromText(`\ufeff${broken}`)))
@@ -205,11 +205,11 @@ async function installed(
     ...makeArtifact(),
     treeDigest: treeDigest(encodeManifest(manifest)),
     entries: manifest.entries.length,
-    bytes: bytesOf(manifest)
+    bytes: totalFileBytes(manifest)
   }
   const good = signRelease(network.id, makeRelease(network.id, { artifacts: [artifact] }))
   const home = await createHome(t, good)
-  const tree = join(home, 'versions', toName(idOfStatement(good)))
+  const tree = join(home, 'versions', toZ32(idOfStatement(good)))
   await cp('fixtures/apps/good', tree, { recursive: true })
   return { home, tree }
 }
@@ -222,7 +222,7 @@ test('a version folder is matched to its release by content', async (t) => {
   t.alike([found?.['label'], found?.['platform']], ['1.0.0', 'linux-x64'])
   const elsewhere = await verify('fixtures/apps/good', home)
   t.is(elsewhere.exit, 0, 'a local build also matches')
-  const text = await node(['verify', tree])
+  const text = await runNodeCli(['verify', tree])
   t.ok(
     /^ok {2}tree \w{8} {2}is release \w{8} {2}stable 1.1 "1.0.0" {2}linux-x64\n$/.test(text.stdout)
   )
@@ -237,7 +237,7 @@ test('a changed file, an extra file and a misnamed folder are rejected', async (
   const second = await installed(t)
   await writeFile(join(second.tree, 'server.js'), 'process.exit(1)\n')
   t.is((await verify(second.tree)).final?.code, 'HASH_MISMATCH')
-  const renamed = join(home, 'versions', toName(idOf(5)))
+  const renamed = join(home, 'versions', toZ32(idOf(5)))
   await cp('fixtures/apps/good', renamed, { recursive: true })
   t.is((await verify(renamed)).final?.code, 'HASH_MISMATCH', 'the tree of another release')
   const crashing = await verify('fixtures/apps/crashing', home)

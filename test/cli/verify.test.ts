@@ -8,8 +8,8 @@ import type { Statement } from '../../lib/records/authority/statement.ts'
 import { encodeAnswer, encodeRequest } from '../../lib/records/people.ts'
 import { toLine } from '../../lib/publish/papers/line.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { node, type Said } from './operator.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { runNodeCli, type NodeCliResult } from './operator.ts'
 import {
   entryOf,
   foundNetwork,
@@ -47,11 +47,11 @@ async function createFolder(
 
 /** Creates a home with each statement stored under its id. */
 async function createHome(t: TestContext, statements: readonly Statement[]): Promise<string> {
-  const named = statements.map((statement) => [`trusted/${toName(idOfStatement(statement))}`, statement] as const)
+  const named = statements.map((statement) => [`trusted/${toZ32(idOfStatement(statement))}`, statement] as const)
   return await createFolder(t, Object.fromEntries(named))
 }
 
-function rowsOf({ lines }: Said): readonly (readonly [string, string | null])[] {
+function rowsOf({ lines }: NodeCliResult): readonly (readonly [string, string | null])[] {
   return lines
     .filter(({ tag }) => tag === 'statement')
     .map(({ data }) => [String(data['what']), data['code'] as string | null] as const)
@@ -61,29 +61,29 @@ test('a folder is verified in trust order, regardless of file names', async (t) 
   const names = ['a', 'b', 'c', 'd']
   for (const order of [validChain, validChain.toReversed()]) {
     const files = Object.fromEntries(order.map((statement, at) => [names[at]!, statement]))
-    const result = await node(['verify', await createFolder(t, files), '--json'])
+    const result = await runNodeCli(['verify', await createFolder(t, files), '--json'])
     t.is(result.exit, 0)
     t.alike(rowsOf(result), [
       ['trust 1', null],
       ['trust 2', null],
       ['release stable 1.1 "1.0.0"', null],
-      [`pause of ${toName(idOfStatement(release)).slice(0, 8)}`, null]
+      [`pause of ${toZ32(idOfStatement(release)).slice(0, 8)}`, null]
     ])
     const { data } = result.lines.find(({ tag }) => tag === 'verify')!
-    t.is(data['network'], toName(network.id), 'the first trust determines the network')
+    t.is(data['network'], toZ32(network.id), 'the first trust determines the network')
     t.is(data['join'], formatJoin(network.id, { version: 2, id: idOfStatement(second) }))
   }
 })
 
 test('the text output has one line per record, with its signers', async (t) => {
-  const result = await node(['verify', await createHome(t, validChain)])
+  const result = await runNodeCli(['verify', await createHome(t, validChain)])
   t.is(result.exit, 0)
   const lines = result.stdout.trim().split('\n')
   t.is(lines.length, 5)
   t.ok(/^ok {2}trust 1 .* 3 of 2 \(p1, p\d, p\d\)/.test(lines[0]!), lines[0])
   t.ok(/^ok {2}release stable 1.1 "1.0.0" .* 2 of 2 \(p1, p2\)/.test(lines[2]!), lines[2])
   t.ok(
-    lines[4]!.startsWith(`4 records, 0 refused  network ${toName(network.id).slice(0, 8)} "demo"`)
+    lines[4]!.startsWith(`4 records, 0 refused  network ${toZ32(network.id).slice(0, 8)} "demo"`)
   )
 })
 
@@ -92,7 +92,7 @@ test('the exit code is that of the first invalid record', async (t) => {
   const other = foundNetwork({ name: 'other' })
   const otherRelease = signRelease(other.id, makeRelease(other.id, { seq: 3 }))
   const folder = await createFolder(t, { a: otherRelease, b: lone, c: network.first, d: 'no paper' })
-  const result = await node(['verify', folder, '--network', toName(network.id), '--json'])
+  const result = await runNodeCli(['verify', folder, '--network', toZ32(network.id), '--json'])
   t.alike(rowsOf(result), [
     ['trust 1', null],
     ['release stable 1.2 "1.0.0"', 'THRESHOLD_NOT_MET'],
@@ -111,23 +111,23 @@ test('a request is verified together with the answers in its folder', async (t) 
   const id = idOfStatement(bare)
   const answerOf = (n: number) => toLine(encodeAnswer({ statement: id, entry: entryOf(bare, n) }))
   const base = { t1: network.first, 'r1.req': request, 'r1.a.sig': answerOf(1) }
-  const short = await node(['verify', await createFolder(t, base), '--json'])
+  const short = await runNodeCli(['verify', await createFolder(t, base), '--json'])
   t.alike([short.exit, short.final?.code], [10, 'THRESHOLD_NOT_MET'])
   const folder = await createFolder(t, { ...base, 'r1.b.sig': answerOf(2) })
-  const both = await node(['verify', folder, '--json'])
+  const both = await runNodeCli(['verify', folder, '--json'])
   t.is(both.exit, 0)
   t.alike(
     rowsOf(both).map(([what]) => what),
     [
       'trust 1',
       'release stable 1.1 "1.0.0"',
-      ...Array(2).fill(`answer to ${toName(id).slice(0, 8)}`)
+      ...Array(2).fill(`answer to ${toZ32(id).slice(0, 8)}`)
     ]
   )
   const unknown = await createFolder(t, { ...base, 'r1.b.sig': answerOf(9) })
-  const refused = await node(['verify', unknown, '--json'])
+  const refused = await runNodeCli(['verify', unknown, '--json'])
   t.alike(rowsOf(refused).at(-1)?.[1], 'BAD_KEY', 'a key that no trust lists')
-  const alone = await node(['verify', join(folder, 'r1.a.sig'), '--json'])
+  const alone = await runNodeCli(['verify', join(folder, 'r1.a.sig'), '--json'])
   t.alike([alone.exit, alone.final?.code], [11, 'WRONG_TYPE'])
   t.ok(alone.final?.hint?.includes('the request'))
 })
@@ -144,9 +144,9 @@ test('an answer whose signature covers other bytes is rejected', async (t) => {
     'r1.req': toLine(encodeRequest(bare)),
     'r1.a.sig': toLine(crossed)
   })
-  const result = await node(['verify', folder, '--json'])
+  const result = await runNodeCli(['verify', folder, '--json'])
   t.alike(rowsOf(result).at(-1), [
-    `answer to ${toName(idOfStatement(bare)).slice(0, 8)}`,
+    `answer to ${toZ32(idOfStatement(bare)).slice(0, 8)}`,
     'BAD_SIGNATURE'
   ])
 })
@@ -154,50 +154,50 @@ test('an answer whose signature covers other bytes is rejected', async (t) => {
 test('a single statement needs a trust to verify against', async (t) => {
   const folder = await createFolder(t, { 'r1.req': toLine(encodeRequest(release)), t1: network.first })
   const file = join(folder, 'r1.req')
-  const alone = await node(['verify', file, '--json'])
+  const alone = await runNodeCli(['verify', file, '--json'])
   t.alike([alone.exit, alone.final?.code], [12, 'TRUST_GAP'])
   t.ok(alone.final?.hint?.includes('--home DIR'))
   const home = await createHome(t, [network.first])
-  t.is((await node(['verify', file, '--home', home])).exit, 0)
+  t.is((await runNodeCli(['verify', file, '--home', home])).exit, 0)
   const env = { XDG_STATE_HOME: await t.tmp(), XDG_CONFIG_HOME: '/nowhere' }
   await mkdir(join(env.XDG_STATE_HOME, 'upswell', 'node', 'trusted'), { recursive: true })
-  const name = `upswell/node/trusted/${toName(network.id)}`
+  const name = `upswell/node/trusted/${toZ32(network.id)}`
   await writeFile(join(env.XDG_STATE_HOME, name), wire(network.first))
-  t.is((await node(['verify', file], env)).exit, 0, 'the default home is used')
-  t.is((await node(['verify', join(folder, 't1')])).exit, 0, 'a first trust is self-signed')
-  const empty = await node(['verify', file, '--home', await t.tmp(), '--json'])
+  t.is((await runNodeCli(['verify', file], env)).exit, 0, 'the default home is used')
+  t.is((await runNodeCli(['verify', join(folder, 't1')])).exit, 0, 'a first trust is self-signed')
+  const empty = await runNodeCli(['verify', file, '--home', await t.tmp(), '--json'])
   t.alike([empty.exit, empty.final?.code], [2, 'USAGE'])
 })
 
 test('S25 S93 a join string pins the network and the checkpoint', async (t) => {
   const folder = await createHome(t, validChain)
   const other = foundNetwork({ name: 'other' })
-  const unknown = await node(['verify', folder, '--network', toName(other.id), '--json'])
+  const unknown = await runNodeCli(['verify', folder, '--network', toZ32(other.id), '--json'])
   t.is(unknown.exit, 12)
   t.is(rowsOf(unknown)[0]?.[1], 'BOOTSTRAP_MISMATCH')
   const at2 = formatJoin(network.id, { version: 2, id: idOfStatement(second) })
-  t.is((await node(['verify', folder, '--network', at2])).exit, 0)
+  t.is((await runNodeCli(['verify', folder, '--network', at2])).exit, 0)
   const rival = signTrust(network.id, makeTrust({ version: 2, issuedMs: 1 }), [1, 2, 3])
   const rivalJoin = formatJoin(network.id, { version: 2, id: idOfStatement(rival) })
   const both = await createHome(t, [...validChain, rival])
-  const result = await node(['verify', both, '--network', rivalJoin, '--json'])
+  const result = await runNodeCli(['verify', both, '--network', rivalJoin, '--json'])
   t.is(result.exit, 12)
   t.ok(rowsOf(result).some(([what, code]) => what === 'trust 2' && code === 'BELOW_CHECKPOINT'))
-  const mixed = await node(['verify', folder, '--network', toName(other.id), '--home', folder])
+  const mixed = await runNodeCli(['verify', folder, '--network', toZ32(other.id), '--home', folder])
   t.is(mixed.exit, 11, 'a home of another network')
   t.ok(mixed.stderr.includes('another network'))
 })
 
 test('S17 conflicting trusts fail with TRUST_FORK', async (t) => {
   const rival = signTrust(network.id, makeTrust({ version: 2, issuedMs: 1 }), [1, 2, 3])
-  const result = await node(['verify', await createHome(t, [...validChain, rival]), '--json'])
+  const result = await runNodeCli(['verify', await createHome(t, [...validChain, rival]), '--json'])
   t.is(result.exit, 12)
   t.is(result.final?.code, 'TRUST_FORK')
 })
 
 test('S42 two releases with one number are refused together', async (t) => {
   const twin = signRelease(network.id, makeRelease(network.id, { notes: 'twin' }))
-  const result = await node(['verify', await createHome(t, [network.first, release, twin]), '--json'])
+  const result = await runNodeCli(['verify', await createHome(t, [network.first, release, twin]), '--json'])
   t.is(result.exit, 12)
   t.alike(
     rowsOf(result).map(([, code]) => code),
@@ -207,26 +207,26 @@ test('S42 two releases with one number are refused together', async (t) => {
 
 test('a file under the name of another statement is refused', async (t) => {
   const folder = await createFolder(t, {
-    [`trusted/${toName(network.id)}`]: network.first,
-    [`trusted/${toName(idOfStatement(second))}`]: release
+    [`trusted/${toZ32(network.id)}`]: network.first,
+    [`trusted/${toZ32(idOfStatement(second))}`]: release
   })
-  const result = await node(['verify', folder, '--json'])
+  const result = await runNodeCli(['verify', folder, '--json'])
   t.alike([result.exit, result.final?.code], [11, 'NOT_CANONICAL'])
 })
 
 test('truncated and bit-flipped statements are rejected', async (t) => {
   const bytes = wire(release)
-  const blocks: string[] = [toName(wire(network.first))]
-  for (let cut = 20; cut < bytes.byteLength; cut += 97) blocks.push(toName(bytes.subarray(0, cut)))
+  const blocks: string[] = [toZ32(wire(network.first))]
+  for (let cut = 20; cut < bytes.byteLength; cut += 97) blocks.push(toZ32(bytes.subarray(0, cut)))
   // Leave the second signature alone: two copies with one valid signature each would merge into a
   // valid statement.
   for (let at = 18; at < bytes.byteLength - 98; at += 53) {
     const flipped = bytes.slice()
     flipped[at] = (flipped[at] ?? 0) ^ 1
-    blocks.push(toName(flipped))
+    blocks.push(toZ32(flipped))
   }
   const folder = await createFolder(t, { dump: `${blocks.join('\n')}\n` })
-  const result = await node(['verify', join(folder, 'dump'), '--json'])
+  const result = await runNodeCli(['verify', join(folder, 'dump'), '--json'])
   const rows = rowsOf(result)
   t.ok(rows.length > 15, 'blocks of one statement are one row')
   t.is(rows.filter(([, code]) => code === null).length, 1, 'only the trust is valid')
@@ -236,7 +236,7 @@ test('golden records are decoded but not trusted', async (t) => {
   for (const { name, hex } of readJsonGoldens('statements')) {
     const folder = await createFolder(t, { golden: Buffer.from(hex, 'hex'), hex: `${hex}\n` })
     for (const file of ['golden', 'hex']) {
-      const result = await node(['verify', join(folder, file), '--json'])
+      const result = await runNodeCli(['verify', join(folder, file), '--json'])
       t.ok([10, 11, 12].includes(result.exit), `${name}: ${result.final?.code}`)
       t.not(rowsOf(result)[0]?.[0], 'statement', `${name} was read`)
     }
@@ -245,7 +245,7 @@ test('golden records are decoded but not trusted', async (t) => {
   for (const { name, hex, record, code } of readJsonGoldens('refused')) {
     if (record !== 'statement' || hex === '') continue
     const folder = await createFolder(t, { golden: Buffer.from(hex, 'hex') })
-    const result = await node(['verify', join(folder, 'golden'), '--json'])
+    const result = await runNodeCli(['verify', join(folder, 'golden'), '--json'])
     // A record from a newer version cannot be evaluated without its trust (S10).
     const isNewer = code === 'UNSUPPORTED' || code === 'POLICY_INVALID'
     t.ok(result.final?.code === code || (isNewer && result.final?.code === 'TRUST_GAP'), name)
@@ -257,11 +257,11 @@ test('golden records are decoded but not trusted', async (t) => {
 test('a missing path, an empty folder and unrecognized files are errors', async (t) => {
   const folder = await t.tmp()
   for (const path of [join(folder, 'none'), folder]) {
-    const result = await node(['verify', path, '--json'])
+    const result = await runNodeCli(['verify', path, '--json'])
     t.alike([result.exit, result.final?.code], [2, 'USAGE'])
   }
   const invalid = await createFolder(t, { empty: '', binary: Uint8Array.of(0, 1, 2) })
-  const result = await node(['verify', invalid, '--json'])
+  const result = await runNodeCli(['verify', invalid, '--json'])
   t.alike([result.exit, result.final?.code], [11, 'NOT_CANONICAL'])
   t.ok(result.final?.hint?.startsWith('expected a statement'))
 })
@@ -270,8 +270,8 @@ test('verify does not modify the home', async (t) => {
   const home = await createHome(t, validChain)
   const file = join(await createFolder(t, { 'r.req': toLine(encodeRequest(release)) }), 'r.req')
   const before = await snapshot(home)
-  await node(['verify', home])
-  await node(['verify', file, '--home', home])
+  await runNodeCli(['verify', home])
+  await runNodeCli(['verify', file, '--home', home])
   t.alike(await snapshot(home), before)
 })
 
@@ -293,6 +293,6 @@ test('a release that names one trust by the id of another is refused', async (t)
     network.id,
     makeRelease(network.id, { head: headUnder(3, idOfStatement(second)) })
   )
-  const result = await node(['verify', await createHome(t, [network.first, second, later]), '--json'])
+  const result = await runNodeCli(['verify', await createHome(t, [network.first, second, later]), '--json'])
   t.is(result.final?.code, 'BAD_TRUST', 'trust 3 by the id of trust 2')
 })

@@ -1,10 +1,10 @@
 // Tests the text output of `status` and `why`.
 import test from 'brittle'
 import { DAY, MINUTE } from '../../lib/base/units.ts'
-import { sentenceOf } from '../../lib/cli/node/words/alarms.ts'
-import { statusLines as linesAt } from '../../lib/cli/node/views.ts'
+import { describeAlarm } from '../../lib/cli/node/words/alarms.ts'
+import { formatStatus as linesAt } from '../../lib/cli/node/views.ts'
 import type { NodeStatus } from '../../lib/cli/node/node-status.ts'
-import { whyLines } from '../../lib/cli/node/words/why.ts'
+import { formatWhy } from '../../lib/cli/node/words/why.ts'
 import type { StatusView, WhyView } from '../../lib/node/views.ts'
 
 const nowMs = 1_760_000_000_000
@@ -130,7 +130,7 @@ test('a hold, a fork, a quarantine and every alarm are shown', (t) => {
   const alarms = statusLines(view).filter((line) => line.startsWith('alarm'))
   t.alike(
     alarms.map((line) => line.replace(/\s+/, ' ')),
-    ['TRUST_FORK', 'CLOCK_SKEW'].map((code) => `alarm ${code}: ${sentenceOf(code)}`)
+    ['TRUST_FORK', 'CLOCK_SKEW'].map((code) => `alarm ${code}: ${describeAlarm(code)}`)
   )
 })
 
@@ -171,10 +171,10 @@ test('S103 a doubled slot is shown with a remedy', (t) => {
 
 test('the worst state is shown once, with or without an alarm', (t) => {
   const held = row({ ...fresh, worst: 'HELD' }, 'alarm')
-  t.is(held, `HELD: ${sentenceOf('HELD')}`)
+  t.is(held, `HELD: ${describeAlarm('HELD')}`)
   const once = statusLines({ ...fresh, worst: 'TRUST_FORK', alarms: ['TRUST_FORK'] })
   t.is(once.filter((line) => line.startsWith('alarm')).length, 1)
-  t.ok(sentenceOf('NO_SUCH_CODE').includes('trouble.md'))
+  t.ok(describeAlarm('NO_SUCH_CODE').includes('trouble.md'))
 })
 
 test('a rollout shows its phase, its counts and each reason on a line of its own', (t) => {
@@ -219,12 +219,12 @@ const why: WhyView = {
 test('a queued release appears in status and why', (t) => {
   const queued = { release: 'e'.repeat(52), label: '3.0.0', text: 'waits behind 2.0.0' }
   t.is(row({ ...fresh, queued }, 'queued'), '3.0.0  eeeeeeee  waits behind 2.0.0')
-  const [, next] = whyLines({ ...why, queued }, { long: false })
+  const [, next] = formatWhy({ ...why, queued }, { long: false })
   t.is(next, 'next: 3.0.0  eeeeeeee  waits behind 2.0.0')
 })
 
 test('why prints a summary, then each condition in evaluation order', (t) => {
-  t.alike(whyLines(why, { long: true }), [
+  t.alike(formatWhy(why, { long: true }), [
     'waiting: 1 of 2 signatures',
     '  ok  trust stands',
     '  no  1 of 2 signatures',
@@ -232,7 +232,7 @@ test('why prints a summary, then each condition in evaluation order', (t) => {
     '  ok  tree is here',
     '  ?   space (looked at last)'
   ])
-  t.alike(whyLines(why, { long: false }), [
+  t.alike(formatWhy(why, { long: false }), [
     'waiting: 1 of 2 signatures',
     '  no  1 of 2 signatures',
     '  ?   place, gate (not reached yet)',
@@ -240,7 +240,7 @@ test('why prints a summary, then each condition in evaluation order', (t) => {
     '  ok  2 more; --long lists them, and the place of this node'
   ])
   const none = { ...why, release: null, sentence: 'there is no release', conditions: [] }
-  t.alike(whyLines(none, { long: false }), ['there is no release'])
+  t.alike(formatWhy(none, { long: false }), ['there is no release'])
 })
 
 const hostile = '\u001b[2J\u202e1.0\nrunning  9.9.9\u200b'
@@ -256,7 +256,7 @@ test('text from signers cannot inject terminal escapes or lines', (t) => {
   // Name, three releases, the rollout and its reason.
   t.is(lines.filter((line) => line.includes(escaped)).length, 6)
   t.alike(lines.filter((line) => line.startsWith('running')).length, 1)
-  const output = whyLines(
+  const output = formatWhy(
     {
       ...why,
       sentence: `ready: ${hostile}`,
@@ -305,7 +305,7 @@ test('isolation, limits, shadow results and rollback options are shown', (t) => 
   t.is(row(view, 'limits'), 'memory 512.0 MB by cgroup')
   t.is(row(view, 'parameters'), 'rate 5')
   const changes = [{ name: 'rate', from: '5', to: '6' }]
-  const output = whyLines(
+  const output = formatWhy(
     { ...why, conditions: [], params: { changes, refused: null } },
     { long: false }
   )

@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import {
   erasNote,
-  notesOf,
+  changedNotes,
   overridesNote,
-  readRemembered,
+  readPersistedState,
   rolloutNote
 } from '../../lib/node/notes.ts'
 import { fixturePath, missing, Observations, type Contract } from './contract.ts'
@@ -22,7 +22,7 @@ test('every field of every journal note survives being read and written', (t) =>
     [rolloutNote.key, rolloutNote.encode(rolloutNote.read(notes))],
     [erasNote.key, erasNote.encode(erasNote.read(notes))],
     [overridesNote.key, overridesNote.encode(overridesNote.read(notes))],
-    ...notesOf(readRemembered(new Map()), readRemembered(notes))
+    ...changedNotes(readPersistedState(new Map()), readPersistedState(notes))
   ])
   t.is(notes.size, 10)
   t.alike(missing(valuesOf(notes), written), [])

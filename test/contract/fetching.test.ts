@@ -6,7 +6,7 @@ import type { HypercorePeer, InnerCore } from 'hypercore'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
 import { CoreHasher } from '../../lib/artifact/corekey.ts'
-import { Requests } from '../../lib/feed/peers/requests.ts'
+import { ReplicatorAdapter } from '../../lib/feed/peers/requests.ts'
 import { until } from '../feed/stores.ts'
 
 const blocks = Array.from({ length: 24 }, (_, i) => Buffer.alloc(4 * KIB, i + 1))
@@ -74,13 +74,13 @@ test('blocks can be requested and observed outside the hypercore scheduler', asy
   const received = new Map<number, HypercorePeer>()
   const free = new Set<HypercorePeer>()
   const stored: number[] = []
-  const requests = new Requests(replicator, {
-    free: (peer) => free.add(peer),
-    came: (index, block, from) => {
+  const requests = new ReplicatorAdapter(replicator, {
+    onPeerReady: (peer) => free.add(peer),
+    onBlock: (index, block, from) => {
       t.is(block[0], index + 1)
       received.set(index, from)
     },
-    stored: (run) => stored.push(run.start)
+    onStored: (run) => stored.push(run.start)
   })
   pipe(t, a, n)
   pipe(t, b, n)
@@ -90,10 +90,10 @@ test('blocks can be requested and observed outside the hypercore scheduler', asy
   await until(() => [first, second].every((peer) => peer.remoteContiguousLength === blocks.length))
   t.is(received.size, 0, 'nothing is requested automatically')
   t.ok(free.has(first) && free.has(second))
-  t.ok(requests.ask(first, 3, core.length))
+  t.ok(requests.request(first, 3, core.length))
   t.is(requests.count(3), 1)
-  t.absent(requests.ask(second, 3, core.length), 'already requested from another peer')
-  t.ok(requests.ask(first, 5, core.length))
+  t.absent(requests.request(second, 3, core.length), 'already requested from another peer')
+  t.ok(requests.request(first, 5, core.length))
   t.ok(requests.move(5, second))
   t.is(requests.count(5), 1)
   t.is(first.inflight, 1)
@@ -109,17 +109,17 @@ test('blocks can be requested and observed outside the hypercore scheduler', asy
   await remote.ready()
   pipe(t, n, other)
   await until(() => remote.peers.length === 1 && remote.length === blocks.length)
-  t.ok(requests.ask(first, 8, core.length))
-  t.ok(requests.askToo(8, second))
+  t.ok(requests.request(first, 8, core.length))
+  t.ok(requests.duplicate(8, second))
   t.is(requests.count(8), 2)
   await until(() => received.size === 3)
   t.is(requests.count(8), 0, 'one answer is enough')
   t.absent(remote.peers[0]?.remoteBitfield.get(8), 'not advertised yet')
-  requests.show([{ start: 8, length: 1 }])
+  requests.announce([{ start: 8, length: 1 }])
   await until(() => remote.peers[0]?.remoteBitfield.get(8) === true)
-  t.ok(requests.isHeld(3))
-  t.absent(requests.isHeld(4))
-  t.absent(requests.ask(first, 3, core.length), 'already stored')
+  t.ok(requests.isStored(3))
+  t.absent(requests.isStored(4))
+  t.absent(requests.request(first, 3, core.length), 'already stored')
   requests.close()
   t.ok(await core.get(7, { timeout: 60_000 }), 'normal downloads still work')
   t.is(received.size, 3)

@@ -7,7 +7,7 @@ import Hypercore from 'hypercore'
 import { equal, type Bytes } from '../../lib/base/bytes.ts'
 import { MIB } from '../../lib/base/units.ts'
 import { CoreHasher, leafHash } from '../../lib/artifact/corekey.ts'
-import { CoreTree } from '../../lib/feed/mirror/tree.ts'
+import { CoreMerkleTree } from '../../lib/feed/mirror/tree.ts'
 import { encodeCoreTable } from '../../lib/records/mirror.ts'
 import { noise } from '../artifact/trees.ts'
 
@@ -19,11 +19,11 @@ async function open(t: TestContext): Promise<Corestore> {
   return store
 }
 
-function treeOf(blocks: readonly Bytes[]): CoreTree {
+function treeOf(blocks: readonly Bytes[]): CoreMerkleTree {
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
   const entries = blocks.map((block) => ({ size: block.byteLength, leaf: leafHash(block) }))
-  return new CoreTree(hasher.core(), encodeCoreTable(entries))
+  return new CoreMerkleTree(hasher.core(), encodeCoreTable(entries))
 }
 
 test('an empty core accepts proven blocks for any tree shape', async (t) => {

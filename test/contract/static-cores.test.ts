@@ -10,7 +10,7 @@ import { promisify } from 'node:util'
 import { CoreHasher } from '../../lib/artifact/corekey.ts'
 import { fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
-import { Cores } from '../../lib/feed/cores.ts'
+import { CoreManager } from '../../lib/feed/cores.ts'
 import { signer } from '../feed/stores.ts'
 
 /** Block count, tree hash and core key. */
@@ -150,7 +150,7 @@ test('both build methods produce a complete core that survives a restart', async
       t.ok(await core.has(0, count))
       t.is(toHex(await core.treeHash()), toHex(hashed(blocks).treeHash()))
       await store.close()
-      t.ok(await new Cores(await open(t, folder)).isWhole(fromHex(key), count))
+      t.ok(await new CoreManager(await open(t, folder)).isComplete(fromHex(key), count))
     }
   }
 })
@@ -205,14 +205,14 @@ test('a sparse copy must be erased before a core can be built', async (t) => {
     await store.close()
 
     const again = await open(t, `${root}/${build.name}`)
-    const cores = new Cores(again)
+    const cores = new CoreManager(again)
     const live = pipe(t, full, again)
     await cores.erase(whole.key)
     t.absent(await cores.isStored(whole.key))
     const built = await build(again, blocks)
     t.is(toHex(built.key), toHex(whole.key))
     t.ok(await built.has(0, 20))
-    t.ok(await cores.isWhole(unrelated.key, 3), 'the core beside it is untouched')
+    t.ok(await cores.isComplete(unrelated.key, 3), 'the core beside it is untouched')
     live.destroy()
     const third = await open(t, `${root}/third-${build.name}`)
     pipe(t, again, third)

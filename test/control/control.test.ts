@@ -7,20 +7,20 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { isOtaError, OtaError, type Facts } from '../../lib/base/errors.ts'
 import { socketLineBytesMax } from '../../lib/base/limits.ts'
-import type { Controlled } from '../../lib/control/api.ts'
-import { callDaemon, type Call } from '../../lib/control/client.ts'
+import type { ControlApi } from '../../lib/control/api.ts'
+import { callDaemon, type DaemonRequest } from '../../lib/control/client.ts'
 import { ControlServer } from '../../lib/control/server.ts'
 
 type Listener = (event: string, facts: Facts) => void
 
 /** A node that records the calls it receives. */
-class FakeNode implements Controlled {
-  readonly asked: unknown[] = []
+class FakeNode implements ControlApi {
+  readonly calls: unknown[] = []
   readonly listeners = new Set<Listener>()
   /** Called when a listener unsubscribes. */
-  left: () => void = () => {}
+  onUnsubscribe: () => void = () => {}
   /** Produces the next response, or throws. */
-  answer: () => object = () => ({ message: 'done' })
+  respond: () => object = () => ({ message: 'done' })
 
   status(): Promise<object> {
     return this.#reply(['status'])
@@ -42,13 +42,13 @@ class FakeNode implements Controlled {
     this.listeners.add(fn)
     return () => {
       this.listeners.delete(fn)
-      this.left()
+      this.onUnsubscribe()
     }
   }
 
   async #reply(call: unknown): Promise<object> {
-    this.asked.push(call)
-    return await Promise.resolve(this.answer())
+    this.calls.push(call)
+    return await Promise.resolve(this.respond())
   }
 }
 
@@ -61,7 +61,7 @@ async function startServer(t: TestContext): Promise<{ node: FakeNode; socket: st
   return { node, socket }
 }
 
-async function expectError(socket: string, call: Call): Promise<OtaError> {
+async function expectError(socket: string, call: DaemonRequest): Promise<OtaError> {
   try {
     await callDaemon(socket, call)
   } catch (error) {
@@ -95,7 +95,7 @@ async function readErrorCode(response: IncomingMessage): Promise<unknown> {
 
 test('queries and commands reach the node and return JSON', async (t) => {
   const { node, socket } = await startServer(t)
-  node.answer = () => ({ state: 'idle', peers: 2 })
+  node.respond = () => ({ state: 'idle', peers: 2 })
   t.alike(await callDaemon(socket, { method: 'GET', path: '/status' }), { state: 'idle', peers: 2 })
   await callDaemon(socket, { method: 'GET', path: '/trust' })
   await callDaemon(socket, { method: 'GET', path: '/why/' })
@@ -103,7 +103,7 @@ test('queries and commands reach the node and return JSON', async (t) => {
   await callDaemon(socket, { method: 'POST', path: '/command/hold' })
   const args = { release: 'gdear5yo', force: 'yes' }
   await callDaemon(socket, { method: 'POST', path: '/command/apply', args })
-  t.alike(node.asked, [
+  t.alike(node.calls, [
     ['status'],
     ['trust'],
     ['why', null],
@@ -116,13 +116,13 @@ test('queries and commands reach the node and return JSON', async (t) => {
 test('long multi-byte responses arrive intact', async (t) => {
   const { node, socket } = await startServer(t)
   const label = 'größe ✓ 版本 '.repeat(20_000)
-  node.answer = () => ({ label })
+  node.respond = () => ({ label })
   t.alike(await callDaemon(socket, { method: 'GET', path: '/status' }), { label })
 })
 
 test('an error keeps its code, message, hint and exit code', async (t) => {
   const { node, socket } = await startServer(t)
-  node.answer = () => {
+  node.respond = () => {
     throw new OtaError('ROLLBACK_REFUSED', 'the way is closed', { hint: 'see: ota-node status' })
   }
   const error = await expectError(socket, { method: 'POST', path: '/command/rollback' })
@@ -132,18 +132,18 @@ test('an error keeps its code, message, hint and exit code', async (t) => {
 
 test('an unexpected exception is INTERNAL, and the daemon keeps serving', async (t) => {
   const { node, socket } = await startServer(t)
-  node.answer = () => {
+  node.respond = () => {
     throw new TypeError('x is not a function')
   }
   const error = await expectError(socket, { method: 'GET', path: '/status' })
   t.alike([error.code, error.message], ['INTERNAL', 'x is not a function'])
-  node.answer = () => ({ fine: true })
+  node.respond = () => ({ fine: true })
   t.alike(await callDaemon(socket, { method: 'GET', path: '/status' }), { fine: true })
 })
 
 test('a daemon that lost its launcher reports NO_PEERS', async (t) => {
   const { node, socket } = await startServer(t)
-  node.answer = () => {
+  node.respond = () => {
     throw Object.assign(new Error('the launcher is gone'), { errno: 'EPIPE' })
   }
   t.is((await expectError(socket, { method: 'GET', path: '/status' })).code, 'NO_PEERS')
@@ -180,26 +180,26 @@ test('a wrong method or path is a usage error and does not reach the node', asyn
     t.is(response.statusCode, 409)
     t.is(await readErrorCode(response), 'USAGE', `${method} ${path}`)
   }
-  t.alike(node.asked, [])
+  t.alike(node.calls, [])
 })
 
 test('special characters in a release name do not affect routing', async (t) => {
   const { node, socket } = await startServer(t)
   const name = 'a b/../status?x#y'
   await callDaemon(socket, { method: 'GET', path: `/why/${encodeURIComponent(name)}` })
-  t.alike(node.asked, [['why', name]])
+  t.alike(node.calls, [['why', name]])
 })
 
 test('an oversized command is rejected with OVER_LIMIT', async (t) => {
   const { node, socket } = await startServer(t)
   const fits = 'x'.repeat(socketLineBytesMax - 14)
   await callDaemon(socket, { method: 'POST', path: '/command/apply', args: { release: fits } })
-  t.is(node.asked.length, 1)
+  t.is(node.calls.length, 1)
   for (const release of [`${fits}x`, '✓'.repeat(socketLineBytesMax / 3), 'x'.repeat(1_000_000)]) {
-    const call: Call = { method: 'POST', path: '/command/apply', args: { release } }
+    const call: DaemonRequest = { method: 'POST', path: '/command/apply', args: { release } }
     t.is((await expectError(socket, call)).code, 'OVER_LIMIT')
   }
-  t.is(node.asked.length, 1, 'no oversized command reached the node')
+  t.is(node.calls.length, 1, 'no oversized command reached the node')
   await callDaemon(socket, { method: 'GET', path: '/status' })
 })
 
@@ -211,7 +211,7 @@ test('non-string arguments are dropped, and invalid JSON is a usage error', asyn
   for (const body of ['null', '7', '"text"', '{"release":7,"deep":{"a":"b"},"ok":"yes"}']) {
     await readBody(await rawRequest(socket, { method: 'POST', path, body }))
   }
-  t.alike(node.asked, [
+  t.alike(node.calls, [
     ['command', 'apply', {}],
     ['command', 'apply', {}],
     ['command', 'apply', {}],
@@ -231,7 +231,7 @@ test('events are streamed to every client until it disconnects', async (t) => {
   t.alike(await Promise.all(received), [[expected], [expected]], 'a newline cannot forge an event')
   const [left] = [...node.listeners]
   const unsubscribed = new Promise<void>((resolve) => {
-    node.left = resolve
+    node.onUnsubscribe = resolve
   })
   first.destroy()
   await unsubscribed

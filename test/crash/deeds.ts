@@ -1,10 +1,10 @@
 /** Crash cases that run against real daemon processes. */
-import type { Deed } from './outside.ts'
+import type { CrashCase } from './outside.ts'
 
-type UpgradePath = Omit<Deed, 'kills'> & { readonly edges: readonly number[] }
+type UpgradePath = Omit<CrashCase, 'kills'> & { readonly edges: readonly number[] }
 
 /** Upgrades between fixture apps, with the state machine edges each one takes. */
-export const ways: readonly UpgradePath[] = [
+export const upgradePaths: readonly UpgradePath[] = [
   { from: 'good', to: 'better', end: 'better', edges: [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18] },
   {
     from: 'stateful1',
@@ -17,7 +17,7 @@ export const ways: readonly UpgradePath[] = [
 ]
 
 /** One kill per edge, plus a second kill during recovery where it restarts from `waiting`. */
-export function deedsOf({ edges, ...upgrade }: UpgradePath): readonly Deed[] {
+export function crashCasesFor({ edges, ...upgrade }: UpgradePath): readonly CrashCase[] {
   return edges.flatMap((edge) => {
     const once = { ...upgrade, kills: [`${edge}:1`] }
     const restartsFromWaiting = edge >= 7 && edge <= 14

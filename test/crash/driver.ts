@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { mayRestart } from '../../lib/cutover/edges/again.ts'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
-import { Conductor, releases, type AppName } from '../host/conductor.ts'
+import { TestDaemon, releases, type AppName } from '../host/conductor.ts'
 
 // Daemon for crash tests: installs FROM, then upgrades until TO runs or is quarantined. Usage:
 // `HOME REPO FROM TO [look]`, where `look` enables the shadow run. If FROM equals TO, the app is
@@ -13,7 +13,7 @@ process.chdir(root)
 // Crash only during the upgrade: this process exits after the first install.
 const isInstalled = existsSync(join(home, 'current'))
 const crashAfter = isInstalled ? process.env['OTA_CRASH_AFTER_EDGE'] : undefined
-const testDaemon = await Conductor.open(home, {
+const testDaemon = await TestDaemon.open(home, {
   ...(crashAfter === undefined ? {} : { crashAfter }),
   ...(shadowFlag === 'look' ? { local: noLocalApp } : {}),
   onLost: () => process.exit(0),
@@ -48,7 +48,7 @@ async function restartOnce(): Promise<void> {
   for (;;) {
     const before = await testDaemon.until((state) => hasRestarted() || mayRestart(state))
     if (hasRestarted()) return
-    testDaemon.tell({ tag: 'restart' })
+    testDaemon.dispatch({ tag: 'restart' })
     await testDaemon.until((state) => state !== before)
   }
 }

@@ -1,15 +1,15 @@
 /** Kills the simulated daemon at every point of a scenario and checks its recovery. */
 import { installed } from '../cutover/upgrades.ts'
-import { Killed, releaseA, releaseB, type World } from '../cutover/world.ts'
-import { problem, tell, type Story } from './stories.ts'
+import { Killed, releaseA, releaseB, type SimulatedHost } from '../cutover/world.ts'
+import { checkFinalState, playScenario, type UpgradeScenario } from './stories.ts'
 
-export interface Tally {
+export interface CrashTally {
   runs: number
   half: number
   readonly faults: string[]
 }
 
-export interface Depth {
+export interface KillOptions {
   /** Variants to run: true kills only the daemon, false the whole machine. */
   readonly alive: readonly boolean[]
   /** Points into recovery at which to kill again, one run each; `Infinity` for no second kill. */
@@ -17,17 +17,17 @@ export interface Depth {
 }
 
 /** Counts the kill points (journal writes and commands) of an uninterrupted scenario. */
-export function pointsOf(scenario: Story): number {
+export function countKillPoints(scenario: UpgradeScenario): number {
   const sim = installed(releaseA, scenario.rules)
-  tell(sim, scenario)
-  const failure = problem(sim, scenario)
+  playScenario(sim, scenario)
+  const failure = checkFinalState(sim, scenario)
   if (failure !== null) throw new Error(`${scenario.name}: ${failure} without any kill`)
   return sim.points
 }
 
 /** Kills at every point of a scenario, and again during each recovery. */
-export function killEverywhere(scenario: Story, { alive, again }: Depth, tally: Tally): void {
-  const points = pointsOf(scenario)
+export function killEverywhere(scenario: UpgradeScenario, { alive, again }: KillOptions, tally: CrashTally): void {
+  const points = countKillPoints(scenario)
   for (const isAlive of alive) {
     for (let first = 1; first <= points; first++) {
       for (const second of again) {
@@ -42,14 +42,14 @@ export function killEverywhere(scenario: Story, { alive, again }: Depth, tally: 
   }
 }
 
-function runWithKills(scenario: Story, alive: boolean, kills: readonly number[]): string | null {
+function runWithKills(scenario: UpgradeScenario, alive: boolean, kills: readonly number[]): string | null {
   const sim = installed(releaseA, scenario.rules)
   for (const kill of [...kills, Infinity]) {
     sim.killAfter = sim.points + kill
     try {
       if (sim.points > 0) sim.restart(alive)
-      tell(sim, scenario)
-      return problem(sim, scenario)
+      playScenario(sim, scenario)
+      return checkFinalState(sim, scenario)
     } catch (error) {
       if (!(error instanceof Killed)) return error instanceof Error ? error.message : 'it threw'
       if (!hasValidPointer(sim)) return 'invalid pointer'
@@ -58,6 +58,6 @@ function runWithKills(scenario: Story, alive: boolean, kills: readonly number[])
   return 'it never ended'
 }
 
-function hasValidPointer({ pointer }: World): boolean {
+function hasValidPointer({ pointer }: SimulatedHost): boolean {
   return pointer?.release === releaseA || pointer?.release === releaseB
 }

@@ -1,18 +1,18 @@
 /** Crash recovery of the cutover state machine on a simulated host. */
 import test from 'brittle'
-import { killEverywhere, pointsOf, type Tally } from './exhaust.ts'
-import { stories } from './stories.ts'
+import { killEverywhere, countKillPoints, type CrashTally } from './exhaust.ts'
+import { upgradeScenarios } from './stories.ts'
 
 test('every scenario reaches its expected end without kills', (t) => {
-  for (const scenario of stories) {
-    const points = pointsOf(scenario)
+  for (const scenario of upgradeScenarios) {
+    const points = countKillPoints(scenario)
     t.ok(points > 10, `${scenario.name}: ${points} points`)
   }
 })
 
 test('a kill at any point, and again in recovery, ends old or new (S67)', (t) => {
-  const tally: Tally = { runs: 0, half: 0, faults: [] }
-  for (const scenario of stories) {
+  const tally: CrashTally = { runs: 0, half: 0, faults: [] }
+  for (const scenario of upgradeScenarios) {
     killEverywhere(scenario, { alive: [true, false], again: [Infinity, 2] }, tally)
   }
   t.comment(`${tally.runs} runs, ${tally.half} inconsistent states`)

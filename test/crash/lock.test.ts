@@ -3,17 +3,17 @@ import { cp, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
-import type { State } from '../../lib/cutover/state.ts'
+import type { CutoverState } from '../../lib/cutover/state.ts'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
-import { Conductor, releases } from '../host/conductor.ts'
-import { ask, startLoad } from '../host/load.ts'
+import { TestDaemon, releases } from '../host/conductor.ts'
+import { httpGet, startLoad } from '../host/load.ts'
 import { later, makeTree } from '../host/rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
 interface Upgraded {
-  readonly conductor: Conductor
+  readonly conductor: TestDaemon
   readonly port: number
   readonly before: number | null | undefined
 }
@@ -40,16 +40,16 @@ async function installed(t: TestContext, warm: number): Promise<Upgraded> {
   const env = { MODULES: join(here, 'node_modules') }
   const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off', env } as const
   process.chdir(join(folder, 'root'))
-  const conductor = await Conductor.open(path, { local }).finally(() => process.chdir(here))
+  const conductor = await TestDaemon.open(path, { local }).finally(() => process.chdir(here))
   t.teardown(async () => await conductor.close(), { order: 1 })
   await conductor.upgrade('good')
   await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const { listens, slots, routed } = await conductor.machine.view()
+  const { listens, slots, routed } = await conductor.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return { conductor, port, before: slots[routed ?? 'a']?.pid }
 }
 
-function isUpgraded({ op, pointer }: State): boolean {
+function isUpgraded({ op, pointer }: CutoverState): boolean {
   return op === null && pointer?.release === releases.slow
 }
 
@@ -61,9 +61,9 @@ test('the new version loads, then takes the lock, with no connection refused', a
   await load.answered('new')
   await load.stop()
   t.comment(`${load.sent()} requests, ${load.lost()} lost, ${[...load.answers].join(' ')}`)
-  t.is(await ask(port), 'new')
+  t.is(await httpGet(port), 'new')
   t.ok((load.answers.get('old') ?? 0) > 0 && (load.answers.get('new') ?? 0) > 0)
-  const { slots } = await conductor.machine.view()
+  const { slots } = await conductor.deployer.view()
   t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old one is gone')
 })
 
@@ -71,13 +71,13 @@ test('S74 a crash on trial returns the lock to the old process', async (t) => {
   const { conductor, port, before } = await installed(t, 30)
   await conductor.upgrade('slow')
   await conductor.until(({ op }) => op?.state === 'trial' && op.warm)
-  while ((await ask(port).catch(String)) !== 'new') await later(20)
-  const { slots, routed } = await conductor.machine.view()
+  while ((await httpGet(port).catch(String)) !== 'new') await later(20)
+  const { slots, routed } = await conductor.deployer.view()
   process.kill(slots[routed ?? 'b']?.pid ?? 0, 'SIGKILL')
   const state = await conductor.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.slow))
-  while ((await ask(port).catch(String)) !== 'old') await later(20)
-  const after = await conductor.machine.view()
+  while ((await httpGet(port).catch(String)) !== 'old') await later(20)
+  const after = await conductor.deployer.view()
   t.is(after.slots[after.routed ?? 'b']?.pid, before, 'its process never stopped')
 })

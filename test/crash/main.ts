@@ -1,9 +1,9 @@
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { fileURLToPath } from 'node:url'
-import { deedsOf, ways } from './deeds.ts'
-import type { Tally } from './exhaust.ts'
-import { killed } from './outside.ts'
+import { crashCasesFor, upgradePaths } from './deeds.ts'
+import type { CrashTally } from './exhaust.ts'
+import { runCrashCase } from './outside.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
@@ -19,10 +19,10 @@ for (const failure of [...simulated.faults, ...real.faults].slice(0, 50)) print(
 print(`${simulated.runs + real.runs} runs, ${simulated.half + real.half} half states`)
 process.exitCode = simulated.half + real.half === 0 ? 0 : 1
 
-async function runSimulated(): Promise<Tally> {
+async function runSimulated(): Promise<CrashTally> {
   return await new Promise((resolve, reject) => {
     const thread = new Worker(fileURLToPath(new URL('./paper.js', import.meta.url)))
-    thread.on('message', (message: string | Tally) => {
+    thread.on('message', (message: string | CrashTally) => {
       if (typeof message === 'string') print(message)
       else resolve(message)
     })
@@ -31,13 +31,13 @@ async function runSimulated(): Promise<Tally> {
   })
 }
 
-async function runRealDaemons(concurrency: number): Promise<Tally> {
-  const tally: Tally = { runs: 0, half: 0, faults: [] }
-  const cases = ways.flatMap(deedsOf)
+async function runRealDaemons(concurrency: number): Promise<CrashTally> {
+  const tally: CrashTally = { runs: 0, half: 0, faults: [] }
+  const cases = upgradePaths.flatMap(crashCasesFor)
   const all = cases.length
   const work = async (): Promise<void> => {
     for (let crashCase = cases.shift(); crashCase !== undefined; crashCase = cases.shift()) {
-      const failure = await killed(crashCase)
+      const failure = await runCrashCase(crashCase)
       tally.runs++
       if (tally.runs % 10 === 0) print(`real daemons: ${tally.runs} of ${all} runs`)
       if (failure === null) continue

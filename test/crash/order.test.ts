@@ -7,8 +7,8 @@ import { realDisk } from '../../lib/host/disk.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
 import type { EdgeLine } from '../../lib/records/journal-line.ts'
 import { decodeJournal } from '../../lib/records/journal.ts'
-import { Conductor, releases } from '../host/conductor.ts'
-import { traceFiles, Unsafe } from './trace.ts'
+import { TestDaemon, releases } from '../host/conductor.ts'
+import { traceFiles, UnsyncedPaths } from './trace.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
@@ -18,7 +18,7 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
   const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
   await launcher.start()
   t.teardown(async () => await launcher.stop(), { order: 10 })
-  const unsynced = new Unsafe()
+  const unsynced = new UnsyncedPaths()
   const violations: string[] = []
   let lines = 0
   let renames = 0
@@ -30,7 +30,7 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
         violations.push(`${left} was not synced when ${operation.path} was renamed`)
       }
     }
-    unsynced.take(operation)
+    unsynced.record(operation)
     if (operation.do !== 'write' || basename(operation.path) !== 'journal') return
     for (const line of edgesIn(operation.bytes)) {
       lines++
@@ -38,7 +38,7 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
     }
   })
   t.teardown(() => trace.stop())
-  const testDaemon = await Conductor.open(path)
+  const testDaemon = await TestDaemon.open(path)
   t.teardown(async () => await testDaemon.close(), { order: 1 })
   for (const app of ['stateful1', 'stateful2'] as const) {
     await testDaemon.upgrade(app)
@@ -51,8 +51,8 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
 
 test('the tracer detects unsynced contents and directory entries', async (t) => {
   const folder = await t.tmp()
-  const unsynced = new Unsafe()
-  const trace = traceFiles((operation) => operation.path.startsWith(folder) && unsynced.take(operation))
+  const unsynced = new UnsyncedPaths()
+  const trace = traceFiles((operation) => operation.path.startsWith(folder) && unsynced.record(operation))
   t.teardown(() => trace.stop())
   const disk = realDisk()
   await disk.makeFolder(join(folder, 'made'))
@@ -79,7 +79,7 @@ function edgesIn(bytes: Uint8Array | undefined): readonly EdgeLine[] {
 }
 
 /** Paths that a journal line depends on but that are not yet durable. */
-function unsyncedDependencies(path: string, line: EdgeLine, unsynced: Unsafe): readonly string[] {
+function unsyncedDependencies(path: string, line: EdgeLine, unsynced: UnsyncedPaths): readonly string[] {
   const { state, release, next, gen } = line
   const left: string[] = []
   const versions = join(path, 'versions')

@@ -1,6 +1,6 @@
 /** Crash recovery of real daemon processes. */
 import test from 'brittle'
-import { killed } from './outside.ts'
+import { runCrashCase } from './outside.ts'
 
 test(
   'a daemon killed at every edge of a migration ends on the new version (S67)',
@@ -8,7 +8,7 @@ test(
   async (t) => {
     const edges = [1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 13, 14, 15, 17, 18]
     const kills = edges.map((edge) => `${edge}:1`)
-    t.is(await killed({ from: 'stateful1', to: 'stateful2', end: 'stateful2', kills }), null)
+    t.is(await runCrashCase({ from: 'stateful1', to: 'stateful2', end: 'stateful2', kills }), null)
   }
 )
 
@@ -17,7 +17,7 @@ test(
   { timeout: 180_000 },
   async (t) => {
     const kills = [7, 8, 9, 10, 11, 13].map((edge) => `${edge}:1`)
-    t.is(await killed({ from: 'good', to: 'better', end: 'better', looks: true, kills }), null)
+    t.is(await runCrashCase({ from: 'good', to: 'better', end: 'better', looks: true, kills }), null)
   }
 )
 
@@ -26,7 +26,7 @@ test(
   { timeout: 180_000 },
   async (t) => {
     const kills = [6, 13, 14, 15, 16, 17].map((edge) => `${edge}:1`)
-    t.is(await killed({ from: 'good', to: 'good', end: 'good', kills }), null)
+    t.is(await runCrashCase({ from: 'good', to: 'good', end: 'good', kills }), null)
   }
 )
 
@@ -36,6 +36,6 @@ test(
   async (t) => {
     const kills = ['15:1', '31:1', '33:1', '30:1']
     const crashCase = { from: 'good', to: 'exiting', end: 'good', varies: true, kills } as const
-    t.is(await killed(crashCase), null)
+    t.is(await runCrashCase(crashCase), null)
   }
 )

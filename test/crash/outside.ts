@@ -17,7 +17,7 @@ import { decodePointer, type Pointer } from '../../lib/records/pointer.ts'
 import { releases, type AppName } from '../host/conductor.ts'
 
 /** An upgrade of real programs whose daemon is killed. */
-export interface Deed {
+export interface CrashCase {
   readonly from: AppName
   readonly to: AppName
   /** Edges after whose journal line the daemon dies, in `OTA_CRASH_AFTER_EDGE` format. */
@@ -35,7 +35,7 @@ const pollMs = 50
 const quarantined = 'is in quarantine'
 
 /** Runs the case. Returns null on success, otherwise a description of the failure. */
-export async function killed(crashCase: Deed): Promise<string | null> {
+export async function runCrashCase(crashCase: CrashCase): Promise<string | null> {
   const folder = await mkdtemp(join(tmpdir(), 'upswell-crash-'))
   const path = join(folder, 'home')
   await mkdir(path, { mode: 0o700 })
@@ -56,7 +56,7 @@ export async function killed(crashCase: Deed): Promise<string | null> {
   }
 }
 
-async function waitForEnd(path: string, crashCase: Deed): Promise<string | null> {
+async function waitForEnd(path: string, crashCase: CrashCase): Promise<string | null> {
   const untilMs = Date.now() + timeoutMs
   for (;;) {
     await new Promise((resolve) => setTimeout(resolve, pollMs))
@@ -85,7 +85,7 @@ async function diagnostics(path: string): Promise<string> {
 }
 
 /** Describes how the home differs from the expected final state; null if it matches. */
-async function findMismatch(path: string, { kills, end, to, varies }: Deed): Promise<string | null> {
+async function findMismatch(path: string, { kills, end, to, varies }: CrashCase): Promise<string | null> {
   const disk = realDisk()
   const lines = await readJournal(path)
   const isRejected = lines.some((line) => line.tag === 'quarantine' && line.release === releases[to])

@@ -1,11 +1,11 @@
 import { parentPort } from 'node:worker_threads'
-import { killEverywhere, type Tally } from './exhaust.ts'
-import { stories } from './stories.ts'
+import { killEverywhere, type CrashTally } from './exhaust.ts'
+import { upgradeScenarios } from './stories.ts'
 
 // Worker thread that runs the simulated kills while the main thread waits on real daemons.
 const again = [Infinity, ...Array.from({ length: 24 }, (_, point) => point + 1)]
-const tally: Tally = { runs: 0, half: 0, faults: [] }
-for (const scenario of stories) {
+const tally: CrashTally = { runs: 0, half: 0, faults: [] }
+for (const scenario of upgradeScenarios) {
   const before = tally.runs
   killEverywhere(scenario, { alive: [true, false], again }, tally)
   parentPort?.postMessage(`${scenario.name}: ${tally.runs - before} runs`, [])

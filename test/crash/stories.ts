@@ -1,16 +1,16 @@
 /** Upgrade scenarios for the simulated host, with their expected outcomes. */
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { upgrade } from '../cutover/upgrades.ts'
-import { releaseA, releaseB, type World } from '../cutover/world.ts'
-import type { Rules } from '../cutover/rules.ts'
+import { releaseA, releaseB, type SimulatedHost } from '../cutover/world.ts'
+import type { HostBehavior } from '../cutover/rules.ts'
 
 /** The actions of a scenario, repeated after each kill until it finishes. */
 type Script = 'good' | 'undo' | 'crash' | 'bad' | 'loss' | 'shadow' | 'again'
 
 /** One course of an upgrade and the outcome it must reach regardless of kills. */
-export interface Story {
+export interface UpgradeScenario {
   readonly name: string
-  readonly rules: Rules
+  readonly rules: HostBehavior
   readonly plot: Script
   /** The release that serves in the end. */
   readonly end: string
@@ -29,7 +29,7 @@ const oneWay = { ...exclusive, transition: true, back: 'none' } as const
 const exits = { start: { [releaseB]: 'exit' } } as const
 
 /** Covers each handover mode and level: success, failure before the flip, and rollback. */
-export const stories: readonly Story[] = [
+export const upgradeScenarios: readonly UpgradeScenario[] = [
   { name: 'overlap', rules: {}, plot: 'good', end: releaseB },
   { name: 'exclusive', rules: { plan: exclusive }, plot: 'good', end: releaseB },
   { name: 'overlap, level 2', rules: { plan: level2 }, plot: 'good', end: releaseB },
@@ -211,29 +211,29 @@ export const stories: readonly Story[] = [
 ]
 
 /** Continues a scenario from the host's current state. */
-export function tell(sim: World, { plot, left }: Story): void {
+export function playScenario(sim: SimulatedHost, { plot, left }: UpgradeScenario): void {
   for (let round = 0; round < 16; round++) {
     const { op } = sim.state
     const isOver = op?.state === left && isFinished(sim, plot)
     // A stuck release is still restarted.
-    if (isOver && left === 'stuck') sim.pass(5_000)
+    if (isOver && left === 'stuck') sim.advance(5_000)
     if (isOver) return
     const isUpgraded = op === null && sim.state.pointer?.release === releaseB
     if (isUpgraded && plot === 'undo') {
-      sim.tell({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
-    } else if (isUpgraded && plot === 'loss') sim.tell({ tag: 'rollback', acceptLoss: true })
+      sim.dispatch({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
+    } else if (isUpgraded && plot === 'loss') sim.dispatch({ tag: 'rollback', acceptLoss: true })
     else if (plot === 'crash' && op?.state === 'trial') crash(sim)
-    else if (plot === 'again') sim.tell({ tag: 'restart' })
+    else if (plot === 'again') sim.dispatch({ tag: 'restart' })
     else if (plot === 'shadow') {
-      sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
-      sim.tell({ tag: 'shadow', release: releaseB })
+      sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.dispatch({ tag: 'shadow', release: releaseB })
     } else upgrade(sim, releaseB)
-    sim.pass(plot === 'crash' ? 5_000 : 700_000)
+    sim.advance(plot === 'crash' ? 5_000 : 700_000)
   }
 }
 
 /** Checks the final state. Returns the first violation, or null. */
-export function problem(sim: World, scenario: Story): string | null {
+export function checkFinalState(sim: SimulatedHost, scenario: UpgradeScenario): string | null {
   const { op, pointer } = sim.state
   const { left, or } = scenario
   const end = or !== undefined && sim.serving === or ? or : scenario.end
@@ -250,7 +250,7 @@ export function problem(sim: World, scenario: Story): string | null {
   return [...sim.gens.values()].every(({ sealed }) => sealed) ? null : 'half a generation is left'
 }
 
-function isFinished({ state, done }: World, plot: Script): boolean {
+function isFinished({ state, done }: SimulatedHost, plot: Script): boolean {
   if (plot === 'again') return done.some((command) => command.tag === 'report' && command.again === true)
   const current = state.pointer?.release
   switch (plot) {
@@ -270,7 +270,7 @@ function isFinished({ state, done }: World, plot: Script): boolean {
   }
 }
 
-function crash(sim: World): void {
+function crash(sim: SimulatedHost): void {
   for (const name of ['a', 'b'] as const) {
     if (sim.procs[name]?.release === releaseB) sim.exit(name)
   }

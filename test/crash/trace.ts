@@ -4,7 +4,7 @@ import { createRequire, syncBuiltinESMExports } from 'node:module'
 import { dirname } from 'node:path'
 
 /** A call that changed the disk. Calls are reported in completion order. */
-export interface Deed {
+export interface FileOperation {
   readonly do: 'write' | 'sync' | 'rename' | 'name'
   readonly path: string
   /** Destination of a rename. */
@@ -15,7 +15,7 @@ export interface Deed {
 type Fs = typeof promises
 
 /** Reports this process's writes, syncs, renames and new directory entries until `stop`. */
-export function traceFiles(report: (operation: Deed) => void): { readonly stop: () => void } {
+export function traceFiles(report: (operation: FileOperation) => void): { readonly stop: () => void } {
   const load = createRequire(import.meta.url)
   const fs = load('node:fs/promises') as Fs
   const original = { open: fs.open, rename: fs.rename, mkdir: fs.mkdir, symlink: fs.symlink }
@@ -69,13 +69,13 @@ export function traceFiles(report: (operation: Deed) => void): { readonly stop: 
 }
 
 /** Tracks the traced changes that a power cut could still lose. */
-export class Unsafe {
+export class UnsyncedPaths {
   /** Files whose bytes are not synced. */
   readonly files = new Set<string>()
   /** Names in folders that are not synced. */
   readonly names = new Set<string>()
 
-  take({ do: kind, path, to = '' }: Deed): void {
+  record({ do: kind, path, to = '' }: FileOperation): void {
     if (kind === 'write') this.files.add(path)
     else if (kind === 'name') this.names.add(path)
     else if (kind === 'sync') {

@@ -6,7 +6,7 @@ import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { Trust } from '../../lib/records/authority/trust.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
-import { attest, beacon, believing, brake, forged, taking } from '../tools/acts.ts'
+import { attest, beacon, trustStateWith, brake, forged, applyStatement } from '../tools/acts.ts'
 import {
   foundNetwork,
   idOf,
@@ -29,7 +29,7 @@ const releases = [1, 2].map((seq) =>
   signRelease(network.id, makeRelease(network.id, { seq, artifacts }))
 )
 const ids = releases.map(idOfStatement)
-const believed = believing(network, ...releases)
+const believed = trustStateWith(network, ...releases)
 const nowMs = testNowMs + HOUR
 const base = { network: network.id, atMs: nowMs }
 
@@ -52,7 +52,7 @@ const beacons = product(product([21, 22, 23], [1, 2, 3, 4, 5, 6]), [1, 2, 3]).ma
   ([[by, seq], form]) => {
     const digest = form > 1 ? { digest: idOf(seq) } : {}
     const atMs = nowMs - (60 - 9 * seq - form) * MINUTE
-    return beacon({ ...base, believed, by, seq, atMs, ...digest })
+    return beacon({ ...base, trustState: believed, by, seq, atMs, ...digest })
   }
 )
 const all: readonly Evidence[] = [...brakes, ...attests, ...beacons]
@@ -176,7 +176,7 @@ test('the signature is checked last, and once', (t) => {
   pool.offer(first!.wire, nowMs)
   t.is(verified, 1, 'a duplicate costs none')
   const stranger = brake({ ...base, by: 50, release: ids[0]! })
-  const stale = beacon({ ...base, believed, by: 21, atMs: nowMs - 3 * DAY })
+  const stale = beacon({ ...base, trustState: believed, by: 21, atMs: nowMs - 3 * DAY })
   const old = attest({ ...base, by: 11, release: ids[0]!, treeDigest: idOf(1), ttlMs: MINUTE })
   for (const record of [stranger, stale]) pool.offer(record.wire, nowMs)
   pool.offer(old.wire, nowMs + HOUR)
@@ -214,13 +214,13 @@ test('keeps records for a release awaiting re-signing, but not for a draft', (t)
   pool.add(brakes[0]!, nowMs)
   const roles = { release: { members: [2, 3, 31], threshold: 3 } }
   const second = signTrust(network.id, trustWith(roles), [1, 2])
-  const waiting = taking(believed, second)
+  const waiting = applyStatement(believed, second)
   t.is(waiting.releases.length, 0, 'it has two of three signatures')
-  pool.setContext({ believed: waiting })
+  pool.setContext({ trustState: waiting })
   t.ok(pool.brakes(toHex(ids[0]!), nowMs).acts)
   const draft = signRelease(network.id, makeRelease(network.id, { seq: 9 }), [1])
   const drafting = open()
-  drafting.setContext({ believed: taking(believed, draft) })
+  drafting.setContext({ trustState: applyStatement(believed, draft) })
   const early = brake({ ...base, by: 1, release: idOfStatement(draft) })
   t.is(drafting.offer(early.wire, nowMs).answer, 'ignored')
 })

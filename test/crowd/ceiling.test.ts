@@ -7,8 +7,8 @@ import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
 import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import {
@@ -36,11 +36,11 @@ const releases = (['stable', 'stable', 'beta'] as const).map((channel, number) =
 })
 const [older, newer, otherChannel] = releases.map(idOfStatement) as [Bytes, Bytes, Bytes]
 
-function believed(): Believed {
-  let all = believeNothing(network.id)
+function believed(): TrustState {
+  let all = emptyTrustState(network.id)
   for (const statement of [network.first, ...releases]) {
     const verdict = admit(all, statement, nowMs)
-    if (verdict.tag === 'admitted') all = verdict.believed
+    if (verdict.tag === 'admitted') all = verdict.trustState
   }
   return all
 }

@@ -1,17 +1,17 @@
 /** Test vectors for stage, reporter and census draws and for operator caps. */
 import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
-import { seedOf, draw64 } from '../../lib/trust/draw.ts'
+import { deriveSeed, draw64 } from '../../lib/trust/draw.ts'
 import { hash } from '../../lib/trust/hash.ts'
-import { armOf, bandsOf } from '../../lib/crowd/bands.ts'
+import { armOf, computeBands } from '../../lib/crowd/bands.ts'
 import {
   censusSalt,
   censusTicket,
-  placeOf,
+  drawPosition,
   reporterRank,
-  senderLine,
-  undoMs,
-  verdictLine,
+  reporterCutoff,
+  rollbackDelayMs,
+  verdictCutoff,
   verdictRank
 } from '../../lib/crowd/draws.ts'
 import { operatorCaps } from '../../lib/crowd/sets/cap.ts'
@@ -20,8 +20,8 @@ import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 
 const nodes = 200_000
 const release = alloc(32).fill(2)
-const none = seedOf(release, [])
-const bands = bandsOf(compilePlan('standard', { nodes }))
+const none = deriveSeed(release, [])
+const bands = computeBands(compilePlan('standard', { nodes }))
 
 /** nodeKey(i) = BLAKE2b-256(u32le(i)) */
 function nodeKey(i: number): Bytes {
@@ -57,7 +57,7 @@ test('the draws of node 0 are the published ones', (t) => {
   const lottery = { seed: none, resume: 0 }
   t.is(toHex(none), '3d5d3f23de86f63f00aed59f882090477b6c479e6e51a3cf273be837a73508dc')
   t.is(toHex(nodeKey(0)).slice(0, 16), '11da6d1f761ddf9b')
-  const places = [0, 1, 2].map((i) => hex(placeOf(none, nodeKey(i))))
+  const places = [0, 1, 2].map((i) => hex(drawPosition(none, nodeKey(i))))
   t.alike(places, ['92a74fc35e01d06c', '9d7929e5dc623247', '1cd53e16001f9984'])
   t.is(hex(reporterRank(lottery, 1, nodeKey(0))), '2c2b2c434ddb31f3')
   t.is(hex(reporterRank({ ...lottery, resume: 1 }, 1, nodeKey(0))), '3f0f5e8a985af242')
@@ -65,8 +65,8 @@ test('the draws of node 0 are the published ones', (t) => {
   t.is(hex(draw64('jitter', [none, 0, 1, nodeKey(0)])), 'a00262f996aa9b26')
   t.is(hex(draw64('undo', [release, nodeKey(0)])), '6df1b694c37e387f')
   const spread = Number((600_000n * 0x6df1b694c37e387fn) >> 64n)
-  t.is(undoMs(release, nodeKey(0), 600_000), spread)
-  const order = Array.from({ length: 20 }, (_, i) => ({ i, r: placeOf(none, nodeKey(i)) }))
+  t.is(rollbackDelayMs(release, nodeKey(0), 600_000), spread)
+  const order = Array.from({ length: 20 }, (_, i) => ({ i, r: drawPosition(none, nodeKey(i)) }))
   t.is(
     smallest(order)
       .map(({ i }) => i)
@@ -91,7 +91,7 @@ test('200 000 nodes fall into the published stages, reporters and verdict line',
   const voters: { i: number; r: bigint }[] = []
   for (let i = 0; i < nodes; i++) {
     const key = nodeKey(i)
-    const u = placeOf(none, key)
+    const u = drawPosition(none, key)
     for (const [s, n] of below) if (u < (ends[s] ?? 0n)) below.set(s, n + 1)
     const arm = armOf(bands, 1, { u, who: 0, lag: 0 })
     if (arm !== null) arms[arm].push({ i, r: reporterRank(lottery, 1, key) })
@@ -113,7 +113,7 @@ test('200 000 nodes fall into the published stages, reporters and verdict line',
   const xor = [...treated, ...controls].reduce((all, { r }) => all ^ r, 0n)
   t.is(hex(xor), '003efee49659c9e7')
   const countSenders = (arm: 'treated' | 'control', k: number) => {
-    const line = senderLine(k, arms[arm].length, 1_000_000)
+    const line = reporterCutoff(k, arms[arm].length, 1_000_000)
     return arms[arm].filter(({ r }) => r < line).length
   }
   t.alike([countSenders('treated', 200), countSenders('control', 600)], [256, 756])
@@ -123,7 +123,7 @@ test('200 000 nodes fall into the published stages, reporters and verdict line',
     [120286, 55678, 16447]
   )
   t.alike([drawn[63]?.i, hex(drawn[63]?.r ?? 0n)], [35593, '001ac9d05c90cc9b'])
-  t.is(voters.filter(({ r }) => r < verdictLine(nodes)).length, 63)
+  t.is(voters.filter(({ r }) => r < verdictCutoff(nodes)).length, 63)
 })
 
 test('the census draws its published tickets and sizes', (t) => {
@@ -148,7 +148,7 @@ test('an operator counts for 1 % of an arm, unless the typical one sees the fail
 test('S59 positions are uniform over 100,000 nodes', (t) => {
   const buckets = Array.from({ length: 20 }, () => 0)
   for (let i = 0; i < 100_000; i++) {
-    const at = Number(placeOf(none, nodeKey(i)) >> 32n) % 20
+    const at = Number(drawPosition(none, nodeKey(i)) >> 32n) % 20
     buckets[at] = (buckets[at] ?? 0) + 1
   }
   const chi = buckets.reduce((sum, n) => sum + (n - 5_000) ** 2 / 5_000, 0)

@@ -1,17 +1,17 @@
 import test from 'brittle'
 import { alloc, fromHex } from '../../lib/base/bytes.ts'
 import { censusMax } from '../../lib/crowd/sets/census.ts'
-import { sharesOf, type Sampled } from '../../lib/crowd/sets/fleet.ts'
-import { fleetLines } from '../../lib/cli/node/words/fleet.ts'
-import { named } from '../../lib/cli/node/fleet/versions.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { summariseSample, type SampledNode } from '../../lib/crowd/sets/fleet.ts'
+import { formatFleet } from '../../lib/cli/node/words/fleet.ts'
+import { labelFleet } from '../../lib/cli/node/fleet/versions.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 
 const old = fromHex('0100000000000000')
 const fresh = fromHex('0200000000000000')
 
 const plain = { weight: 1, eraBits: 0, platform: 1, protoHigh: 1, flags: 0 }
-const node = (running: Uint8Array, more: Partial<typeof plain> = {}): Sampled => {
+const node = (running: Uint8Array, more: Partial<typeof plain> = {}): SampledNode => {
   const { weight, ...rest } = { ...plain, ...more }
   return { census: { running, protoLow: 1, migratable: true, ...rest }, weight }
 }
@@ -23,7 +23,7 @@ test('a fleet that was heard whole is counted, by heads and by weight', (t) => {
     node(old, { platform: 2, protoHigh: 2, flags: 1 }),
     node(alloc(8), { weight: 2 })
   ]
-  const fleet = sharesOf(sample, { nodes: 4, before: 9 })
+  const fleet = summariseSample(sample, { nodes: 4, before: 9 })
   t.alike([fleet.nodes, fleet.errorNodes, fleet.before, fleet.sampled], [4, 0, 9, 4])
   const shares = fleet.versions.map(({ byCount, byWeight }) => [byCount.ppm, byWeight.ppm])
   t.alike(shares, [
@@ -36,7 +36,7 @@ test('a fleet that was heard whole is counted, by heads and by weight', (t) => {
     fleet.eras.map(({ name, byCount, byWeight }) => [name, byCount.ppm, byWeight.ppm]),
     [['0', 500_000, 700_000]]
   )
-  const lines = fleetLines(named(fleet, believeNothing(alloc(32))))
+  const lines = formatFleet(labelFleet(fleet, emptyTrustState(alloc(32))))
   t.is(lines[0], '4 nodes, all counted, 9 in the hours before')
   t.ok(lines.some((line) => /nothing installed +25\.0 % +20\.0 %/.test(line)))
   t.ok(lines.some((line) => /linux-arm64 +25\.0 %/.test(line)))
@@ -52,7 +52,7 @@ test('a fleet that was heard whole is counted, by heads and by weight', (t) => {
 })
 
 test('a sample says how far it may be off, and is right nineteen times in twenty', (t) => {
-  const dice = new SimDice(7)
+  const dice = new SeededRandom(7)
   const [rounds, nodes, share] = [100, 50_000, 0.3]
   let [count, weight] = [0, 0]
   for (let round = 0; round < rounds; round++) {
@@ -60,7 +60,7 @@ test('a sample says how far it may be off, and is right nineteen times in twenty
       const isNew = dice.next() < share
       return node(isNew ? fresh : old, { weight: dice.next() < 0.1 ? 20 : 1 })
     })
-    const fleet = sharesOf(sample, { nodes, before: 0 })
+    const fleet = summariseSample(sample, { nodes, before: 0 })
     const part = fleet.versions.find(({ name }) => name.startsWith('02'))!
     const holds = ({ ppm, errorPpm }: typeof part.byCount): boolean =>
       Math.abs(ppm - share * 1e6) <= errorPpm
@@ -73,7 +73,7 @@ test('a sample says how far it may be off, and is right nineteen times in twenty
 })
 
 test('without a census nothing is claimed', (t) => {
-  const fleet = sharesOf([], { nodes: 0, before: 0 })
+  const fleet = summariseSample([], { nodes: 0, before: 0 })
   t.alike(fleet.versions, [])
-  t.is(fleetLines(named(fleet, believeNothing(alloc(32)))).length, 1)
+  t.is(formatFleet(labelFleet(fleet, emptyTrustState(alloc(32)))).length, 1)
 })

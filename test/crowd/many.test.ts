@@ -2,10 +2,10 @@ import test from 'brittle'
 import {
   censusSalt,
   censusTicket,
-  placeOf,
+  drawPosition,
   reporterRank,
   verdictRank,
-  placesOf,
+  drawPositions,
   reporterRanks,
   ticketsBelow,
   verdictRanks
@@ -18,8 +18,8 @@ const lottery = { seed, resume: 2 }
 
 test('batched draws match individual draws', (t) => {
   t.alike(
-    keys.map(placesOf(seed)),
-    keys.map((key) => placeOf(seed, key))
+    keys.map(drawPositions(seed)),
+    keys.map((key) => drawPosition(seed, key))
   )
   t.alike(
     keys.map(reporterRanks(lottery, 3)),

@@ -6,15 +6,15 @@ import { HOUR } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { censusInterval } from '../../lib/crowd/sets/census.ts'
 import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
 import { foundNetwork, makeMembership, nodePair, testNowMs } from '../tools/people.ts'
 
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR
-const first = admit(believeNothing(network.id), network.first, nowMs)
-const believed = first.tag === 'admitted' ? first.believed : believeNothing(network.id)
+const first = admit(emptyTrustState(network.id), network.first, nowMs)
+const believed = first.tag === 'admitted' ? first.trustState : emptyTrustState(network.id)
 const places = { common: 5, others: 12 }
 const numbers = Array.from({ length: 40 }, (_, n) => n)
 const slots = numbers.map((n) => makeMembership({ network: network.id, slot: n, node: n }).wire)

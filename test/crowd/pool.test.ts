@@ -4,17 +4,17 @@ import * as fc from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR } from '../../lib/base/units.ts'
 import { armOf } from '../../lib/crowd/bands.ts'
-import { placeOf } from '../../lib/crowd/draws.ts'
+import { drawPosition } from '../../lib/crowd/draws.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
 import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
-import { judge } from '../../lib/rollout/gate/judge.ts'
+import { evaluateGate } from '../../lib/rollout/gate/judge.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
@@ -35,23 +35,23 @@ const network = foundNetwork()
 const nowMs = testNowMs + HOUR
 
 /** A trust state with one release that uses `policy`. */
-function believing(policy: Policy): { believed: Believed; release: Bytes } {
+function believing(policy: Policy): { trustState: TrustState; release: Bytes } {
   const head = headUnder(1, network.id, testNowMs)
   const statement = signRelease(network.id, makeRelease(network.id, { head, policy }))
-  let believed = believeNothing(network.id)
+  let believed = emptyTrustState(network.id)
   for (const item of [network.first, statement]) {
     const verdict = admit(believed, item, nowMs)
-    if (verdict.tag === 'admitted') believed = verdict.believed
+    if (verdict.tag === 'admitted') believed = verdict.trustState
   }
-  return { believed, release: idOfStatement(statement) }
+  return { trustState: believed, release: idOfStatement(statement) }
 }
 
-const { believed, release } = believing(compilePlan('standard', { nodes: 3_000 }))
+const { trustState, release } = believing(compilePlan('standard', { nodes: 3_000 }))
 const hex = toHex(release)
-const rollout = rolloutsOf(believed).get(hex)!
+const rollout = rolloutsOf(trustState).get(hex)!
 const keys = Array.from({ length: 400 }, (_, i) => hash([Uint8Array.of(9, i & 255, i >> 8)]))
 const armIn = (key: Bytes, stage: number) =>
-  armOf(rollout.bands, stage, { u: placeOf(rollout.lottery.seed, key), who: 0, lag: 0 })
+  armOf(rollout.bands, stage, { u: drawPosition(rollout.lottery.seed, key), who: 0, lag: 0 })
 
 interface ReportSpec {
   readonly key: Bytes
@@ -84,13 +84,13 @@ function makeReport(spec: ReportSpec): Evidence {
 }
 
 const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
-const open = () => new Pool(believed, { verify: () => true, seatOf: () => seat })
+const open = () => new Pool(trustState, { verify: () => true, seatOf: () => seat })
 
 /** Serializes the aggregate and its gate statistic. */
 function summarize(pool: Pool): string {
   const fold = pool.fold(hex)
   const { blocks, x, n, failed, done, controlsEnrolled, stages } = fold
-  const { crashLg } = judge(fold, rollout)
+  const { crashLg } = evaluateGate(fold, rollout)
   return JSON.stringify({
     blocks,
     x,
@@ -198,7 +198,7 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
   const stages = tight.plan.stages.map((stage) => ({ ...stage, kC: 25, qC: 5 }))
   const setup = believing({ ...tight, plan: { ...tight.plan, stages } })
   let verified = 0
-  const pool = new Pool(setup.believed, { verify: () => ++verified > 0, seatOf: () => seat })
+  const pool = new Pool(setup.trustState, { verify: () => ++verified > 0, seatOf: () => seat })
   const controls = keys.filter((key) => armIn(key, 1) === 'control')
   const records = controls.map((key) => {
     const draft = makeReport({ key, stage: 1, checkpoint: -1 })
@@ -218,7 +218,7 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
 })
 
 test('rejects malformed or unsigned reports and ignores unknown releases', (t) => {
-  const pool = new Pool(believed, { seatOf: () => seat })
+  const pool = new Pool(trustState, { seatOf: () => seat })
   const key = keys.find((item) => armIn(item, 1) === 'treated')!
   const unsigned = makeReport({ key, stage: 1, checkpoint: -1 })
   t.is(pool.offer(unsigned.wire, nowMs).answer, 'rejected', 'a signature of zeros')
@@ -237,7 +237,7 @@ test('rejects malformed or unsigned reports and ignores unknown releases', (t) =
 test('S60 only keys with a slot report; a report before its membership waits for it', (t) => {
   const policy = compilePlan('small', { nodes: 20 })
   const setup = believing(policy)
-  const pool = new Pool(setup.believed)
+  const pool = new Pool(setup.trustState)
   const pair = nodePair(1)
   const report = signEvidence(
     network.id,
@@ -265,14 +265,14 @@ test('S60 only keys with a slot report; a report before its membership waits for
 
 test('a revoked slot is removed from the pool', (t) => {
   const setup = believing(compilePlan('small', { nodes: 20 }))
-  const pool = new Pool(setup.believed)
+  const pool = new Pool(setup.trustState)
   const pair = nodePair(1)
   const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
   pool.offer(membership.wire, nowMs)
   t.not(pool.seatOf(pair.key), null)
   const revoke = signRevoke(network.id, makeRevoke(network.id, membership.invite.invite))
-  const verdict = admit(setup.believed, revoke, nowMs)
-  if (verdict.tag === 'admitted') pool.setContext({ believed: verdict.believed })
+  const verdict = admit(setup.trustState, revoke, nowMs)
+  if (verdict.tag === 'admitted') pool.setContext({ trustState: verdict.trustState })
   t.is(pool.seatOf(pair.key), null)
 })
 
@@ -296,8 +296,8 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
       if (!(arm === 'control' && fails)) planted.add(report, nowMs)
     }
   }
-  const honest = judge(both.fold(hex), rollout).crashLg
-  const hidden = judge(planted.fold(hex), rollout).crashLg
+  const honest = evaluateGate(both.fold(hex), rollout).crashLg
+  const hidden = evaluateGate(planted.fold(hex), rollout).crashLg
   t.ok(hidden > honest, 'the exclusion shows in the bits')
   t.ok(honest < 0n, 'the full set shows no regression')
   t.ok(
@@ -309,7 +309,7 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
 /** The answer to an enrolment in stage 1 under a certificate of this date. */
 const answer = (policy: Policy, issuedMs: number) => {
   const setup = believing(policy)
-  const pool = new Pool(setup.believed, {
+  const pool = new Pool(setup.trustState, {
     verify: () => true,
     seatOf: () => ({ ...seat, issuedMs })
   })
@@ -325,8 +325,8 @@ const answer = (policy: Policy, issuedMs: number) => {
     body: { tag: 'enrol' as const, enrol }
   }
   const bare = encodeEvidence(network.id, key, Math.floor(nowMs / 1_000), draft)
-  const arm = armOf(rolloutsOf(setup.believed).get(toHex(setup.release))!.bands, 1, {
-    u: placeOf(rolloutsOf(setup.believed).get(toHex(setup.release))!.lottery.seed, key),
+  const arm = armOf(rolloutsOf(setup.trustState).get(toHex(setup.release))!.bands, 1, {
+    u: drawPosition(rolloutsOf(setup.trustState).get(toHex(setup.release))!.lottery.seed, key),
     who: 0,
     lag: 0
   })
@@ -352,9 +352,9 @@ test('S91 evidence is kept while a release awaits signatures under a new trust',
   t.is(pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs).answer, 'accepted')
   const before = pool.fold(hex)
   // After a rotation the release is stored but not admitted.
-  pool.setContext({ believed: { ...believed, releases: [] } })
-  pool.setContext({ believed: { ...believed } })
+  pool.setContext({ trustState: { ...trustState, releases: [] } })
+  pool.setContext({ trustState: { ...trustState } })
   t.alike(pool.fold(hex), before)
-  pool.setContext({ believed: { ...believed, releases: [], held: new Map() } })
+  pool.setContext({ trustState: { ...trustState, releases: [], held: new Map() } })
   t.is(pool.rollout(hex), null, 'evidence is dropped with its release')
 })

@@ -5,26 +5,26 @@ import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Report } from '../../lib/cutover/commands.ts'
 import { mayRestart } from '../../lib/cutover/edges/again.ts'
 import { installed, replay, upgrade } from './upgrades.ts'
-import type { Rules } from './rules.ts'
-import { releaseA, releaseB, type World } from './world.ts'
+import type { HostBehavior } from './rules.ts'
+import { releaseA, releaseB, type SimulatedHost } from './world.ts'
 
 const overlap = { level: 2 } as const
 const exclusive = { handover: 'exclusive', level: 2 } as const
 
-function reportsOf(world: World): readonly Report[] {
+function reportsOf(world: SimulatedHost): readonly Report[] {
   return world.done.filter((command) => command.tag === 'report')
 }
 
 /** Restarts a node on `releaseA`. `before` is the slot that served until then. */
-function restarted(rules: Rules): { readonly world: World; readonly before: string | null } {
+function restarted(rules: HostBehavior): { readonly world: SimulatedHost; readonly before: string | null } {
   const world = installed(releaseA, rules)
   const before = world.routed
-  world.tell({ tag: 'restart' })
+  world.dispatch({ tag: 'restart' })
   return { world, before }
 }
 
 test('a restart replaces the process in every handover mode', (t) => {
-  const kinds: readonly Rules[] = [
+  const kinds: readonly HostBehavior[] = [
     {},
     { plan: { handover: 'exclusive' } },
     { plan: overlap },
@@ -38,7 +38,7 @@ test('a restart replaces the process in every handover mode', (t) => {
     t.is(world.state.op?.state, 'trial', JSON.stringify(rules))
     t.is(world.serving, releaseA)
     t.unlike(world.routed, before, 'another process serves')
-    world.pass(HOUR)
+    world.advance(HOUR)
     t.is(world.state.op, null)
     t.is([world.procs.a, world.procs.b].filter((proc) => proc !== null).length, 1)
     t.alike(
@@ -66,22 +66,22 @@ test('a failed restart returns to the old process without quarantine', (t) => {
 test('an app that fails to start after a restart is retried without an alarm', (t) => {
   const start = { [releaseA]: 'exit' } as const
   const world = installed(releaseA, { plan: { handover: 'exclusive' }, start })
-  world.tell({ tag: 'restart' })
+  world.dispatch({ tag: 'restart' })
   t.is(world.state.op, null)
   t.alike(world.commands('alarm'), [])
   world.rules = {}
-  world.pass(2 * MINUTE)
+  world.advance(2 * MINUTE)
   t.is(world.serving, releaseA)
 })
 
 test('a restart displaces a waiting upgrade, which can proceed afterwards', (t) => {
   const world = installed(releaseA)
-  world.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  world.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
   t.is(world.state.op?.state, 'waiting')
-  world.tell({ tag: 'restart' })
+  world.dispatch({ tag: 'restart' })
   t.is(world.state.op?.release, releaseA)
   t.ok(world.placed.has(releaseB), 'its tree stays')
-  world.pass(HOUR)
+  world.advance(HOUR)
   upgrade(world, releaseB)
   t.is(world.serving, releaseB)
   t.is(world.pointer?.prev?.release, releaseA)
@@ -89,19 +89,19 @@ test('a restart displaces a waiting upgrade, which can proceed afterwards', (t) 
 
 test('no restart begins while held, unhealthy, rolling back or upgrading', (t) => {
   const held = installed(releaseA)
-  held.tell({ tag: 'hold', on: true })
+  held.dispatch({ tag: 'hold', on: true })
   const unhealthy = installed(releaseA)
-  unhealthy.tell({ tag: 'unhealthy', slot: unhealthy.state.live })
+  unhealthy.dispatch({ tag: 'unhealthy', slot: unhealthy.state.live })
   const busy = installed(releaseA)
   upgrade(busy, releaseB)
   const leaving = installed(releaseA)
   upgrade(leaving, releaseB)
-  leaving.pass(HOUR)
-  leaving.tell({ tag: 'undo', release: releaseB, atMs: leaving.nowMs + HOUR, why: 'halted' })
+  leaving.advance(HOUR)
+  leaving.dispatch({ tag: 'undo', release: releaseB, atMs: leaving.nowMs + HOUR, why: 'halted' })
   for (const world of [held, unhealthy, busy, leaving]) {
     t.absent(mayRestart(world.state))
     const starts = world.commands('start').length
-    world.tell({ tag: 'restart' })
+    world.dispatch({ tag: 'restart' })
     t.is(world.commands('start').length, starts)
   }
 })
@@ -110,9 +110,9 @@ test('a hold cancels a restart in its shadow run, and a halt does not', (t) => {
   const withShadow = { plan: { shadow: 'prefer', phoneHome: 'prefer' }, shadow: 'silent' } as const
   const { world } = restarted(withShadow)
   t.is(world.state.op?.state, 'shadow')
-  world.tell({ tag: 'halted', release: releaseA, why: 'halted' })
+  world.dispatch({ tag: 'halted', release: releaseA, why: 'halted' })
   t.is(world.state.op?.state, 'shadow', 'a halt acts only through an undo')
-  world.tell({ tag: 'hold', on: true })
+  world.dispatch({ tag: 'hold', on: true })
   t.is(world.state.op, null)
   t.is(world.serving, releaseA)
   t.alike([reportsOf(world)[0]?.result, world.state.quarantine], ['dropped', []])
@@ -121,13 +121,13 @@ test('a hold cancels a restart in its shadow run, and a halt does not', (t) => {
 test('an undo waits for a restart and keeps its rollback target', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
-  world.pass(HOUR)
-  world.tell({ tag: 'restart' })
+  world.advance(HOUR)
+  world.dispatch({ tag: 'restart' })
   t.is(world.state.op?.state, 'trial')
-  world.tell({ tag: 'undo', release: releaseB, atMs: world.nowMs + MINUTE, why: 'halted' })
-  world.pass(2 * MINUTE)
+  world.dispatch({ tag: 'undo', release: releaseB, atMs: world.nowMs + MINUTE, why: 'halted' })
+  world.advance(2 * MINUTE)
   t.is(world.serving, releaseB, 'one handover at a time')
-  world.pass(HOUR)
+  world.advance(HOUR)
   t.is(world.serving, releaseA)
   t.is(world.state.undo, null)
 })
@@ -135,6 +135,6 @@ test('an undo waits for a restart and keeps its rollback target', (t) => {
 test('a journal containing a restart replays to the same state', (t) => {
   const { world } = restarted({ plan: exclusive })
   t.alike(replay(world).op, world.state.op)
-  world.pass(HOUR)
+  world.advance(HOUR)
   t.alike(replay(world).op, null)
 })

@@ -4,27 +4,27 @@ import * as fc from 'fast-check'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { step } from '../../lib/cutover/step.ts'
 import type { Event } from '../../lib/cutover/events.ts'
-import type { State } from '../../lib/cutover/state.ts'
-import { stories as allStories, tell as tellStory } from '../crash/stories.ts'
+import type { CutoverState } from '../../lib/cutover/state.ts'
+import { upgradeScenarios as allStories, playScenario as tellStory } from '../crash/stories.ts'
 import { installed, replay, upgrade } from './upgrades.ts'
-import { Killed, releaseA, releaseB, releaseC, type World } from './world.ts'
-import type { Rules } from './rules.ts'
+import { Killed, releaseA, releaseB, releaseC, type SimulatedHost } from './world.ts'
+import type { HostBehavior } from './rules.ts'
 
 /** Drives one upgrade to its end. */
-function drive(sim: World, story: 'good' | 'undo'): void {
+function drive(sim: SimulatedHost, story: 'good' | 'undo'): void {
   for (let round = 0; round < 12; round++) {
     const { state } = sim
     const isUpgraded = state.op === null && state.pointer?.release === releaseB
     if (isUpgraded && story === 'good') return
     if (isQuarantined(state, releaseB)) return
     if (isUpgraded) {
-      sim.tell({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
+      sim.dispatch({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
     } else upgrade(sim, releaseB)
-    sim.pass(700_000)
+    sim.advance(700_000)
   }
 }
 
-const scenarios: readonly { rules: Rules; story: 'good' | 'undo' }[] = [
+const scenarios: readonly { rules: HostBehavior; story: 'good' | 'undo' }[] = [
   { rules: {}, story: 'good' },
   { rules: { plan: { handover: 'exclusive' } }, story: 'good' },
   { rules: {}, story: 'undo' },
@@ -54,10 +54,10 @@ test('a release that takes the machine down three times is given up', (t) => {
       // The machine goes down as soon as the release starts.
       const before = sim.edges.length
       sim.killAfter = sim.points + 20
-      sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
       const left = sim.edges.slice(before).length
       sim.killAfter = left > 0 || sim.state.op !== null ? sim.writes + 2 : Infinity
-      sim.tell({ tag: 'go', release: releaseB })
+      sim.dispatch({ tag: 'go', release: releaseB })
     } catch (error) {
       if (!(error instanceof Killed)) throw error
       kills++
@@ -125,7 +125,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
   .map((fields) => fields as unknown as Event)
 
 /** Every state that the scenarios pass through. */
-function statesSeen(): readonly State[] {
+function statesSeen(): readonly CutoverState[] {
   return allStories.flatMap((story) => {
     const sim = installed(releaseA, story.rules)
     tellStory(sim, story)
@@ -138,7 +138,7 @@ test('no event sequence throws, and ignored events have no effect', (t) => {
   const triples = new Set<string>()
   fc.assert(
     fc.property(fc.array(anyEvent, { maxLength: 40 }), fc.nat(seen.length - 1), (events, start) => {
-      let state: State = seen[start]!
+      let state: CutoverState = seen[start]!
       let nowMs = 2_000_000
       for (const event of events) {
         const result = step(state, event, (nowMs += 1_000))

@@ -5,15 +5,15 @@ import { EDGES } from '../../lib/cutover/edges/names.ts'
 import type { Event } from '../../lib/cutover/events.ts'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../lib/cutover/state.ts'
-import { stories, tell } from '../crash/stories.ts'
+import { upgradeScenarios, playScenario } from '../crash/stories.ts'
 import { installed, upgrade } from './upgrades.ts'
-import { releaseA, releaseB, releaseC, World } from './world.ts'
+import { releaseA, releaseB, releaseC, SimulatedHost } from './world.ts'
 
 const withShadow = { shadow: 'prefer', phoneHome: 'prefer' } as const
 const exclusiveLevel2 = { handover: 'exclusive', level: 2 } as const
 const migrating = { handover: 'exclusive', transition: true, back: 'snapshot' } as const
 
-function tagsOf(sim: World): readonly string[] {
+function tagsOf(sim: SimulatedHost): readonly string[] {
   return sim.done.map((command) => command.tag)
 }
 
@@ -24,21 +24,21 @@ test('a rehearsal precedes the handover, and guards are checked again after it',
   t.is(sim.commands('confirm').length, 2, 'before the rehearsal and before the hand-over')
   t.alike(sim.state.op?.verdicts, { shadow: 'pass', phoneHome: 'pass' })
   t.is(sim.snapshots.size, 0, 'the copy is dropped')
-  sim.pass(700_000)
+  sim.advance(700_000)
   const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.verdicts?.phoneHome === 'pass')
 })
 
 test('a shadow-only turn is reported and returns to waiting (edge 12)', (t) => {
   const sim = installed(releaseA, { plan: withShadow })
-  sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  sim.tell({ tag: 'shadow', release: releaseB })
+  sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.dispatch({ tag: 'shadow', release: releaseB })
   t.is(sim.edges.at(-1), 12)
   t.is(sim.state.op?.turn, 'no')
   t.is(sim.state.op?.rehearsals, 0)
   const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === null)
-  sim.tell({ tag: 'go', release: releaseB })
+  sim.dispatch({ tag: 'go', release: releaseB })
   t.is(sim.serving, releaseB, 'and rehearses again for its own turn')
   t.is(sim.commands('snapshot').length, 2)
 })
@@ -59,11 +59,11 @@ test('an unavailable check is recorded under prefer and blocks under require', (
     t.absent(isQuarantined(sim.state, releaseB), 'no vote')
     const [report] = sim.commands('report')
     t.ok(report?.tag === 'report' && report.result === 'blocked')
-    sim.tell({ tag: 'go', release: releaseB })
+    sim.dispatch({ tag: 'go', release: releaseB })
     t.is(sim.edges.at(-1), 27, 'no retry before the delay')
     sim.rules = { plan }
-    sim.pass(HOUR)
-    sim.tell({ tag: 'go', release: releaseB })
+    sim.advance(HOUR)
+    sim.dispatch({ tag: 'go', release: releaseB })
     t.is(sim.serving, releaseB, 'the machine was set right')
   }
 })
@@ -88,8 +88,8 @@ test('a failed check quarantines the release; a shadow-only turn reports shadowe
     t.ok(report?.tag === 'report' && report.verdicts?.[check] === 'fail')
   }
   const sim = installed(releaseA, { plan: withShadow, shadow: 'phone-home' })
-  sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  sim.tell({ tag: 'shadow', release: releaseB })
+  sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.dispatch({ tag: 'shadow', release: releaseB })
   const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === 'own')
 })
@@ -100,9 +100,9 @@ test('a hook gets three retries, then the failure is attributed to the host', (t
   const attempts = (): number => sim.commands('rehearse').length
   for (const [i, delay] of [MINUTE, 5 * MINUTE, 15 * MINUTE].entries()) {
     t.is(attempts(), i + 1)
-    sim.pass(delay - 1)
+    sim.advance(delay - 1)
     t.is(attempts(), i + 1)
-    sim.pass(1)
+    sim.advance(1)
   }
   t.is(attempts(), 4)
   t.is(sim.state.quarantine[0]?.code, 'hook-retries')
@@ -111,25 +111,25 @@ test('a hook gets three retries, then the failure is attributed to the host', (t
 
 test('hold, halt and a newer release end a rehearsal wherever it is', (t) => {
   const rules = { plan: withShadow, shadow: 'silent' } as const
-  const begun = (): World => {
+  const begun = (): SimulatedHost => {
     const sim = installed(releaseA, rules)
     upgrade(sim, releaseB)
     t.is(sim.state.op?.state, 'shadow')
     return sim
   }
   const held = begun()
-  held.tell({ tag: 'hold', on: true })
+  held.dispatch({ tag: 'hold', on: true })
   t.is(held.edges.at(-1), 26)
   t.is(held.state.op?.turn, 'no')
   t.is(held.state.op?.rehearsals, 0, 'a cancelled rehearsal is not counted')
   t.is(held.snapshots.size, 0)
   const halted = begun()
-  halted.tell({ tag: 'halted', release: releaseB, why: 'halted' })
+  halted.dispatch({ tag: 'halted', release: releaseB, why: 'halted' })
   t.is(halted.edges.at(-1), 25)
   t.is(halted.state.quarantine[0]?.why, 'fleet')
   t.is(halted.snapshots.size, 0)
   const newer = begun()
-  newer.tell({ tag: 'superseded', release: releaseB })
+  newer.dispatch({ tag: 'superseded', release: releaseB })
   t.is(newer.edges.at(-1), 24)
   t.absent(isQuarantined(newer.state, releaseB))
 })
@@ -199,21 +199,21 @@ test('each kind of migration rolls back as declared, on trial and after commit',
     const rules = { plan, ...(down === undefined ? {} : { down }) }
     const onTrial = installed(releaseA, rules)
     upgrade(onTrial, releaseB)
-    onTrial.tell({ tag: 'unhealthy', slot: onTrial.state.live })
-    onTrial.pass(2_000)
+    onTrial.dispatch({ tag: 'unhealthy', slot: onTrial.state.live })
+    onTrial.advance(2_000)
     t.is(rollbackResult(onTrial), trial, `${name}, on trial`)
 
     const later = installed(releaseA, rules)
     upgrade(later, releaseB)
-    later.pass(700_000)
-    later.tell({ tag: 'undo', release: releaseB, atMs: later.nowMs, why: 'halted' })
-    later.pass(2_000)
+    later.advance(700_000)
+    later.dispatch({ tag: 'undo', release: releaseB, atMs: later.nowMs, why: 'halted' })
+    later.advance(2_000)
     t.is(rollbackResult(later), after, `${name}, after the commit`)
     t.ok(later.serving !== null, 'something serves')
   }
 })
 
-function rollbackResult(sim: World): string {
+function rollbackResult(sim: SimulatedHost): string {
   if (sim.state.op?.state === 'stuck') return 'stuck'
   if (sim.pointer?.release === releaseB) return 'kept'
   const rejected = [...sim.gens.values()].filter((gen) => gen.rejected).length
@@ -224,11 +224,11 @@ function rollbackResult(sim: World): string {
 test('a rollback that loses data needs acceptLoss', (t) => {
   const sim = installed(releaseA, { plan: { ...migrating, back: 'none' } })
   upgrade(sim, releaseB)
-  sim.pass(700_000)
+  sim.advance(700_000)
   const left = sim.pointer?.gen ?? ''
-  sim.tell({ tag: 'rollback' })
+  sim.dispatch({ tag: 'rollback' })
   t.is(sim.serving, releaseB)
-  sim.tell({ tag: 'rollback', acceptLoss: true })
+  sim.dispatch({ tag: 'rollback', acceptLoss: true })
   t.is(sim.serving, releaseA)
   t.is(sim.pointer?.gen, '1-1')
   t.ok(sim.gens.get(left)?.rejected, 'the abandoned generation is kept and marked')
@@ -237,11 +237,11 @@ test('a rollback that loses data needs acceptLoss', (t) => {
 test('there is no rollback to an aborted version below the floor', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.tell({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
+  sim.dispatch({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
   sim.exit('b')
   t.is(sim.state.op?.state, 'stuck')
   t.alike(sim.commands('alarm').at(-1), { tag: 'alarm', what: 'kept', release: releaseB })
-  sim.pass(2_000)
+  sim.advance(2_000)
   t.is(sim.serving, releaseB, 'kept alive all the same')
   upgrade(sim, releaseC)
   t.is(sim.serving, releaseC, 'the next one ends it')
@@ -249,10 +249,10 @@ test('there is no rollback to an aborted version below the floor', (t) => {
 
 test('every edge is covered by a scenario', (t) => {
   const taken = new Set<number>()
-  const note = (sim: World): void => sim.edges.forEach((edge) => taken.add(edge))
-  for (const scenario of stories) {
+  const note = (sim: SimulatedHost): void => sim.edges.forEach((edge) => taken.add(edge))
+  for (const scenario of upgradeScenarios) {
     const sim = installed(releaseA, scenario.rules)
-    tell(sim, scenario)
+    playScenario(sim, scenario)
     note(sim)
   }
   for (const sim of extraRuns()) note(sim)
@@ -261,38 +261,38 @@ test('every edge is covered by a scenario', (t) => {
   t.alike(never, ['29', '38'])
 })
 
-function upgradeThen(plan: Partial<HandoverPlan>, ...events: readonly Event[]): World {
+function upgradeThen(plan: Partial<HandoverPlan>, ...events: readonly Event[]): SimulatedHost {
   const sim = installed(releaseA, { plan, shadow: 'silent' })
   upgrade(sim, releaseB)
-  for (const event of events) sim.tell(event)
+  for (const event of events) sim.dispatch(event)
   return sim
 }
 
 /** Runs that cover the edges no upgrade scenario takes. */
-function extraRuns(): readonly World[] {
+function extraRuns(): readonly SimulatedHost[] {
   const restarted = upgradeThen(withShadow)
   restarted.restart(true)
   const early = installed(releaseA)
-  early.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  early.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
   const op = early.state.op!
   early.state = { ...early.state, op: { ...op, state: 'admitted' } }
-  early.tell({ tag: 'no-source', op: op.op })
+  early.dispatch({ tag: 'no-source', op: op.op })
   early.state = { ...early.state, op: { ...op, state: 'fetched' } }
-  early.tell({ tag: 'hash-differs', op: op.op })
+  early.dispatch({ tag: 'hash-differs', op: op.op })
   early.state = { ...early.state, op: { ...op, state: 'verified' } }
-  early.tell({ tag: 'failed', op: op.op, reason: 'tree-rule' })
+  early.dispatch({ tag: 'failed', op: op.op, reason: 'tree-rule' })
   const later = upgradeThen({}, { tag: 'undo', release: releaseB, atMs: 9e9, why: 'halted' })
-  later.tell({ tag: 'resume', release: releaseB, by: 'id' })
-  const kept = new World()
+  later.dispatch({ tag: 'resume', release: releaseB, by: 'id' })
+  const kept = new SimulatedHost()
   upgrade(kept, releaseA)
-  kept.tell({ tag: 'unhealthy', slot: 'a' })
-  kept.tell({ tag: 'keep' })
+  kept.dispatch({ tag: 'unhealthy', slot: 'a' })
+  kept.dispatch({ tag: 'keep' })
   const blocked = installed(releaseA, { plan: { shadow: 'require' }, shadow: 'unavailable' })
   upgrade(blocked, releaseB)
   const twice = installed(releaseA, { start: { [releaseA]: 'timeout' } })
   upgrade(twice, releaseB)
-  twice.pass(700_000)
-  twice.tell({ tag: 'rollback' })
+  twice.advance(700_000)
+  twice.dispatch({ tag: 'rollback' })
   return [
     restarted,
     early,

@@ -42,7 +42,7 @@ test('a pointer round-trips, and any changed byte is detected', async (t) => {
 function sample(): Uint8Array {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.pass(700_000)
+  sim.advance(700_000)
   return sim.journal
 }
 

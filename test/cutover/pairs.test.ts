@@ -1,9 +1,9 @@
 /** Checks every pair of state and event against the table of accepted events. */
 import test from 'brittle'
 import type { Event } from '../../lib/cutover/events.ts'
-import type { Op, State } from '../../lib/cutover/state.ts'
+import type { Op, CutoverState } from '../../lib/cutover/state.ts'
 import { step } from '../../lib/cutover/step.ts'
-import { stories, tell } from '../crash/stories.ts'
+import { upgradeScenarios, playScenario } from '../crash/stories.ts'
 import { installed } from './upgrades.ts'
 import { releaseA, releaseB, releaseC } from './world.ts'
 
@@ -11,7 +11,7 @@ import { releaseA, releaseB, releaseC } from './world.ts'
 type StateName = Exclude<Op['state'], 'built'> | 'idle'
 
 /** One event of each kind, about the upgrade to `releaseB` and about both slots. */
-function eventsFor({ op, pointer, pending }: State): readonly Event[] {
+function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
   const number = op?.op ?? 1
   const seq = op?.next?.seq ?? pending?.seq ?? (pointer?.seq ?? 0) + 1
   const plan = { gen: '1-1', handover: 'overlap', warmMs: 5, observeMs: 5 } as const
@@ -129,13 +129,13 @@ test('each state takes the events of its edges and ignores every other one', (t)
 })
 
 /** The states that the scenarios reach, grouped by operation state. */
-function statesByName(): ReadonlyMap<StateName, readonly State[]> {
-  const found = new Map<StateName, State[]>()
+function statesByName(): ReadonlyMap<StateName, readonly CutoverState[]> {
+  const found = new Map<StateName, CutoverState[]>()
   // Restarts use the same edges but do not upgrade to `releaseB`.
-  for (const scenario of stories.filter(({ plot }) => plot !== 'again')) {
+  for (const scenario of upgradeScenarios.filter(({ plot }) => plot !== 'again')) {
     const sim = installed(releaseA, scenario.rules)
     const before = sim.states.length
-    tell(sim, scenario)
+    playScenario(sim, scenario)
     for (const state of sim.states.slice(before)) {
       const name = state.op?.state ?? 'idle'
       if (name === 'built') continue

@@ -5,25 +5,25 @@ import { releaseA, releaseB, releaseC } from './world.ts'
 
 test('a parked app ends, is not started again, and the next release takes its place', (t) => {
   const sim = installed(releaseA)
-  sim.tell({ tag: 'park', releases: [releaseA] })
+  sim.dispatch({ tag: 'park', releases: [releaseA] })
   t.alike([sim.slots.a, sim.slots.b], [null, null], 'it finished and ended')
   const starts = sim.commands('start').length
-  sim.pass(600_000)
+  sim.advance(600_000)
   t.is(sim.commands('start').length, starts, 'no restart loop')
   t.is(sim.pointer?.release, releaseA, 'nothing was undone')
 
-  sim.tell({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
+  sim.dispatch({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
   upgrade(sim, releaseB)
   t.is(sim.serving, releaseB)
-  sim.pass(661_000)
+  sim.advance(661_000)
   t.is(sim.state.op, null)
   t.is(sim.pointer?.release, releaseB)
 })
 
 test('an unparked release is started again', (t) => {
   const sim = installed(releaseA)
-  sim.tell({ tag: 'park', releases: [releaseA] })
-  sim.tell({ tag: 'park', releases: [] })
+  sim.dispatch({ tag: 'park', releases: [releaseA] })
+  sim.dispatch({ tag: 'park', releases: [] })
   t.is(sim.serving, releaseA)
   t.is(sim.commands('start').length, 1)
 })
@@ -32,11 +32,11 @@ test('parking during a trial commits it and then stops the app', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
   t.is(sim.state.op?.state, 'trial')
-  sim.tell({ tag: 'park', releases: [releaseA, releaseB] })
+  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
   t.is(sim.state.op, null, 'committed')
-  sim.tell({ tag: 'park', releases: [releaseA, releaseB] })
+  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
   t.alike([sim.slots.a, sim.slots.b], [null, null])
-  sim.tell({ tag: 'park', releases: [releaseA, releaseB] })
+  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
   t.is(sim.commands('end').length, 2, 'parking is idempotent')
   upgrade(sim, releaseC)
   t.is(sim.serving, releaseC)
@@ -44,7 +44,7 @@ test('parking during a trial commits it and then stops the app', (t) => {
 
 test('a release that fails while the one before it is parked starts nothing', (t) => {
   const sim = installed(releaseA, { start: { [releaseB]: 'exit' } })
-  sim.tell({ tag: 'park', releases: [releaseA] })
+  sim.dispatch({ tag: 'park', releases: [releaseA] })
   upgrade(sim, releaseB)
   t.is(sim.state.op, null)
   t.alike(sim.state.slots, { a: null, b: null })

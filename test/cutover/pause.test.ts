@@ -3,7 +3,7 @@ import { HOUR } from '../../lib/base/units.ts'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../lib/cutover/state.ts'
 import { installed, upgrade } from './upgrades.ts'
-import { releaseA, releaseB, type World } from './world.ts'
+import { releaseA, releaseB, type SimulatedHost } from './world.ts'
 
 /**
  * Tests `handover.maxPause`, the downtime limit of an exclusive handover, against both the
@@ -12,7 +12,7 @@ import { releaseA, releaseB, type World } from './world.ts'
 const bounded = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 5_000 } as const
 const migrating = { ...bounded, transition: true, back: 'snapshot' } as const
 
-function lastReason(sim: World): string | undefined {
+function lastReason(sim: SimulatedHost): string | undefined {
   return sim.state.quarantine.at(-1)?.code
 }
 
@@ -31,8 +31,8 @@ test('a slow rehearsal keeps the release waiting without quarantine', (t) => {
     t.is(sim.state.op?.reason, 'pause')
     t.absent(isQuarantined(sim.state, releaseB))
     sim.rules = { plan }
-    sim.pass(HOUR)
-    sim.tell({ tag: 'go', release: releaseB })
+    sim.advance(HOUR)
+    sim.dispatch({ tag: 'go', release: releaseB })
     t.is(sim.serving, releaseB, 'a faster retry succeeds')
   }
 })
@@ -46,8 +46,8 @@ test('a maintenance window or operator approval lifts the limit', (t) => {
   upgrade(approved, releaseB)
   t.is(approved.serving, releaseA)
   approved.rules = { ...rules, mayPause: true }
-  approved.tell({ tag: 'apply', release: releaseB })
-  approved.tell({ tag: 'go', release: releaseB })
+  approved.dispatch({ tag: 'apply', release: releaseB })
+  approved.dispatch({ tag: 'go', release: releaseB })
   t.is(approved.serving, releaseB, 'without the retry delay')
 })
 
@@ -66,16 +66,16 @@ test('a handover that exceeds the limit is rolled back (edges 30, 31)', (t) => {
   const starts = installed(releaseA, { plan: { ...bounded, shadow: 'off' }, start })
   upgrade(starts, releaseB)
   t.is(starts.pointer?.release, releaseB)
-  starts.pass(4_999)
+  starts.advance(4_999)
   t.is(starts.pointer?.release, releaseB, 'within the limit')
-  starts.pass(1)
+  starts.advance(1)
   t.is(starts.serving, releaseA)
   t.is(lastReason(starts), 'pause')
   t.alike(starts.edges.slice(-2), [31, 33])
   const migrates = installed(releaseA, { plan: migrating, migrate: 'silent' })
   upgrade(migrates, releaseB)
   t.is(migrates.serving, null)
-  migrates.pass(5_000)
+  migrates.advance(5_000)
   t.is(migrates.serving, releaseA)
   t.is(lastReason(migrates), 'pause')
   t.is(migrates.edges.at(-1), 30)
@@ -85,9 +85,9 @@ test('a slow start is tolerated when rollback is impossible', (t) => {
   const plan = { ...migrating, back: 'none' } as const
   const sim = installed(releaseA, { plan, start: { [releaseB]: 'silent' } })
   upgrade(sim, releaseB)
-  sim.pass(30_000)
+  sim.advance(30_000)
   t.is(sim.state.op?.state, 'trial')
-  sim.tell({ tag: 'healthy', slot: 'b' })
+  sim.dispatch({ tag: 'healthy', slot: 'b' })
   t.is(sim.routed, 'b')
 })
 
@@ -101,6 +101,6 @@ test('S70 a version that never served is rolled back at its first exit', (t) => 
   const late = installed(releaseA, { plan: { handover: 'exclusive' } })
   upgrade(late, releaseB)
   late.exit('b')
-  late.pass(2_000)
+  late.advance(2_000)
   t.is(late.serving, releaseB, 'one that served is started again')
 })

@@ -2,7 +2,7 @@ import type { Reason } from '../../lib/cutover/reasons.ts'
 import type { HandoverPlan, Verdict } from '../../lib/cutover/state.ts'
 
 /** Scripted behaviour of the simulated host and its releases. Omitted steps succeed. */
-export interface Rules {
+export interface HostBehavior {
   /** Start result per release; healthy by default. `silent` gives no result. */
   readonly start?: Readonly<Record<string, 'healthy' | 'exit' | 'timeout' | 'silent'>>
   /** Overrides for the new release's handover plan. */

@@ -2,18 +2,18 @@
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
-import { codeOf, whyOf, type Reason } from '../../lib/cutover/reasons.ts'
+import { reasonCode, quarantineKind, type Reason } from '../../lib/cutover/reasons.ts'
 import { step } from '../../lib/cutover/step.ts'
 import type { Event } from '../../lib/cutover/events.ts'
 import { installed, upgrade } from './upgrades.ts'
-import { releaseA, releaseB, releaseC, World } from './world.ts'
+import { releaseA, releaseB, releaseC, SimulatedHost } from './world.ts'
 
 test('a first install passes each stage and commits', (t) => {
-  const sim = new World()
+  const sim = new SimulatedHost()
   upgrade(sim, releaseA)
   t.is(sim.state.op?.state, 'trial')
   t.is(sim.serving, releaseA)
-  sim.pass(661_000)
+  sim.advance(661_000)
   t.alike(sim.edges, [1, 2, 3, 4, 6, 7, 13, 14, 15, 17, 18])
   t.is(sim.state.op, null)
   t.is(sim.pointer?.phase, 'committed')
@@ -26,9 +26,9 @@ test('an overlapping upgrade keeps the old version warm, drains it and commits',
   t.is(sim.serving, releaseB)
   t.is(sim.slots.a?.release, releaseA, 'the old one is warm')
   t.alike(sim.commands('arm'), [{ tag: 'arm', on: 'b', to: 'a' }])
-  sim.pass(60_000)
+  sim.advance(60_000)
   t.is(sim.slots.a, null, 'drained after the warm time')
-  sim.pass(600_000)
+  sim.advance(600_000)
   t.alike(sim.edges, [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18])
   t.alike(sim.pointer?.prev, { release: releaseA, gen: '1-1', back: 'code' })
   const keep = sim.commands('gc').at(-1)
@@ -45,7 +45,7 @@ test('an exclusive upgrade stops the old version before it flips and starts the 
     { tag: 'route', slot: null },
     { tag: 'route', slot: 'b' }
   ])
-  sim.pass(661_000)
+  sim.advance(661_000)
   t.is(sim.state.op, null)
   t.is(sim.serving, releaseB)
 })
@@ -68,13 +68,13 @@ test('a start timeout fails a release, while a hold only delays it', (t) => {
   t.is(sim.state.quarantine[0]?.code, 'start-timeout')
   t.is(sim.slots.b, null, 'it was ended')
   const held = installed(releaseA)
-  held.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  held.tell({ tag: 'hold', on: true })
-  held.tell({ tag: 'go', release: releaseB })
+  held.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  held.dispatch({ tag: 'hold', on: true })
+  held.dispatch({ tag: 'go', release: releaseB })
   t.is(held.state.op?.state, 'waiting')
   t.is(held.state.op?.turn, 'no')
-  held.tell({ tag: 'hold', on: false })
-  held.tell({ tag: 'go', release: releaseB })
+  held.dispatch({ tag: 'hold', on: false })
+  held.dispatch({ tag: 'go', release: releaseB })
   t.is(held.serving, releaseB)
 })
 
@@ -93,13 +93,13 @@ test('an exit while the old version is warm rolls back at once', (t) => {
 test('after the warm period a crash loop rolls back, but a single exit does not', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.pass(60_000)
+  sim.advance(60_000)
   sim.exit('b')
-  sim.pass(2_000)
+  sim.advance(2_000)
   t.is(sim.serving, releaseB, 'restarted')
   t.is(sim.state.op?.boots, 2)
   sim.exit('b')
-  sim.pass(4_000)
+  sim.advance(4_000)
   sim.exit('b')
   t.is(sim.serving, releaseA)
   t.is(sim.state.quarantine[0]?.code, 'crash-loop')
@@ -108,10 +108,10 @@ test('after the warm period a crash loop rolls back, but a single exit does not'
 test('the fourth boot rolls back even when exits are far apart', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.pass(60_000)
+  sim.advance(60_000)
   for (let boot = 0; boot < 3; boot++) {
     sim.exit('b')
-    sim.pass(2 * MINUTE)
+    sim.advance(2 * MINUTE)
   }
   t.is(sim.serving, releaseA)
 })
@@ -119,7 +119,7 @@ test('the fourth boot rolls back even when exits are far apart', (t) => {
 test('S75 a release is blamed for exceeding its limit, not for host memory pressure', (t) => {
   const overLimit = installed(releaseA)
   upgrade(overLimit, releaseB)
-  overLimit.tell({ tag: 'over-limit', slot: 'b' })
+  overLimit.dispatch({ tag: 'over-limit', slot: 'b' })
   t.is(overLimit.serving, releaseA)
   t.is(overLimit.state.quarantine[0]?.code, 'over-limit')
   t.is(overLimit.state.quarantine[0]?.why, 'own')
@@ -127,28 +127,28 @@ test('S75 a release is blamed for exceeding its limit, not for host memory press
   const starved = installed(releaseA)
   upgrade(starved, releaseB)
   t.is(starved.state.op?.warm, true)
-  starved.tell({ tag: 'starved', slot: 'b' })
+  starved.dispatch({ tag: 'starved', slot: 'b' })
   t.is(starved.serving, releaseA, 'the old version takes over')
   t.is(starved.state.quarantine[0]?.code, 'neighbour')
   t.is(starved.state.quarantine[0]?.why, 'host')
 
   const alone = installed(releaseA)
   upgrade(alone, releaseB)
-  alone.pass(60_000)
+  alone.advance(60_000)
   t.is(alone.state.op?.warm, false)
-  alone.tell({ tag: 'starved', slot: 'b' })
+  alone.dispatch({ tag: 'starved', slot: 'b' })
   t.is(alone.state.op?.state, 'trial', 'restarted when no old version is warm')
 })
 
 test('bad health rolls a trial back; an unhealthy baseline blames the host', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.tell({ tag: 'unhealthy', slot: 'b' })
+  sim.dispatch({ tag: 'unhealthy', slot: 'b' })
   t.is(sim.state.quarantine[0]?.code, 'health')
   t.is(sim.serving, releaseA)
 
   const unhealthy = installed(releaseA, { start: { [releaseB]: 'exit' } })
-  unhealthy.tell({ tag: 'unhealthy', slot: 'a' })
+  unhealthy.dispatch({ tag: 'unhealthy', slot: 'a' })
   upgrade(unhealthy, releaseB)
   t.is(unhealthy.state.quarantine[0]?.code, 'baseline-bad')
   t.is(unhealthy.state.quarantine[0]?.why, 'host')
@@ -157,14 +157,14 @@ test('bad health rolls a trial back; an unhealthy baseline blames the host', (t)
 test('an undo runs when due and starts the old version before stopping the new', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.pass(700_000)
+  sim.advance(700_000)
   const atMs = sim.nowMs + 5 * MINUTE
-  sim.tell({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
-  sim.tell({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
+  sim.dispatch({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
+  sim.dispatch({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
   t.is(sim.edges.filter((edge) => edge === 32).length, 1, 'noted once')
   t.is(sim.serving, releaseB)
   sim.done.length = 0
-  sim.pass(5 * MINUTE)
+  sim.advance(5 * MINUTE)
   t.is(sim.serving, releaseA)
   const tags = sim.done.map(({ tag }) => tag)
   t.ok(tags.indexOf('start') < tags.indexOf('end'))
@@ -177,26 +177,26 @@ test('an undo runs when due and starts the old version before stopping the new',
 test('a resume cancels a pending undo and lifts only fleet quarantines', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.tell({ tag: 'undo', release: releaseB, atMs: sim.nowMs + HOUR, why: 'halted' })
-  sim.tell({ tag: 'resume', release: releaseB, by: 'id' })
+  sim.dispatch({ tag: 'undo', release: releaseB, atMs: sim.nowMs + HOUR, why: 'halted' })
+  sim.dispatch({ tag: 'resume', release: releaseB, by: 'id' })
   t.is(sim.state.undo, null)
-  sim.tell({ tag: 'halted', release: releaseC, why: 'halted' })
+  sim.dispatch({ tag: 'halted', release: releaseC, why: 'halted' })
   t.ok(isQuarantined(sim.state, releaseC))
-  sim.tell({ tag: 'resume', release: releaseC, by: 'id' })
+  sim.dispatch({ tag: 'resume', release: releaseC, by: 'id' })
   t.absent(isQuarantined(sim.state, releaseC))
   sim.exit('b')
-  sim.tell({ tag: 'resume', release: releaseB, by: 'id' })
+  sim.dispatch({ tag: 'resume', release: releaseB, by: 'id' })
   t.ok(isQuarantined(sim.state, releaseB), 'a local quarantine stays')
 })
 
 test('an undo without a previous version keeps the release and alarms once', (t) => {
-  const sim = new World()
+  const sim = new SimulatedHost()
   upgrade(sim, releaseA)
-  sim.pass(700_000)
+  sim.advance(700_000)
   const undo: Event = { tag: 'undo', release: releaseA, atMs: sim.nowMs, why: 'aborted' }
-  sim.tell(undo)
-  sim.tell(undo)
-  sim.pass(HOUR)
+  sim.dispatch(undo)
+  sim.dispatch(undo)
+  sim.advance(HOUR)
   t.is(sim.serving, releaseA)
   t.alike(sim.commands('alarm'), [{ tag: 'alarm', what: 'kept', release: releaseA }])
 })
@@ -204,8 +204,8 @@ test('an undo without a previous version keeps the release and alarms once', (t)
 test('a floor blocks a requested rollback but not one after a crash', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.tell({ tag: 'floor', barred: [releaseA] })
-  sim.tell({ tag: 'rollback' })
+  sim.dispatch({ tag: 'floor', barred: [releaseA] })
+  sim.dispatch({ tag: 'rollback' })
   t.is(sim.serving, releaseB)
   t.is(sim.ignored.at(-1)?.tag, 'rollback')
   sim.exit('b')
@@ -213,46 +213,46 @@ test('a floor blocks a requested rollback but not one after a crash', (t) => {
 })
 
 test('a first install that fails in its trial is stuck, until something newer comes', (t) => {
-  const sim = new World()
+  const sim = new SimulatedHost()
   upgrade(sim, releaseA)
-  sim.tell({ tag: 'unhealthy', slot: 'a' })
+  sim.dispatch({ tag: 'unhealthy', slot: 'a' })
   t.is(sim.state.op?.state, 'stuck')
   t.is(sim.serving, releaseA, 'it runs as well as it can')
   upgrade(sim, releaseB)
   t.is(sim.serving, releaseB)
-  sim.pass(700_000)
+  sim.advance(700_000)
   t.is(sim.state.op, null)
 })
 
 test('an operator may keep a stuck release and roll back a good one', (t) => {
-  const stuck = new World()
+  const stuck = new SimulatedHost()
   upgrade(stuck, releaseA)
-  stuck.tell({ tag: 'unhealthy', slot: 'a' })
-  stuck.tell({ tag: 'keep' })
+  stuck.dispatch({ tag: 'unhealthy', slot: 'a' })
+  stuck.dispatch({ tag: 'keep' })
   t.is(stuck.state.op, null)
   t.is(stuck.pointer?.phase, 'committed')
 
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.pass(700_000)
-  sim.tell({ tag: 'rollback' })
+  sim.advance(700_000)
+  sim.dispatch({ tag: 'rollback' })
   t.is(sim.serving, releaseA)
   t.is(sim.state.quarantine[0]?.code, 'operator')
-  sim.tell({ tag: 'completed', release: releaseB })
+  sim.dispatch({ tag: 'completed', release: releaseB })
   t.ok(isQuarantined(sim.state, releaseB), 'not retried after an operator rollback')
-  sim.tell({ tag: 'clear', release: releaseB })
+  sim.dispatch({ tag: 'clear', release: releaseB })
   t.absent(isQuarantined(sim.state, releaseB))
 })
 
 test('S111 the previous version stays a day from when the fleet is done, however late', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.pass(9 * DAY)
+  sim.advance(9 * DAY)
   t.is(sim.pointer?.prev?.release, releaseA)
-  sim.tell({ tag: 'completed', release: releaseB })
-  sim.pass(DAY - 1)
+  sim.dispatch({ tag: 'completed', release: releaseB })
+  sim.advance(DAY - 1)
   t.is(sim.pointer?.prev?.release, releaseA)
-  sim.pass(1)
+  sim.advance(1)
   t.is(sim.pointer?.prev, null)
   const keep = sim.commands('gc').at(-1)
   t.alike(keep, { tag: 'gc', keep: [releaseB] })
@@ -262,45 +262,45 @@ test('host failures are retried three times, release failures once after complet
   for (const reason of ['port', 'disk'] as const) {
     const sim = installed(releaseA)
     const failing = (): void => {
-      sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
       // The release is already fetched; failures are accepted up to `waiting`.
-      sim.tell({ tag: 'failed', op: sim.state.op?.op ?? 0, reason })
+      sim.dispatch({ tag: 'failed', op: sim.state.op?.op ?? 0, reason })
       t.ok(isQuarantined(sim.state, releaseB))
     }
     for (const delay of [30 * MINUTE, HOUR, 2 * HOUR]) {
       failing()
-      sim.pass(delay - 1)
+      sim.advance(delay - 1)
       t.ok(isQuarantined(sim.state, releaseB))
-      sim.pass(1)
+      sim.advance(1)
       t.absent(isQuarantined(sim.state, releaseB))
     }
     failing()
-    sim.pass(DAY)
+    sim.advance(DAY)
     const isStillBlocked = isQuarantined(sim.state, releaseB)
     t.is(isStillBlocked, reason === 'port', 'only a full disk is retried daily')
     if (reason === 'disk') failing()
-    sim.tell({ tag: 'retry', release: releaseB, room: true })
+    sim.dispatch({ tag: 'retry', release: releaseB, room: true })
     t.is(isQuarantined(sim.state, releaseB), reason === 'port', 'free space lifts only disk')
-    sim.tell({ tag: 'apply', release: releaseB })
+    sim.dispatch({ tag: 'apply', release: releaseB })
     t.absent(isQuarantined(sim.state, releaseB), 'apply lifts the quarantine')
   }
 
   const own = installed(releaseA, { start: { [releaseC]: 'exit' } })
   upgrade(own, releaseC)
-  own.tell({ tag: 'completed', release: releaseC })
+  own.dispatch({ tag: 'completed', release: releaseC })
   t.absent(isQuarantined(own.state, releaseC))
   upgrade(own, releaseC)
-  own.tell({ tag: 'completed', release: releaseC })
+  own.dispatch({ tag: 'completed', release: releaseC })
   t.ok(isQuarantined(own.state, releaseC), 'a second failure is final')
 })
 
 test('a quarantined release offered a thousand times leaves no line (S78)', (t) => {
   const sim = installed(releaseA)
-  sim.tell({ tag: 'halted', release: releaseB, why: 'halted' })
+  sim.dispatch({ tag: 'halted', release: releaseB, why: 'halted' })
   const { writes } = sim
   for (let i = 0; i < 1_000; i++) {
-    sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
-    sim.tell({ tag: 'halted', release: releaseB, why: 'halted' })
+    sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+    sim.dispatch({ tag: 'halted', release: releaseB, why: 'halted' })
   }
   t.is(sim.writes, writes)
 })
@@ -311,8 +311,8 @@ test('a halted, aborted or superseded release is dropped wherever it waits', (t)
     { tag: 'superseded', release: releaseB }
   ] as const) {
     const sim = installed(releaseA)
-    sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
-    sim.tell(event)
+    sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+    sim.dispatch(event)
     t.is(sim.state.op, null)
     t.is(isQuarantined(sim.state, releaseB), event.tag === 'halted')
   }
@@ -320,7 +320,7 @@ test('a halted, aborted or superseded release is dropped wherever it waits', (t)
 
 test('missing sources and hash mismatches are retried', (t) => {
   const sim = installed(releaseA)
-  sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
   const op = sim.state.op!
   const admitted = { ...sim.state, op: { ...op, state: 'admitted' as const } }
   const first = step(admitted, { tag: 'no-source', op: op.op }, sim.nowMs)
@@ -334,7 +334,7 @@ test('missing sources and hash mismatches are retried', (t) => {
 
 test('an unknown kind is never acted on (S110)', (t) => {
   const sim = installed(releaseA)
-  sim.tell({ tag: 'want', release: releaseB, kind: 'node' })
+  sim.dispatch({ tag: 'want', release: releaseB, kind: 'node' })
   t.is(sim.state.op, null)
   t.is(sim.ignored.at(-1)?.tag, 'want')
 })
@@ -347,25 +347,25 @@ test('a damaged journal keeps the app running and blocks upgrades', (t) => {
   upgrade(sim, releaseB)
   t.is(sim.state.op, null)
   sim.exit('a')
-  sim.pass(2_000)
+  sim.advance(2_000)
   t.is(sim.serving, releaseA, 'kept alive all the same')
 })
 
 test('failure reasons map to a blame category and an error code', (t) => {
   const own: Reason[] = ['exit', 'crash-loop', 'health', 'start-timeout', 'tree-rule']
   const host: Reason[] = ['disk', 'denied', 'port', 'memory', 'command', 'baseline-bad']
-  for (const reason of own) t.is(whyOf(reason), 'own')
-  for (const reason of host) t.is(whyOf(reason), 'host')
-  t.is(whyOf('held'), null)
-  t.is(codeOf('exit'), 'CRASH_LOOP')
-  t.is(codeOf('start-timeout'), 'HEALTH_FAILED')
-  t.is(codeOf('disk'), 'NO_SPACE')
-  t.is(codeOf('denied'), 'NO_PERMISSION')
-  t.is(codeOf('halted'), 'HALTED')
-  t.is(codeOf('tree-rule'), 'BAD_TREE')
-  t.is(codeOf('not-eligible'), 'NOT_ELIGIBLE')
-  t.is(codeOf('held'), 'HELD')
-  t.is(codeOf('baseline-bad'), 'QUARANTINED')
+  for (const reason of own) t.is(quarantineKind(reason), 'own')
+  for (const reason of host) t.is(quarantineKind(reason), 'host')
+  t.is(quarantineKind('held'), null)
+  t.is(reasonCode('exit'), 'CRASH_LOOP')
+  t.is(reasonCode('start-timeout'), 'HEALTH_FAILED')
+  t.is(reasonCode('disk'), 'NO_SPACE')
+  t.is(reasonCode('denied'), 'NO_PERMISSION')
+  t.is(reasonCode('halted'), 'HALTED')
+  t.is(reasonCode('tree-rule'), 'BAD_TREE')
+  t.is(reasonCode('not-eligible'), 'NOT_ELIGIBLE')
+  t.is(reasonCode('held'), 'HELD')
+  t.is(reasonCode('baseline-bad'), 'QUARANTINED')
 })
 
 test('a clock set ten years back or forth leaves nothing waiting for years', (t) => {
@@ -374,7 +374,7 @@ test('a clock set ten years back or forth leaves nothing waiting for years', (t)
   ahead.nowMs += years
   upgrade(ahead, releaseB)
   ahead.nowMs -= years
-  ahead.pass(800_000)
+  ahead.advance(800_000)
   t.is(ahead.state.op, null, 'the trial ended in its time')
   t.is(ahead.serving, releaseB)
   const down = installed(releaseA)
@@ -382,11 +382,11 @@ test('a clock set ten years back or forth leaves nothing waiting for years', (t)
   down.exit('a')
   t.is(down.serving, null)
   down.nowMs -= years
-  down.pass(2 * MINUTE)
+  down.advance(2 * MINUTE)
   t.is(down.serving, releaseA, 'started again in a minute')
   const behind = installed(releaseA)
   upgrade(behind, releaseB)
   behind.nowMs += years
-  behind.pass(0)
+  behind.advance(0)
   t.is(behind.serving, releaseB, 'overdue deadlines expire')
 })

@@ -1,16 +1,16 @@
 // Helpers to install, upgrade and replay the journal on a simulated host.
 import { applyLine, emptyState } from '../../lib/cutover/fold.ts'
-import type { State } from '../../lib/cutover/state.ts'
+import type { CutoverState } from '../../lib/cutover/state.ts'
 import { decodeJournal } from '../../lib/records/journal.ts'
-import type { Rules } from './rules.ts'
-import { World } from './world.ts'
+import type { HostBehavior } from './rules.ts'
+import { SimulatedHost } from './world.ts'
 
 /** A simulated host with `release` installed and committed. */
-export function installed(release: string, rules: Rules = {}): World {
+export function installed(release: string, rules: HostBehavior = {}): SimulatedHost {
   const level = rules.plan?.level ?? 0
-  const sim = new World({ plan: { level } })
+  const sim = new SimulatedHost({ plan: { level } })
   upgrade(sim, release)
-  sim.pass(700_000)
+  sim.advance(700_000)
   sim.rules = rules
   sim.done.length = 0
   sim.edges.length = 0
@@ -20,12 +20,12 @@ export function installed(release: string, rules: Rules = {}): World {
 }
 
 /** Requests `release` and allows its cutover. */
-export function upgrade(sim: World, release: string): void {
-  sim.tell({ tag: 'want', release, kind: 'code' })
-  sim.tell({ tag: 'go', release })
+export function upgrade(sim: SimulatedHost, release: string): void {
+  sim.dispatch({ tag: 'want', release, kind: 'code' })
+  sim.dispatch({ tag: 'go', release })
 }
 
 /** Replays the journal. The result must match the persistent part of the live state. */
-export function replay(sim: World): State {
+export function replay(sim: SimulatedHost): CutoverState {
   return decodeJournal(sim.journal).lines.reduce(applyLine, emptyState)
 }

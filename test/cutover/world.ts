@@ -1,10 +1,10 @@
-import { dueMs } from '../../lib/cutover/edges/tick.ts'
+import { nextDeadlineMs } from '../../lib/cutover/edges/tick.ts'
 import { emptyState } from '../../lib/cutover/fold.ts'
-import { recover, type Found } from '../../lib/cutover/recover.ts'
+import { recover, type RecoveryInput } from '../../lib/cutover/recover.ts'
 import {
-  plainPlan,
+  defaultHandoverPlan,
   type Slot,
-  type State,
+  type CutoverState,
   type HandoverPlan,
   type SlotName
 } from '../../lib/cutover/state.ts'
@@ -16,7 +16,7 @@ import type { JournalDraft } from '../../lib/records/journal-line.ts'
 import type { Pair, Pointer } from '../../lib/records/pointer.ts'
 import { unreachable } from '../../lib/base/assert.ts'
 import { concat, type Bytes } from '../../lib/base/bytes.ts'
-import type { Rules } from './rules.ts'
+import type { HostBehavior } from './rules.ts'
 
 export const releaseA = 'a'.repeat(52)
 export const releaseB = 'b'.repeat(52)
@@ -39,8 +39,8 @@ interface Proc {
  * processes survive a daemon crash but not a reboot. Each journal write and command is a kill point
  * at which invariants are checked. The daemon dies after `killAfter` points.
  */
-export class World {
-  state: State = emptyState
+export class SimulatedHost {
+  state: CutoverState = emptyState
   nowMs = 1_000_000
   #journal: readonly Bytes[] = []
   pointer: Pointer | null = null
@@ -51,35 +51,35 @@ export class World {
   readonly snapshots = new Set<number>()
   readonly done: Command[] = []
   readonly edges: number[] = []
-  readonly states: State[] = []
+  readonly states: CutoverState[] = []
   ignored: Event[] = []
   /** Journal writes. */
   writes = 0
   /** Journal writes and commands. */
   points = 0
   killAfter = Infinity
-  rules: Rules
+  rules: HostBehavior
   #queue: Event[] = []
   #seq = 0
 
-  constructor(rules: Rules = {}) {
+  constructor(rules: HostBehavior = {}) {
     this.rules = rules
   }
 
   /** Dispatches an event and all events that result from it. */
-  tell(event: Event): void {
+  dispatch(event: Event): void {
     this.#queue.push(event)
     this.#drain()
   }
 
   /** Lets time pass, with a tick whenever something is due. */
-  pass(ms: number): void {
+  advance(ms: number): void {
     const end = this.nowMs + ms
     for (let guard = 0; guard < 1_000; guard++) {
-      const due = dueMs(this.state, this.nowMs)
+      const due = nextDeadlineMs(this.state, this.nowMs)
       if (due === null || due > end) break
       this.nowMs = Math.max(this.nowMs, due)
-      this.tell({ tag: 'tick' })
+      this.dispatch({ tag: 'tick' })
     }
     this.nowMs = end
   }
@@ -97,7 +97,7 @@ export class World {
     for (const [gen, { sealed }] of this.gens) if (!sealed) this.gens.delete(gen)
     this.snapshots.clear()
     const { pointer, routed, slots } = this
-    const found: Found = { lines, fault, pointer, slots, routed, alive }
+    const found: RecoveryInput = { lines, fault, pointer, slots, routed, alive }
     this.#applyStep(recover(found, this.nowMs))
     for (const name of ['a', 'b'] as const) this.#probe(name, (event) => this.#queue.push(event))
     this.#drain()
@@ -105,7 +105,7 @@ export class World {
 
   exit(slot: SlotName, restarting = false): void {
     this.kill(slot)
-    this.tell({ tag: 'exited', slot, restarting })
+    this.dispatch({ tag: 'exited', slot, restarting })
   }
 
   /** Kills the process without reporting its exit. */
@@ -248,7 +248,7 @@ export class World {
     const gen = from?.gen ?? '1-1'
     if (from === null) this.gens.set(gen, { sealed: true, op: 0, rejected: false })
     const times = { warmMs: 60_000, observeMs: 600_000 }
-    return { ...plainPlan, handover: 'overlap', ...times, ...this.rules.plan, gen }
+    return { ...defaultHandoverPlan, handover: 'overlap', ...times, ...this.rules.plan, gen }
   }
 
   #rehearse(

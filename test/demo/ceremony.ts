@@ -1,12 +1,12 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { publish, type Final, type Person, type Publish } from './proc.ts'
+import { publish, type Final, type DemoSigner, type Publish } from './proc.ts'
 import type { Shipped } from './releases.ts'
 
 /** Runs the signing workflow for three signers with separate keys and stores. */
 export class Ceremony {
   readonly #sharedFolder: string
-  readonly #signers: readonly Person[]
+  readonly #signers: readonly DemoSigner[]
   readonly #network: readonly string[]
   readonly #publish: Publish
   #join = ''
@@ -15,7 +15,7 @@ export class Ceremony {
 
   private constructor(
     sharedFolder: string,
-    signers: readonly Person[],
+    signers: readonly DemoSigner[],
     network: readonly string[],
     run: Publish
   ) {
@@ -29,7 +29,7 @@ export class Ceremony {
    * Creates three key pairs and a network in which any two signers may release and any one may
    * brake. By default commands run as child processes.
    */
-  static async found(root: string, bootstrap: string, run: Publish = publish): Promise<Ceremony> {
+  static async create(root: string, bootstrap: string, run: Publish = publish): Promise<Ceremony> {
     const sharedFolder = join(root, 'desk')
     await mkdir(sharedFolder)
     const signers = ['a', 'b', 'c'].map((name) => ({
@@ -51,7 +51,7 @@ export class Ceremony {
     return join(this.#sharedFolder, 'demo.invite')
   }
 
-  get publisher(): Person {
+  get publisher(): DemoSigner {
     return this.person(0)
   }
 
@@ -185,7 +185,7 @@ export class Ceremony {
   }
 
   /** Signers a, b and c by index. */
-  person(index: number): Person {
+  person(index: number): DemoSigner {
     const person = this.#signers[index]
     if (person === undefined) throw new Error(`there is no signer ${index}`)
     return person

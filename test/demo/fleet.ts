@@ -67,13 +67,13 @@ export class Fleet {
 
   /** Writes the homes and starts all nodes. */
   static async launch(options: FleetOptions): Promise<Fleet> {
-    const fleet = await Fleet.lay(options)
+    const fleet = await Fleet.prepare(options)
     for (const member of fleet.members) fleet.start(member)
     return fleet
   }
 
   /** Writes the homes and starts nothing yet. */
-  static async lay(options: FleetOptions): Promise<Fleet> {
+  static async prepare(options: FleetOptions): Promise<Fleet> {
     const fleet = new Fleet()
     const ports = await Promise.all(Array.from({ length: options.nodes }, reservePort))
     for (const [index, port] of ports.entries()) {
@@ -120,7 +120,7 @@ export class Fleet {
   }
 
   /** Counts the nodes whose active release has this label. */
-  on(label: string): number {
+  countRunning(label: string): number {
     return this.members.filter((member) => member.status?.running?.label === label).length
   }
 

@@ -7,11 +7,11 @@ import { Ceremony } from './ceremony.ts'
 import { Fleet } from './fleet.ts'
 import { Load } from './load.ts'
 import { readOptions, type Options } from './options.ts'
-import { closingRows, judge, type Outcome } from './outcome.ts'
-import { layReleases, type Shipped } from './releases.ts'
-import { Rollout } from './rollout.ts'
-import { Show } from './show.ts'
-import { onStage } from './stage.ts'
+import { summaryRows, evaluateDemo, type Outcome } from './outcome.ts'
+import { writeDemoReleases, type Shipped } from './releases.ts'
+import { DemoRollout } from './rollout.ts'
+import { DemoReporter } from './show.ts'
+import { runDemo } from './stage.ts'
 
 /** Resources to clean up at the end. */
 interface Resources {
@@ -22,17 +22,17 @@ interface Resources {
 
 async function run(
   options: Options,
-  reporter: Show,
+  reporter: DemoReporter,
   resources: Resources,
   bootstrap: string
 ): Promise<Outcome> {
-  const shipped = await layReleases(join(resources.root, 'releases'))
+  const shipped = await writeDemoReleases(join(resources.root, 'releases'))
   reporter.step('creating keys for three signers and a 2-of-3 network', {
     phase: 'ceremony'
   })
-  const ceremony = await Ceremony.found(resources.root, bootstrap)
+  const ceremony = await Ceremony.create(resources.root, bootstrap)
   await ceremony.invite(options.nodes)
-  const rollout = new Rollout(reporter, ceremony)
+  const rollout = new DemoRollout(reporter, ceremony)
   await rollout.publishFirst(shipped.first, bootstrap)
   resources.fleet = await Fleet.launch({
     root: resources.root,
@@ -49,11 +49,11 @@ async function run(
   const good = await shipGood(rollout, resources.fleet, resources.load, shipped.good)
   const bad = await rollout.bad(resources.fleet, resources.load, { good: shipped.good, bad: shipped.bad })
   await resources.load.stop()
-  return judge(options, resources.fleet, resources.load, { good, bad })
+  return evaluateDemo(options, resources.fleet, resources.load, { good, bad })
 }
 
 async function shipGood(
-  rollout: Rollout,
+  rollout: DemoRollout,
   fleet: Fleet,
   load: Load,
   good: Shipped
@@ -64,13 +64,13 @@ async function shipGood(
 }
 
 const options = readOptions(process.argv.slice(2))
-const reporter = new Show(options.json)
+const reporter = new DemoReporter(options.json)
 const demoOptions = { name: 'demo', keep: options.keep }
-process.exitCode = await onStage(reporter, demoOptions, async ({ root, bootstrap }) => {
+process.exitCode = await runDemo(reporter, demoOptions, async ({ root, bootstrap }) => {
   const resources: Resources = { root, fleet: null, load: null }
   try {
     const outcome = await run(options, reporter, resources, bootstrap)
-    return { outcome, rows: (seconds) => closingRows(outcome, seconds) }
+    return { outcome, rows: (seconds) => summaryRows(outcome, seconds) }
   } finally {
     await resources.load?.stop()
     await resources.fleet?.stop()

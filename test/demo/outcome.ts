@@ -3,7 +3,7 @@ import { residentMb, type Fleet } from './fleet.ts'
 import type { Load } from './load.ts'
 import type { Options } from './options.ts'
 
-export interface GoodSeen {
+export interface GoodReleaseResult {
   readonly upgraded: number
   /** Nodes that upgraded before any result was available. */
   readonly firstStage: number
@@ -11,7 +11,7 @@ export interface GoodSeen {
   readonly seconds: number
 }
 
-export interface BadSeen {
+export interface BadReleaseResult {
   /** Nodes that ever started the release. */
   readonly exposed: number
   readonly restored: number
@@ -24,8 +24,8 @@ export interface BadSeen {
 export interface Outcome {
   readonly ok: boolean
   readonly nodes: number
-  readonly good: GoodSeen & { readonly lost: number }
-  readonly bad: BadSeen
+  readonly good: GoodReleaseResult & { readonly lost: number }
+  readonly bad: BadReleaseResult
   readonly load: {
     readonly answered: number
     readonly lost: number
@@ -35,11 +35,11 @@ export interface Outcome {
 }
 
 /** Decides whether the demo passed. */
-export async function judge(
+export async function evaluateDemo(
   options: Options,
   fleet: Fleet,
   load: Load,
-  results: { readonly good: Outcome['good']; readonly bad: BadSeen }
+  results: { readonly good: Outcome['good']; readonly bad: BadReleaseResult }
 ): Promise<Outcome> {
   const { good, bad } = results
   const goodPassed =
@@ -73,7 +73,7 @@ async function memory(fleet: Fleet): Promise<Outcome['residentMb']> {
   return { daemon: await median('daemon'), launcher: await median('launcher') }
 }
 
-export function closingRows(
+export function summaryRows(
   outcome: Outcome,
   seconds: number
 ): readonly (readonly [string, string])[] {

@@ -5,7 +5,7 @@ import { createWriteStream, type WriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { binPath } from '../tools/paths.ts'
 
-export interface Person {
+export interface DemoSigner {
   /** Holds this signer's keys and store. */
   readonly home: string
   readonly passphrase: string
@@ -23,7 +23,7 @@ export interface Final {
 const running = new Set<ChildProcess>()
 
 /** Points the CLI at a signer's keys and store. */
-export function environment({ home }: Person): NodeJS.ProcessEnv {
+export function environment({ home }: DemoSigner): NodeJS.ProcessEnv {
   return { XDG_CONFIG_HOME: join(home, 'config'), XDG_STATE_HOME: join(home, 'state') }
 }
 
@@ -61,7 +61,7 @@ export async function run(
 }
 
 /** Runs `ota-publish` as a signer, passing the passphrase on descriptor 3. */
-export async function tryPublish(signer: Person, args: readonly string[]): Promise<Ended> {
+export async function tryPublish(signer: DemoSigner, args: readonly string[]): Promise<Ended> {
   const { home, passphrase } = signer
   return await run('ota-publish', [...args, '-y'], {
     cwd: home,
@@ -71,10 +71,10 @@ export async function tryPublish(signer: Person, args: readonly string[]): Promi
 }
 
 /** Runs `ota-publish` as a signer and throws on failure. */
-export type Publish = (signer: Person, args: readonly string[]) => Promise<Pick<Final, 'data'>>
+export type Publish = (signer: DemoSigner, args: readonly string[]) => Promise<Pick<Final, 'data'>>
 
 /** As `tryPublish`, for a command that must succeed. */
-export async function publish(signer: Person, args: readonly string[]): Promise<Final> {
+export async function publish(signer: DemoSigner, args: readonly string[]): Promise<Final> {
   const { final, stderr } = await tryPublish(signer, args)
   if (final === null) throw new Error(`ota-publish ${args.join(' ')}: ${stderr || 'no final line'}`)
   if (!final.ok) {

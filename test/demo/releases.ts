@@ -102,7 +102,7 @@ async function writeRelease(folder: string, version: string, label: string, bad:
 }
 
 /** Writes the initial, good and bad releases under `root`. */
-export async function layReleases(
+export async function writeDemoReleases(
   root: string
 ): Promise<{ readonly first: Shipped; readonly good: Shipped; readonly bad: Shipped }> {
   return {

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import type { Ceremony } from './ceremony.ts'
 import type { Fleet } from './fleet.ts'
 import type { Load } from './load.ts'
-import type { BadSeen, GoodSeen } from './outcome.ts'
+import type { BadReleaseResult, GoodReleaseResult } from './outcome.ts'
 import { start, stop } from './proc.ts'
 import type { Shipped } from './releases.ts'
-import type { Show } from './show.ts'
+import type { DemoReporter } from './show.ts'
 
 /** Timeout for each awaited condition. */
 const timeoutMs = 120_000
@@ -31,12 +31,12 @@ export const plan = {
 }
 
 /** Publishes each demo release and waits for the fleet to reach the expected state. */
-export class Rollout {
-  readonly #reporter: Show
+export class DemoRollout {
+  readonly #reporter: DemoReporter
   readonly #ceremony: Ceremony
   #seeder: ChildProcess | null = null
 
-  constructor(reporter: Show, ceremony: Ceremony) {
+  constructor(reporter: DemoReporter, ceremony: Ceremony) {
     this.#reporter = reporter
     this.#ceremony = ceremony
   }
@@ -62,7 +62,7 @@ export class Rollout {
       fleet,
       null,
       'first install',
-      () => fleet.on(shipped.label) === fleet.members.length
+      () => fleet.countRunning(shipped.label) === fleet.members.length
     )
     // The publisher's store is needed for the next commit; the nodes carry the release from here.
     if (this.#seeder !== null) await stop(this.#seeder, 8_000)
@@ -72,7 +72,7 @@ export class Rollout {
     })
   }
 
-  async good(fleet: Fleet, load: Load, shipped: Shipped): Promise<GoodSeen> {
+  async good(fleet: Fleet, load: Load, shipped: Shipped): Promise<GoodReleaseResult> {
     const startMs = performance.now()
     const release = await this.#ceremony.release(shipped, { plan, seeds: 2 })
     this.#reporter.step(
@@ -83,11 +83,11 @@ export class Rollout {
       }
     )
     await this.#until(fleet, load, `rollout of ${shipped.label}`, () => {
-      const upgraded = fleet.on(shipped.label)
+      const upgraded = fleet.countRunning(shipped.label)
       return upgraded === fleet.members.length && fleet.members.every(isDone(release))
     })
     return {
-      upgraded: fleet.on(shipped.label),
+      upgraded: fleet.countRunning(shipped.label),
       firstStage: startedFirst(fleet, release),
       completed: fleet.members.every(isDone(release)),
       seconds: Math.round((performance.now() - startMs) / 1_000)
@@ -98,7 +98,7 @@ export class Rollout {
     fleet: Fleet,
     load: Load,
     shipped: { readonly good: Shipped; readonly bad: Shipped }
-  ): Promise<BadSeen> {
+  ): Promise<BadReleaseResult> {
     const startMs = performance.now()
     const release = await this.#ceremony.release(shipped.bad, { plan, seeds: 2 })
     this.#reporter.step(
@@ -112,14 +112,14 @@ export class Rollout {
       fleet.members.every((member) => phaseOf(member, release) === 'halted')
     const total = fleet.members.length
     await this.#until(fleet, load, `halt of ${shipped.bad.label}`, () => {
-      return halted() && fleet.on(shipped.good.label) === total
+      return halted() && fleet.countRunning(shipped.good.label) === total
     })
     const before = attempts(fleet, release)
     const end = performance.now() + quietMs
     await this.#until(fleet, load, 'a quiet fleet', () => performance.now() > end)
     return {
       exposed: started(fleet, release),
-      restored: fleet.on(shipped.good.label),
+      restored: fleet.countRunning(shipped.good.label),
       halted: halted(),
       triedAgain: attempts(fleet, release) - before,
       seconds: Math.round((performance.now() - startMs) / 1_000)

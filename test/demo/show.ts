@@ -8,7 +8,7 @@ export interface Facts {
 }
 
 /** Prints demo progress: a live view on a terminal, otherwise lines, or NDJSON with `--json`. */
-export class Show {
+export class DemoReporter {
   readonly #json: boolean
   readonly #live: boolean
   #drawn = 0

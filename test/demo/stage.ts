@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import createTestnet from '@hyperswarm/testnet'
 import { stopAll } from './proc.ts'
-import type { Show } from './show.ts'
+import type { DemoReporter } from './show.ts'
 
 /** A demo's temporary folder and private DHT. */
-export interface Stage {
+export interface DemoEnvironment {
   readonly root: string
   readonly bootstrap: string
 }
@@ -15,10 +15,10 @@ export interface Stage {
  * Runs a scenario in a temporary folder and private network, cleaning up even after Ctrl-C. Prints
  * the summary and returns the exit code.
  */
-export async function onStage(
-  reporter: Show,
+export async function runDemo(
+  reporter: DemoReporter,
   { name, keep }: { readonly name: string; readonly keep: boolean },
-  scenario: (environment: Stage) => Promise<{
+  scenario: (environment: DemoEnvironment) => Promise<{
     readonly outcome: { readonly ok: boolean }
     readonly rows: (seconds: number) => readonly (readonly [string, string])[]
   }>

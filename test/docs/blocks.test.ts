@@ -2,14 +2,14 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { fromText } from '../../lib/base/bytes.ts'
-import { COMMON } from '../../lib/cli/frame/flags.ts'
+import { COMMON_FLAGS } from '../../lib/cli/frame/flags.ts'
 import type { Program } from '../../lib/cli/frame/program.ts'
 import { nodeProgram } from '../../lib/cli/node/table.ts'
 import { publishProgram } from '../../lib/cli/publish/table.ts'
 import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { compile, install } from '../types/consumer.ts'
-import { readPage } from './page.ts'
+import { readExamples } from './page.ts'
 
 const pages = ['README.md', 'SECURITY.md', ...readdirSync('docs').map((name) => `docs/${name}`)]
 const programs = new Map(
@@ -30,7 +30,7 @@ function checkCommandLine(program: Program, line: string): string | null {
   }
   const flags = program.commands.find((command) => command.name === name)?.flags
   if (flags === undefined) return null
-  const known = new Set([...Object.keys(flags), ...Object.keys(COMMON)])
+  const known = new Set([...Object.keys(flags), ...Object.keys(COMMON_FLAGS)])
   const unknownFlag = [...line.matchAll(/ --([a-z][a-z-]*)/g)].find(([, flag = '']) => !known.has(flag))
   return unknownFlag === undefined ? null : `${name} has no flag --${unknownFlag[1]}`
 }
@@ -64,7 +64,7 @@ test('the check detects an unknown command or flag', (t) => {
 test('every documented ota.json and plan is valid', (t) => {
   let checked = 0
   for (const page of pages) {
-    for (const part of readPage(page)) {
+    for (const part of readExamples(page)) {
       if (part.tag !== 'block' || part.language !== 'json') continue
       const value = JSON.parse(part.text) as object
       if ('ota' in value) decodeOtaJson(fromText(part.text))
@@ -81,7 +81,7 @@ test('documented code compiles against the package', async (t) => {
   install(folder)
   let checked = 0
   for (const page of ['README.md', 'docs/embed.md']) {
-    for (const part of readPage(page)) {
+    for (const part of readExamples(page)) {
       if (part.tag !== 'block' || !part.text.includes("from 'upswell'")) continue
       const { output } = compile(
         folder,

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 
 /** A documented command and its expected output. `by` is the user in the prompt, if any. */
-export interface Shown {
+export interface ConsoleCommand {
   readonly tag: 'shown'
   readonly by: string
   readonly command: string
@@ -10,39 +10,39 @@ export interface Shown {
 }
 
 /** A fenced code block. */
-export interface Block {
+export interface CodeBlock {
   readonly tag: 'block'
   readonly language: string
   readonly text: string
 }
 
 /** A file transfer between commands, written `# ben sends ben.card to ana`. */
-export interface Sent {
+export interface FileTransfer {
   readonly tag: 'sent'
   readonly from: string
   readonly names: readonly string[]
   readonly to: readonly string[]
 }
 
-export type Part = Shown | Block | Sent
+export type PageExample = ConsoleCommand | CodeBlock | FileTransfer
 
 /**
  * Returns a page's examples in order, up to the heading `before`. Console blocks are split into
  * commands.
  */
-export function readPage(path: string, before: string | null = null): readonly Part[] {
+export function readExamples(path: string, before: string | null = null): readonly PageExample[] {
   const page = readFileSync(path, 'utf8')
   const end = before === null ? page.length : page.indexOf(`\n${before}\n`)
   if (end < 0) throw new Error(`${path} has no heading "${before}"`)
   const blocks = page.slice(0, end).matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)
-  return [...blocks].flatMap(([, language = '', text = '']): readonly Part[] =>
+  return [...blocks].flatMap(([, language = '', text = '']): readonly PageExample[] =>
     language === 'console' ? readConsole(text) : [{ tag: 'block', language, text }]
   )
 }
 
 /** Commands start with `$ ` or `NAME$ ` and are followed by their output. */
-function readConsole(text: string): readonly Part[] {
-  const parts: Part[] = []
+function readConsole(text: string): readonly PageExample[] {
+  const parts: PageExample[] = []
   for (const line of text.trimEnd().split('\n')) {
     const [, by = '', command] = /^(\w*)\$ (.*)$/.exec(line) ?? []
     const [, from, names = '', to = ''] = /^# (\w+) sends (.+) to (.+)$/.exec(line) ?? []
@@ -62,7 +62,7 @@ function splitList(text: string): readonly string[] {
 }
 
 /** Whether the output matches the documented text, in which `…` is a wildcard. */
-export function isShown(actual: string, expected: string): boolean {
+export function matchesOutput(actual: string, expected: string): boolean {
   const pattern = expected
     .trimEnd()
     .split('…')

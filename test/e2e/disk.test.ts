@@ -10,18 +10,18 @@ import type { Member } from '../demo/fleet.ts'
 import {
   installFirst,
   isSettled,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   plan,
   runs,
   seed,
   until,
-  type World
+  type TestFleet
 } from './world.ts'
 import { skipTest } from '../tools/skip.ts'
 
 /** Mounts a tmpfs over a node's home. Returns false if mounting is not possible. */
-async function mountTmpfs(t: TestContext, { fleet }: World, member: Member): Promise<boolean> {
+async function mountTmpfs(t: TestContext, { fleet }: TestFleet, member: Member): Promise<boolean> {
   const { home } = member
   const config = await readFile(join(home, 'ota-node.toml'))
   try {
@@ -58,9 +58,9 @@ test(
   'S75 a node with a full disk reports it, keeps serving, and upgrades once space is freed',
   { timeout: 240_000 },
   async (t) => {
-    const world = await openWorld(t, 3)
+    const world = await createTestFleet(t, 3)
     const { ceremony, fleet } = world
-    const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
+    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
     const fullNode = fleet.members[0]!
     const rest = fleet.members.slice(1)
     if (!(await mountTmpfs(t, world, fullNode))) {

@@ -4,20 +4,20 @@ import { connect, type Socket } from 'node:net'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
 import { verifyTree } from '../../lib/artifact/verify.ts'
-import { workHere } from '../../lib/artifact/work.ts'
+import { inlineTreeWorker } from '../../lib/artifact/work.ts'
 import type { Disk } from '../../lib/base/ports.ts'
 import { MIB } from '../../lib/base/units.ts'
-import { Store } from '../../lib/feed/store.ts'
+import { ReleaseStore } from '../../lib/feed/store.ts'
 import type { LocalTree } from '../../lib/feed/ways/ways.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { workAside } from '../../lib/host/work/aside.ts'
+import { threadedTreeWork } from '../../lib/host/work/aside.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import type { Artifact, CoreRef } from '../../lib/records/authority/release.ts'
 
 /** The release to download, install and rebuild the core for. */
-export interface Deed {
+export interface FetchTask {
   readonly home: string
   readonly port: number
   readonly release: string
@@ -32,7 +32,7 @@ export interface Deed {
 }
 
 /** Progress lines, written synchronously to stdout. */
-export type Said =
+export type FetchMessage =
   | { readonly tag: 'held'; readonly tree: readonly number[]; readonly patch: readonly number[] }
   | { readonly tag: 'phase'; readonly phase: 'fetch' | 'place' | 'rebuild' }
   | {
@@ -47,7 +47,7 @@ let calls = 0
 let blocks = 0
 let route = ''
 
-function report(message: Said): void {
+function report(message: FetchMessage): void {
   writeSync(1, `${JSON.stringify(message)}\n`)
 }
 
@@ -56,7 +56,7 @@ function die(): void {
 }
 
 /** Wraps the disk to kill the process at the chosen call. */
-function crashingDisk(dies: Deed['dies']): Disk {
+function crashingDisk(dies: FetchTask['dies']): Disk {
   const at = dies !== null && 'call' in dies ? dies : { call: Infinity, after: false }
   return new Proxy(real, {
     get(target, name: keyof Disk) {
@@ -88,7 +88,7 @@ interface Stream extends Socket {
   readonly noiseStream: { on(event: 'error', fn: () => void): void }
 }
 
-async function connectStore(store: Store, port: number): Promise<void> {
+async function connectStore(store: ReleaseStore, port: number): Promise<void> {
   const socket = connect(port, '127.0.0.1')
   await new Promise((resolve) => socket.once('connect', resolve))
   const stream = Hypercore.createProtocolStream(true) as Stream
@@ -97,7 +97,7 @@ async function connectStore(store: Store, port: number): Promise<void> {
   store.replicate(stream)
 }
 
-async function runTask(task: Deed): Promise<void> {
+async function runTask(task: FetchTask): Promise<void> {
   const { artifact, release, bases, others, dies } = task
   const disk = crashingDisk(dies)
   const storage = Hypercore.defaultStorage(`${task.home}/cores`, { writeBufferSize: MIB })
@@ -106,9 +106,9 @@ async function runTask(task: Deed): Promise<void> {
   const log = (event: string, facts?: Readonly<Record<string, unknown>>): void => {
     if (event === 'fetched') route = String(facts?.['route'])
   }
-  const worker = task.aside ? workAside(disk, { smallBytes: 0 }) : workHere(disk)
+  const worker = task.aside ? threadedTreeWork(disk, { smallBytes: 0 }) : inlineTreeWorker(disk)
   const options = { disk, folder: `${task.home}/store`, corestore, stallMs: 20_000, work: worker }
-  const store = new Store(realClock(), realDice(), log, options)
+  const store = new ReleaseStore(realClock(), realRandom(), log, options)
   await store.ready()
   const [tree, patch] = [
     await storedBlocks(corestore, artifact.tree),
@@ -142,7 +142,7 @@ async function runTask(task: Deed): Promise<void> {
   process.exit(0)
 }
 
-process.once('message', (task: Deed) => {
+process.once('message', (task: FetchTask) => {
   runTask(task).catch((error: unknown) => {
     process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`)
     process.exit(1)

@@ -7,7 +7,7 @@ import { runInNewContext } from 'node:vm'
 import { CoreHasher } from '../../lib/artifact/corekey.ts'
 import { treeDigest, encodeManifest } from '../../lib/artifact/manifest.ts'
 import { packTree } from '../../lib/artifact/pack.ts'
-import { encodeIndex, routeBlockBytes } from '../../lib/artifact/patch/core-index.ts'
+import { encodePatchIndex, routeBlockBytes } from '../../lib/artifact/patch/core-index.ts'
 import { makePatch } from '../../lib/artifact/patch/make.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import { equal, type Bytes } from '../../lib/base/bytes.ts'
@@ -51,7 +51,7 @@ async function buildRelease(root: string, version: number, previous: Release | n
   const place = { startBlock: 1, bytes: patch.bytes.byteLength, lgwin: patch.lgwin }
   const base = treeDigest(encodeManifest(manifest))
   const chunkBytes = pack.core.bytes
-  const blocks = [encodeIndex([{ kind: 'patch', from: base, chunkBytes, place }])]
+  const blocks = [encodePatchIndex([{ kind: 'patch', from: base, chunkBytes, place }])]
   for (let at = 0; at < patch.bytes.byteLength; at += routeBlockBytes) {
     blocks.push(patch.bytes.subarray(at, at + routeBlockBytes))
   }
@@ -110,7 +110,7 @@ test(
     const publisher = await openStore(t, `${root}/p`)
     const node = await openStore(t, `${root}/n`)
     link(t, publisher, node)
-    const versions: { readonly one: Release; readonly folder: string }[] = []
+    const versions: { readonly release: Release; readonly folder: string }[] = []
     const published: Release[] = []
     const sizes: number[] = []
     let warmBytes = 0
@@ -128,19 +128,19 @@ test(
       const bases =
         running === undefined
           ? []
-          : [{ folder: running.folder, treeDigest: running.one.artifact.treeDigest }]
+          : [{ folder: running.folder, treeDigest: running.release.artifact.treeDigest }]
       await node.store.fetchTree(release.artifact, { into, bases })
       const folder = `${root}/version-${version}`
       await rename(into, folder)
       await node.store.rebuild(release.artifact, folder)
-      versions.push({ one: release, folder })
+      versions.push({ release, folder })
       // Keep the current and previous versions, as a node does.
       if (versions.length > 2) {
         const [oldest] = versions.splice(0, 1)
         await dropCores(
           node,
-          oldest!.one,
-          versions.map((kept) => kept.one)
+          oldest!.release,
+          versions.map((kept) => kept.release)
         )
         await disk.remove(oldest!.folder)
       }
@@ -149,11 +149,11 @@ test(
     }
     const endBytes = residentBytes()
     const last = versions.at(-1)!
-    await verifyTree(disk, last.folder, last.one.artifact)
+    await verifyTree(disk, last.folder, last.release.artifact)
     const routes = node.log.filter(({ event }) => event === 'fetched')
     t.is(routes.filter(({ facts }) => facts?.['route'] === 'patch').length, releases - 1)
 
-    const stored = coresOf(last.one).reduce((sum, { bytes }) => sum + bytes, 0)
+    const stored = coresOf(last.release).reduce((sum, { bytes }) => sum + bytes, 0)
     const peak = Math.max(...sizes)
     const late = Math.max(...sizes.slice(warmupReleases))
     t.comment(`a release stores ${mb(stored)}, all of them ${mb(stored * releases)}`)

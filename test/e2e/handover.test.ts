@@ -5,20 +5,20 @@ import test, { type TestContext } from 'brittle'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { findJail } from '../../lib/host/jail/jail.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
-import { Conductor, releases } from '../host/conductor.ts'
-import { ask, startLoad } from '../host/load.ts'
-import { later, makeTree, type Change } from '../host/rig.ts'
+import { TestDaemon, releases } from '../host/conductor.ts'
+import { httpGet, startLoad } from '../host/load.ts'
+import { later, makeTree, type OtaOverrides } from '../host/rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
 interface Setup {
-  readonly conductor: Conductor
+  readonly conductor: TestDaemon
   readonly port: number
   readonly before: number | null | undefined
 }
 
 /** Creates a home with release "good" active and release "slow" as the candidate. */
-async function setUp(t: TestContext, app: string, change: Change): Promise<Setup> {
+async function setUp(t: TestContext, app: string, change: OtaOverrides): Promise<Setup> {
   const folder = await t.tmp()
   const apps = join(folder, 'root', 'fixtures', 'apps')
   await cp('fixtures/apps', apps, { recursive: true })
@@ -33,11 +33,11 @@ async function setUp(t: TestContext, app: string, change: Change): Promise<Setup
   t.teardown(async () => await launcher.stop(), { order: 10 })
   const cwd = process.cwd()
   process.chdir(join(folder, 'root'))
-  const conductor = await Conductor.open(path).finally(() => process.chdir(cwd))
+  const conductor = await TestDaemon.open(path).finally(() => process.chdir(cwd))
   t.teardown(async () => await conductor.close(), { order: 1 })
   await conductor.upgrade('good')
   await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const { listens, slots, routed } = await conductor.machine.view()
+  const { listens, slots, routed } = await conductor.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return { conductor, port, before: slots[routed ?? 'a']?.pid }
 }
@@ -51,8 +51,8 @@ test('an upgrade hands over the socket without losing requests', async (t) => {
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
-  t.is(await ask(port), 'new')
-  const { slots } = await conductor.machine.view()
+  t.is(await httpGet(port), 'new')
+  const { slots } = await conductor.deployer.view()
   t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old app exited')
 })
 
@@ -68,8 +68,8 @@ test('a version that never takes over is quarantined, and the old one keeps serv
   t.is(load.lost(), 0)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.slow))
-  t.is(await ask(port), 'old')
-  const { slots, routed } = await conductor.machine.view()
+  t.is(await httpGet(port), 'old')
+  const { slots, routed } = await conductor.deployer.view()
   t.is(slots[routed ?? 'b']?.pid, before, 'its process was never stopped')
 })
 
@@ -80,18 +80,18 @@ test('a crash during the trial fails over to the warm standby', async (t) => {
   const { conductor, port } = await setUp(t, 'steady', { start, handover })
   await conductor.upgrade('slow')
   await conductor.until(({ op }) => op?.state === 'trial' && op.warm)
-  while ((await conductor.machine.view()).armed === null) await later(10)
-  while ((await ask(port).catch(String)) !== 'new') await later(5)
+  while ((await conductor.deployer.view()).armed === null) await later(10)
+  while ((await httpGet(port).catch(String)) !== 'new') await later(5)
   await later(100)
-  const { armed, slots } = await conductor.machine.view()
+  const { armed, slots } = await conductor.deployer.view()
   const pid = armed === null ? null : slots[armed.on]?.pid
   if (pid === null || pid === undefined) throw new Error('nothing is armed')
   process.kill(pid, 'SIGKILL')
-  while ((await ask(port).catch(String)) !== 'old') await later(1)
+  while ((await httpGet(port).catch(String)) !== 'old') await later(1)
   const state = await conductor.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.is(conductor.reports.at(-1)?.reason, 'exit')
-  t.is(await ask(port), 'old')
+  t.is(await httpGet(port), 'old')
 })
 
 const needsJail = (await findJail()).tag === 'jail' ? {} : { skip: true }
@@ -106,6 +106,6 @@ test(
     await conductor.upgrade('slow')
     const state = await conductor.until(({ op }) => op === null || op.state === 'waiting')
     t.is(state.pointer?.release, releases.slow, 'the required shadow run passed')
-    t.is(await ask(port), 'new')
+    t.is(await httpGet(port), 'new')
   }
 )

@@ -12,10 +12,10 @@ import type { Member } from '../demo/fleet.ts'
 import { Load } from '../demo/load.ts'
 import { startScript } from '../demo/proc.ts'
 import {
-  events,
+  loggedEvents,
   installFirst,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   phaseOf,
   plan,
   runFiles,
@@ -31,9 +31,9 @@ test(
   'an upgrade completes without lost requests when the daemon is killed at every transition',
   { timeout: 300_000 },
   async (t) => {
-    const world = await openWorld(t, 3)
+    const world = await createTestFleet(t, 3)
     const { ceremony, fleet } = world
-    const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
+    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
     await installFirst(world, first)
     const victim = fleet.members[0]!
     await fleet.stopOne(victim)
@@ -60,7 +60,7 @@ test(
     await load.stop()
 
     t.ok(fleet.members.every(runs(second)))
-    const passed = new Set((await events(victim, 'edge')).map(({ edge }) => Number(edge)))
+    const passed = new Set((await loggedEvents(victim, 'edge')).map(({ edge }) => Number(edge)))
     const killed = await runFiles(victim, 'crashed-')
     t.alike(
       killed.toSorted(),

@@ -14,17 +14,17 @@ import { verifyTree } from '../../lib/artifact/verify.ts'
 import { concat, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
 import type { CoreRef } from '../../lib/records/authority/release.ts'
-import { disk, noise, prose, type Spec } from '../artifact/trees.ts'
-import { Dice } from '../fuzz/dice.ts'
+import { disk, noise, prose, type TreeSpec } from '../artifact/trees.ts'
+import { FuzzRandom } from '../fuzz/dice.ts'
 import { baseOf, publish, release, spec, type Release } from '../feed/releases.ts'
 import { openStore } from '../feed/stores.ts'
-import type { Deed, Said } from './driver.ts'
+import type { FetchTask, FetchMessage } from './driver.ts'
 
 /** Kills per download strategy. Set TEST_DEATHS for more. */
 const killsPerStrategy = Number(process.env['TEST_DEATHS'] ?? 2)
 
 /** One file written in several chunks, plus many small ones. */
-function makeTreeSpec(version: number): Spec {
+function makeTreeSpec(version: number): TreeSpec {
   const piece = noise(96 * KIB, 77)
   const parts = Array.from({ length: 48 }, (_, i) => concat([piece, fromText(`${i} ${version}`)]))
   const small = Array.from({ length: 30 }, (_, i): [string, Bytes] => [
@@ -74,7 +74,7 @@ async function serve(t: TestContext, root: string, all: readonly Release[]): Pro
 }
 
 interface RunResult {
-  readonly said: readonly Said[]
+  readonly messages: readonly FetchMessage[]
   readonly signal: NodeJS.Signals | null
   readonly phase: string
   /** Time since the download started. */
@@ -82,7 +82,7 @@ interface RunResult {
 }
 
 /** Runs the process once. `afterMs` kills it that long after the download starts. */
-async function runOnce(task: Deed, afterMs: number | null = null): Promise<RunResult> {
+async function runOnce(task: FetchTask, afterMs: number | null = null): Promise<RunResult> {
   const child = fork(fileURLToPath(new URL('./driver.js', import.meta.url)), [], {
     serialization: 'advanced',
     stdio: ['ignore', 'pipe', 'inherit', 'ipc']
@@ -109,9 +109,9 @@ async function runOnce(task: Deed, afterMs: number | null = null): Promise<RunRe
   const messages = out
     .split('\n')
     .slice(0, -1)
-    .map((line) => JSON.parse(line) as Said)
+    .map((line) => JSON.parse(line) as FetchMessage)
   const phases = messages.flatMap((message) => (message.tag === 'phase' ? [message.phase] : []))
-  return { said: messages, signal, phase: phases.at(-1) ?? 'start', ms }
+  return { messages, signal, phase: phases.at(-1) ?? 'start', ms }
 }
 
 /** Reruns one task and checks after each run that no partial tree is installed. */
@@ -119,18 +119,18 @@ class CrashRunner {
   readonly phases = new Map<string, number>()
   readonly #t: TestContext
   readonly #publisher: Publisher
-  readonly #task: Omit<Deed, 'dies'>
+  readonly #task: Omit<FetchTask, 'dies'>
   isDone = false
   ms = 0
-  last: Extract<Said, { tag: 'done' }> | null = null
+  last: Extract<FetchMessage, { tag: 'done' }> | null = null
 
-  constructor(t: TestContext, publisher: Publisher, task: Omit<Deed, 'dies'>) {
+  constructor(t: TestContext, publisher: Publisher, task: Omit<FetchTask, 'dies'>) {
     this.#t = t
     this.#publisher = publisher
     this.#task = task
   }
 
-  async next(dies: Deed['dies'], afterMs: number | null = null): Promise<void> {
+  async next(dies: FetchTask['dies'], afterMs: number | null = null): Promise<void> {
     const { sent } = this.#publisher
     sent.clear()
     const result = await runOnce({ ...this.#task, dies }, afterMs)
@@ -138,9 +138,9 @@ class CrashRunner {
     if (result.signal !== null) {
       this.phases.set(result.phase, (this.phases.get(result.phase) ?? 0) + 1)
     }
-    for (const message of result.said) if (message.tag === 'done') [this.isDone, this.last] = [true, message]
+    for (const message of result.messages) if (message.tag === 'done') [this.isDone, this.last] = [true, message]
     const { artifact, home, release: name } = this.#task
-    const refetched = result.said.flatMap((message) => {
+    const refetched = result.messages.flatMap((message) => {
       if (message.tag !== 'held') return []
       const patch = artifact.patch === null ? '' : toHex(artifact.patch.key)
       const blocks = [
@@ -178,7 +178,7 @@ async function setUp(t: TestContext) {
     patch: { artifact: c.artifact, bases: [baseOf(b)], others: [] },
     chain: { artifact: c.artifact, bases: [baseOf(a)], others: [b.artifact] }
   }
-  const deedOf = (strategy: keyof typeof ways, home: string): Omit<Deed, 'dies'> => ({
+  const deedOf = (strategy: keyof typeof ways, home: string): Omit<FetchTask, 'dies'> => ({
     ...ways[strategy],
     aside: home.endsWith('aside'),
     home: `${root}/${home}`,
@@ -194,7 +194,7 @@ test(
   async (t) => {
     const seed = String(Date.now())
     t.comment(`seed ${seed}`)
-    const random = new Dice(seed, 0)
+    const random = new FuzzRandom(seed, 0)
     const { publisher, deedOf, ways } = await setUp(t)
     for (const strategy of ways) {
       const baseline = new CrashRunner(t, publisher, deedOf(strategy, `whole-${strategy}`))
@@ -226,7 +226,7 @@ test(
   async (t) => {
     const seed = String(Date.now())
     t.comment(`seed ${seed}`)
-    const random = new Dice(seed, 1)
+    const random = new FuzzRandom(seed, 1)
     const { publisher, deedOf } = await setUp(t)
     for (const [strategy, where] of [
       ['chunks', 'here'],

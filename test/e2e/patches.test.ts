@@ -7,22 +7,22 @@ import { prose } from '../artifact/trees.ts'
 import type { Member } from '../demo/fleet.ts'
 import type { Shipped } from '../demo/releases.ts'
 import {
-  events,
+  loggedEvents,
   installFirst,
   isSettled,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   plan,
   seed,
   until,
-  type World
+  type TestFleet
 } from './world.ts'
 
 const programBytes = 2_000_000
 
 /** Writes the app plus a 2 MB file in which each version changes different bytes. */
-async function writeLargeApp(world: World, version: number): Promise<Shipped> {
-  const shipped = await layApp(world, `${version}.0.0`)
+async function writeLargeApp(world: TestFleet, version: number): Promise<Shipped> {
+  const shipped = await writeAppRelease(world, `${version}.0.0`)
   const text = prose(programBytes, 17)
   for (let at = version * 37; at < programBytes; at += 50_001) text[at] = 64 + version
   await writeFile(join(shipped.folder, 'program.txt'), text)
@@ -36,12 +36,12 @@ interface Fetched {
 
 /** The downloads recorded in a node's log. */
 async function fetches(member: Member): Promise<readonly Fetched[]> {
-  const logged = (await events(member, 'fetched')).filter(({ route }) => route !== undefined)
+  const logged = (await loggedEvents(member, 'fetched')).filter(({ route }) => route !== undefined)
   return logged.map(({ route, bytes }) => ({ route, bytes: Number(bytes) }))
 }
 
 test('updates use the patch, installs the full tree', { timeout: 240_000 }, async (t) => {
-  const world = await openWorld(t, 2)
+  const world = await createTestFleet(t, 2)
   const { ceremony, fleet } = world
   const [running, fresh] = fleet.members
   if (running === undefined || fresh === undefined) throw new Error('expected two nodes')

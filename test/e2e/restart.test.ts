@@ -1,7 +1,7 @@
 // A control node restarts its current version under load when the plan asks for a sham restart.
 import test from 'brittle'
 import { Load } from '../demo/load.ts'
-import { installFirst, layApp, openWorld, runs, seed, until } from './world.ts'
+import { installFirst, writeAppRelease, createTestFleet, runs, seed, until } from './world.ts'
 
 /** The first stage is tiny, so the node lands in the control group. */
 const plan = {
@@ -21,15 +21,15 @@ test(
   'a control node restarts its current version without losing requests',
   { timeout: 300_000 },
   async (t) => {
-    const world = await openWorld(t, 1)
+    const world = await createTestFleet(t, 1)
     const { ceremony, fleet } = world
-    const old = await layApp(world, '1.0.0')
+    const old = await writeAppRelease(world, '1.0.0')
     await installFirst(world, old)
     const [member] = fleet.members
     const oldPid = member?.status?.app?.pid
     const load = new Load([member?.port ?? 0], 100)
     load.start()
-    await ceremony.release(await layApp(world, '2.0.0'), { plan, seeds: 0 })
+    await ceremony.release(await writeAppRelease(world, '2.0.0'), { plan, seeds: 0 })
     seed(world)
     const hasRestarted = (): boolean =>
       member?.status?.restarted?.state === 'running' && member.status.state === 'waiting'

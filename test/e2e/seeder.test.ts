@@ -6,22 +6,22 @@ import { prose } from '../artifact/trees.ts'
 import type { Member } from '../demo/fleet.ts'
 import type { Shipped } from '../demo/releases.ts'
 import {
-  events,
+  loggedEvents,
   installFirst,
   isSettled,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   phaseOf,
   plan,
   until,
-  type World
+  type TestFleet
 } from './world.ts'
 
 const programBytes = 2_000_000
 
 /** Writes the app plus a 2 MB file in which each version changes different bytes. */
-async function writeLargeApp(world: World, version: number): Promise<Shipped> {
-  const shipped = await layApp(world, `${version}.0.0`)
+async function writeLargeApp(world: TestFleet, version: number): Promise<Shipped> {
+  const shipped = await writeAppRelease(world, `${version}.0.0`)
   const text = prose(programBytes, 17)
   for (let at = version * 37; at < programBytes; at += 50_001) text[at] = 64 + version
   await writeFile(join(shipped.folder, 'program.txt'), text)
@@ -29,21 +29,21 @@ async function writeLargeApp(world: World, version: number): Promise<Shipped> {
 }
 
 async function downloadRoutes(member: Member): Promise<readonly unknown[]> {
-  return (await events(member, 'fetched')).flatMap(({ route }) =>
+  return (await loggedEvents(member, 'fetched')).flatMap(({ route }) =>
     route === undefined ? [] : [route]
   )
 }
 
 /** Results of the node's core rebuilds, oldest first. */
 async function rebuildResults(member: Member): Promise<readonly unknown[]> {
-  return (await events(member, 'seeding')).map(({ result }) => result)
+  return (await loggedEvents(member, 'seeding')).map(({ result }) => result)
 }
 
 test(
   'S108 S109 a rollout survives losing the publisher, and patched nodes seed the full tree',
   { timeout: 300_000 },
   async (t) => {
-    const world = await openWorld(t, 4)
+    const world = await createTestFleet(t, 4)
     const { ceremony, fleet } = world
     const [first, second] = [await writeLargeApp(world, 1), await writeLargeApp(world, 2)]
     const running = fleet.members.slice(0, 3)

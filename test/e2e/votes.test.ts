@@ -4,9 +4,9 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { StatusView } from '../../lib/node/views.ts'
 import { keyPairFromSeed } from '../../lib/trust/keys.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { publish, tryPublish } from '../demo/proc.ts'
-import { installFirst, isSettled, layApp, openWorld, plan, runs, sayTo, until } from './world.ts'
+import { installFirst, isSettled, writeAppRelease, createTestFleet, plan, runs, runNodeCommand, until } from './world.ts'
 
 /** An external signing program whose key is not in the trust. */
 const signer = `#!/usr/bin/env node
@@ -21,11 +21,11 @@ test(
   'a release waits for votes, an endorsement and a shadow result',
   { timeout: 480_000 },
   async (t) => {
-    const world = await openWorld(t, 2, ['--vote'])
+    const world = await createTestFleet(t, 2, ['--vote'])
     const { ceremony, fleet } = world
-    await installFirst(world, await layApp(world, '1.0.0'))
-    const second = await layApp(world, '2.0.0', { shadow: { policy: 'prefer', window: 1 } })
-    const key = toName(keyPairFromSeed(new Uint8Array(32).fill(9)).key)
+    await installFirst(world, await writeAppRelease(world, '1.0.0'))
+    const second = await writeAppRelease(world, '2.0.0', { shadow: { policy: 'prefer', window: 1 } })
+    const key = toZ32(keyPairFromSeed(new Uint8Array(32).fill(9)).key)
     const gatedPlan = {
       ...plan,
       plan: 'custom',
@@ -36,10 +36,10 @@ test(
     }
     const release = (await ceremony.release(second, { plan: gatedPlan, seeds: 1 })).slice(0, 8)
     const [node, other] = fleet.members
-    const firstBlocker = async () => (await sayTo(node!, 'why', release)).final?.data['first']
+    const firstBlocker = async () => (await runNodeCommand(node!, 'why', release)).final?.data['first']
     await until(fleet, 'the vote to open', async () => (await firstBlocker()) === 'votes')
     for (const member of [node!, other!]) {
-      const voted = await sayTo(member, 'vote', release, 'yes', '--reason', 'read it')
+      const voted = await runNodeCommand(member, 'vote', release, 'yes', '--reason', 'read it')
       t.is(voted.exit, 0, voted.stderr)
     }
     await until(fleet, 'the vote to pass', async () => (await firstBlocker()) === 'endorsement')
@@ -53,11 +53,11 @@ test(
     t.is(wrong.final?.code, 'BAD_SIGNATURE')
     await publish(ceremony.person(0), [...endorse, ...signWith(9)])
     await until(fleet, 'the upgrade', () => fleet.members.every(isSettled(second)), 240_000)
-    const status = (await sayTo(node!, 'status')).final?.data as StatusView | undefined
+    const status = (await runNodeCommand(node!, 'status')).final?.data as StatusView | undefined
     const rollout = status?.rollout
     t.alike([rollout?.votes?.yes, rollout?.votes?.accepted], [2, true])
     t.is(rollout?.endorsement?.given, true)
-    const late = await sayTo(node!, 'vote', 'nothing-like-it', 'no')
+    const late = await runNodeCommand(node!, 'vote', 'nothing-like-it', 'no')
     t.is(late.final?.code, 'USAGE')
   }
 )

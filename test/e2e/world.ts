@@ -11,7 +11,7 @@ import { Ceremony } from '../demo/ceremony.ts'
 import { Fleet, type Member } from '../demo/fleet.ts'
 import { environment, killAll, run, start, stop, stopAll, type Ended } from '../demo/proc.ts'
 import type { Shipped } from '../demo/releases.ts'
-import { publishHere } from './publisher.ts'
+import { publishInProcess } from './publisher.ts'
 import { repoRoot } from '../tools/paths.ts'
 import { cacheDerivedKeys } from '../tools/key-cache.ts'
 import { signalGroup } from '../../lib/host/signal-group.ts'
@@ -31,7 +31,7 @@ export const plan = {
 const app = join(repoRoot, 'fixtures', 'apps', 'good')
 
 /** Three signers and a fleet of local nodes. */
-export interface World {
+export interface TestFleet {
   readonly root: string
   readonly bootstrap: string
   readonly ceremony: Ceremony
@@ -39,14 +39,14 @@ export interface World {
 }
 
 /** A temporary folder, a local DHT and a fleet factory. */
-export interface Ground {
+export interface FleetEnvironment {
   readonly root: string
   readonly bootstrap: string
   readonly layFleet: (inviteFile: string) => Promise<Fleet>
 }
 
 /** Creates an environment that is cleaned up even if the test fails or times out. */
-export async function openGround(t: TestContext, nodes: number): Promise<Ground> {
+export async function createFleetEnvironment(t: TestContext, nodes: number): Promise<FleetEnvironment> {
   const root = await mkdtemp(join(tmpdir(), 'upswell-e2e-'))
   const testnet = await createTestnet(6)
   const keepFiles = process.env['UPSWELL_KEEP'] !== undefined
@@ -70,21 +70,21 @@ export async function openGround(t: TestContext, nodes: number): Promise<Ground>
   )
   const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
   const layFleet = async (inviteFile: string): Promise<Fleet> => {
-    fleet = await Fleet.lay({ root, nodes, inviteFile, bootstrap })
+    fleet = await Fleet.prepare({ root, nodes, inviteFile, bootstrap })
     return fleet
   }
   return { root, bootstrap, layFleet }
 }
 
 /** Creates a network and `nodes` stopped nodes. `invite` holds extra flags for the invite. */
-export async function openWorld(
+export async function createTestFleet(
   t: TestContext,
   nodes: number,
   invite: readonly string[] = []
-): Promise<World> {
-  const { root, bootstrap, layFleet } = await openGround(t, nodes)
+): Promise<TestFleet> {
+  const { root, bootstrap, layFleet } = await createFleetEnvironment(t, nodes)
   cacheDerivedKeys()
-  const ceremony = await Ceremony.found(root, bootstrap, publishHere)
+  const ceremony = await Ceremony.create(root, bootstrap, publishInProcess)
   await ceremony.invite(nodes, invite)
   return { root, bootstrap, ceremony, fleet: await layFleet(ceremony.inviteFile) }
 }
@@ -104,8 +104,8 @@ function killGroups(homes: readonly string[]): void {
 }
 
 /** Writes a release folder for one version of the app. */
-export async function layApp(
-  world: Pick<World, 'root'>,
+export async function writeAppRelease(
+  world: Pick<TestFleet, 'root'>,
   label: string,
   overrides: object = {}
 ): Promise<Shipped> {
@@ -130,7 +130,7 @@ export async function layApp(
 }
 
 /** Starts `ota-publish seed`. */
-export function seed({ ceremony }: World, home = ceremony.publisher.home): ChildProcess {
+export function seed({ ceremony }: TestFleet, home = ceremony.publisher.home): ChildProcess {
   return start('ota-publish', ['seed', ...ceremony.network], {
     cwd: home,
     logFile: join(home, 'seed.log'),
@@ -140,7 +140,7 @@ export function seed({ ceremony }: World, home = ceremony.publisher.home): Child
 
 /** Publishes the first release, waits for `members` to install it, then stops seeding. */
 export async function installFirst(
-  world: World,
+  world: TestFleet,
   shipped: Shipped,
   members: readonly Member[] = world.fleet.members
 ): Promise<string> {
@@ -186,7 +186,7 @@ export function phaseOf({ status }: Member, release: string): string {
 }
 
 /** Events of a node's log with this name. */
-export async function events(
+export async function loggedEvents(
   { home }: Member,
   name: string
 ): Promise<readonly Readonly<Record<string, unknown>>[]> {
@@ -198,7 +198,7 @@ export async function events(
 }
 
 /** Runs an `ota-node` command against a node. */
-export async function sayTo({ home }: Member, ...args: readonly string[]): Promise<Ended> {
+export async function runNodeCommand({ home }: Member, ...args: readonly string[]): Promise<Ended> {
   return await run('ota-node', [...args, '--home', home], { cwd: home })
 }
 

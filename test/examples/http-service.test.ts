@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import test from 'brittle'
 import { startLoad } from '../host/load.ts'
-import { Rig } from '../host/rig.ts'
+import { LauncherRig } from '../host/rig.ts'
 
 const [first, second] = ['1'.repeat(52), '2'.repeat(52)]
 
@@ -10,7 +10,7 @@ test(
   'the HTTP service upgrades without losing a request',
   { timeout: 240_000 },
   async (t) => {
-    const rig = await Rig.open(await t.tmp())
+    const rig = await LauncherRig.open(await t.tmp())
     t.teardown(async () => await rig.close())
     const app = '../examples/http-service'
     const listen = [{ name: 'http', default: '127.0.0.1:0', spares: 4 }]
@@ -24,8 +24,8 @@ test(
     const load = startLoad(await rig.port())
     await load.answered('good day from 1')
     await rig.overlap('b', second)
-    await rig.do({ tag: 'end', slot: 'a', drain: true })
-    await rig.told('ended', 'a')
+    await rig.perform({ tag: 'end', slot: 'a', drain: true })
+    await rig.waitFor('ended', 'a')
     await load.answered('good day from 2')
     await load.stop()
     t.is(load.lost(), 0, `of ${load.sent()}`)

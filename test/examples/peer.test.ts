@@ -2,8 +2,8 @@
 // while its code changes.
 import test from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
-import { atOnce, World } from '../subscribe/world.ts'
-import { install, start } from './program.ts'
+import { immediatePolicy, LoopbackPublisher } from '../subscribe/world.ts'
+import { installExample, startExample } from './program.ts'
 
 const rules = (name: string): string =>
   `export const name = '${name}'\nexport const entry = (n) => Buffer.from(name + ' ' + n)\n`
@@ -14,16 +14,16 @@ test(
   async (t) => {
     const testnet = await createTestnet(4)
     t.teardown(() => testnet.destroy(), { order: 9 })
-    const world = await World.found(t, testnet.bootstrap)
+    const world = await LoopbackPublisher.create(t, testnet.bootstrap)
     const folder = world.folder('app')
-    install(folder, 'peer', ['corestore', 'hyperswarm'])
-    await world.release(1, { 'rules.mjs': rules('one') }, { policy: atOnce })
+    installExample(folder, 'peer', ['corestore', 'hyperswarm'])
+    await world.release(1, { 'rules.mjs': rules('one') }, { policy: immediatePolicy })
     const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
-    const { prints } = start(t, folder, { args: [world.join], env: { BOOTSTRAP: bootstrap } })
+    const { prints } = startExample(t, folder, { args: [world.join], env: { BOOTSTRAP: bootstrap } })
     await prints('entry 1 by one')
-    await world.release(2, { 'rules.mjs': 'throw new Error("no rules")' }, { policy: atOnce })
+    await world.release(2, { 'rules.mjs': 'throw new Error("no rules")' }, { policy: immediatePolicy })
     await prints('stays with one: no rules')
-    await world.release(3, { 'rules.mjs': rules('three') }, { policy: atOnce })
+    await world.release(3, { 'rules.mjs': rules('three') }, { policy: immediatePolicy })
     await prints('entry 2 by three')
     t.pass('it appended to the same log')
   }

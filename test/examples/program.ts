@@ -7,7 +7,7 @@ import type { TestContext } from 'brittle'
 import { distPath } from '../tools/paths.ts'
 
 /** A running example, stopped at teardown. */
-export interface Program {
+export interface ExampleProcess {
   /** Everything it printed so far. */
   readonly output: () => string
   /** Resolves once the output contains `part`. Rejects if the process exits first. */
@@ -15,7 +15,7 @@ export interface Program {
 }
 
 /** Puts `fixtures/examples/NAME` into `folder`, with the compiled library and these packages. */
-export function install(folder: string, name: string, packages: readonly string[] = []): void {
+export function installExample(folder: string, name: string, packages: readonly string[] = []): void {
   const library = join(folder, 'node_modules', 'upswell')
   mkdirSync(library, { recursive: true })
   const built = distPath('lib/index.js')
@@ -29,11 +29,11 @@ export function install(folder: string, name: string, packages: readonly string[
 }
 
 /** Starts `node main.js ARGS` in `folder`. */
-export function start(
+export function startExample(
   t: TestContext,
   folder: string,
   { args, env }: { readonly args: readonly string[]; readonly env: NodeJS.ProcessEnv }
-): Program {
+): ExampleProcess {
   const child = spawn(process.execPath, ['main.js', ...args], {
     cwd: folder,
     env: { ...process.env, ...env }

@@ -4,7 +4,7 @@ import { verifyTree } from '../../lib/artifact/verify.ts'
 import { fromText, toText } from '../../lib/base/bytes.ts'
 import type { Disk } from '../../lib/base/ports.ts'
 import { KIB, MIB, SECOND } from '../../lib/base/units.ts'
-import type { Progress } from '../../lib/feed/progress.ts'
+import type { DownloadProgress } from '../../lib/feed/progress.ts'
 import { codeOf, disk, noise } from '../artifact/trees.ts'
 import { drivenClock } from './driven.ts'
 import { baseOf, publish, release, spec } from './releases.ts'
@@ -101,19 +101,19 @@ test('a disk that fills up under a fetch ends it before the store is harmed', as
   const small = { ...disk, freeBytes: async () => free }
   const node = await openStore(t, `${root}/n`, { disk: small, clock, stallMs: 600 * SECOND })
   const cappedLink = link(t, publisher, node, { bytesMax: MIB })
-  const seen: Progress[] = []
-  const options = { into: `${root}/into`, onProgress: (p: Progress): unknown => seen.push(p) }
+  const seen: DownloadProgress[] = []
+  const options = { into: `${root}/into`, onProgress: (p: DownloadProgress): unknown => seen.push(p) }
   const first = codeOf(node.store.fetchTree(built.artifact, options))
   await until(() => cappedLink.isFull() && (seen.at(-1)?.blocks ?? 0) >= 8)
   free = MIB
-  for (let i = 0; i < 10; i += 1) await clock.pass(250)
+  for (let i = 0; i < 10; i += 1) await clock.advance(250)
   t.is(await first, 'NO_SPACE')
   t.is(await disk.stat(options.into), null)
   await cappedLink.cut()
   free = 1_000 * MIB
   link(t, publisher, node)
   seen.length = 0
-  await clock.passUntilOver(node.store.fetchTree(built.artifact, options))
+  await clock.advanceUntilSettled(node.store.fetchTree(built.artifact, options))
   t.ok(seen[0]!.blocks >= 8, 'stored blocks are reused')
   await verifyTree(disk, options.into, built.artifact)
 })
@@ -136,12 +136,12 @@ test('feeds are still read after a full disk made the store reopen', async (t) =
   const wire = link(t, writer, node)
   await until(() => texts.length === 1)
   free = MIB
-  await clock.pass(30 * SECOND)
+  await clock.advance(30 * SECOND)
   t.ok(node.log.some(({ event }) => event === 'NO_SPACE'))
   free = 1_000 * MIB
-  await clock.pass(30 * SECOND)
+  await clock.advance(30 * SECOND)
   const hasReopened = (): boolean => node.log.some(({ event }) => event === 'store-opened-anew')
-  while (!hasReopened()) await clock.pass(10)
+  while (!hasReopened()) await clock.advance(10)
   await own.append(fromText('two'))
   await until(() => texts.length === 3)
   t.alike(texts, ['0 one', '0 one', '1 two'], 'from the first on, as after a start')

@@ -9,7 +9,7 @@ import { coreBlockBytesMax } from '../../lib/base/limits.ts'
 import { MIB } from '../../lib/base/units.ts'
 import { CoreHasher } from '../../lib/artifact/corekey.ts'
 import { readBundle, type Bundle } from '../../lib/feed/bundle/read.ts'
-import { writeBundle, type Carried } from '../../lib/feed/bundle/write.ts'
+import { writeBundle, type CoreSource } from '../../lib/feed/bundle/write.ts'
 import { bundleTag, encodeBundleHead, encodeFrameHead } from '../../lib/records/bundle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { codeOf, disk, noise } from '../artifact/trees.ts'
@@ -18,7 +18,7 @@ import { foundNetwork, makeRelease, signRelease, wire } from '../tools/people.ts
 const network = foundNetwork()
 const release = signRelease(network.id, makeRelease(network.id), [1, 2])
 
-function coreSource(blocks: readonly Bytes[]): Carried {
+function coreSource(blocks: readonly Bytes[]): CoreSource {
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
   return { core: hasher.core(), blocks: () => each(blocks) }
@@ -32,7 +32,7 @@ const blocks = [noise(300, 1), noise(200, 2), noise(17, 3)]
 const small = coreSource(blocks)
 const papers = [wire(release), wire(network.first)]
 
-async function write(t: TestContext, cores: readonly Carried[] = [small]): Promise<string> {
+async function write(t: TestContext, cores: readonly CoreSource[] = [small]): Promise<string> {
   const file = join(await t.tmp(), 'file.bundle')
   await writeBundle(disk, file, { network: network.id, papers, cores })
   return file

@@ -2,9 +2,9 @@ import type { Clock } from '../../lib/base/ports.ts'
 
 export interface DrivenClock extends Clock {
   /** Advances time and fires due timers. */
-  pass(ms: number): Promise<void>
+  advance(ms: number): Promise<void>
   /** Advances time until the promise settles. */
-  passUntilOver<T>(promise: Promise<T>): Promise<T>
+  advanceUntilSettled<T>(promise: Promise<T>): Promise<T>
 }
 
 interface Timer {
@@ -26,7 +26,7 @@ export function drivenClock(): DrivenClock {
       timers.add(timer)
       return () => timers.delete(timer)
     },
-    async pass(ms) {
+    async advance(ms) {
       const untilMs = nowMs + ms
       for (let timer = due(untilMs); timer !== undefined; timer = due(untilMs)) {
         timers.delete(timer)
@@ -37,13 +37,13 @@ export function drivenClock(): DrivenClock {
       nowMs = untilMs
       await yieldToIo()
     },
-    async passUntilOver(promise) {
+    async advanceUntilSettled(promise) {
       const state = { isOver: false }
       const over = (): void => {
         state.isOver = true
       }
       promise.then(over, over)
-      while (!state.isOver) await clock.pass(250)
+      while (!state.isOver) await clock.advance(250)
       return await promise
     }
   }

@@ -1,7 +1,7 @@
 /** Replication of signer feeds and protection against forks. */
 import { cp } from 'node:fs/promises'
 import test from 'brittle'
-import type { Store } from '../../lib/feed/store.ts'
+import type { ReleaseStore } from '../../lib/feed/store.ts'
 import { feedKey } from '../../lib/feed/cores.ts'
 import { fromText, toHex, toText } from '../../lib/base/bytes.ts'
 import { KIB } from '../../lib/base/units.ts'
@@ -9,7 +9,7 @@ import { codeOf, disk } from '../artifact/trees.ts'
 import { link, openStore, signer, until } from './stores.ts'
 
 /** Collects the blocks a store reads; `useful` is what the listener answers. */
-function collect(store: Store, useful = true): string[] {
+function collect(store: ReleaseStore, useful = true): string[] {
   const texts: string[] = []
   store.onBlock((_feed, index, bytes) => {
     texts.push(`${index} ${toText(bytes.subarray(0, 20))}`)

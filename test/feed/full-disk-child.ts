@@ -5,9 +5,9 @@ import { verifyTree } from '../../lib/artifact/verify.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Clock } from '../../lib/base/ports.ts'
 import { MIB } from '../../lib/base/units.ts'
-import { Store } from '../../lib/feed/store.ts'
+import { ReleaseStore } from '../../lib/feed/store.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { artifactOf, disk, noise, writeTree } from '../artifact/trees.ts'
 
 /**
@@ -61,7 +61,7 @@ function pair(): readonly [Piped, Piped] {
   return [one, two]
 }
 
-async function artifactNumber(publisher: Store, n: number) {
+async function artifactNumber(publisher: ReleaseStore, n: number) {
   const folder = await writeTree(`${large}/from-${n}`, { app: noise(8 * MIB, n) })
   const pack = await packTree(disk, folder)
   await publisher.buildTreeCore(pack)
@@ -71,8 +71,8 @@ async function artifactNumber(publisher: Store, n: number) {
 const log = (event: string): void => {
   if (event === 'HASH_MISMATCH' || event === 'store-opened-anew') print(event)
 }
-const node = new Store(clock, realDice(), log, { disk: nodeDisk, folder: `${small}/node`, cache: true })
-const publisher = new Store(clock, realDice(), log, { disk, folder: `${large}/publisher` })
+const node = new ReleaseStore(clock, realRandom(), log, { disk: nodeDisk, folder: `${small}/node`, cache: true })
+const publisher = new ReleaseStore(clock, realRandom(), log, { disk, folder: `${large}/publisher` })
 await Promise.all([node.ready(), publisher.ready()])
 const [one, two] = pair()
 node.replicate(one)

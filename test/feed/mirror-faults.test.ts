@@ -3,13 +3,13 @@ import test from 'brittle'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../lib/base/ports.ts'
-import { Mirrors } from '../../lib/feed/mirror/mirrors.ts'
+import { MirrorSet } from '../../lib/feed/mirror/mirrors.ts'
 import { writeMirror } from '../../lib/feed/mirror/write.ts'
 import type { PeerAlarm } from '../../lib/feed/peers/sources.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { coreTableBytes } from '../../lib/records/mirror.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { disk } from '../artifact/trees.ts'
 import { release, spec, type Release } from './releases.ts'
 import { until } from './stores.ts'
@@ -17,11 +17,11 @@ import {
   client,
   fetchInto,
   files,
-  impatient,
-  mirrorOf,
+  clientWithTimeout,
+  createMirror,
   network,
   serve,
-  type Answer
+  type RequestHandler
 } from './web.ts'
 
 const idleConsumer = {
@@ -35,15 +35,15 @@ const idleConsumer = {
 interface FaultCase {
   readonly name: string
   readonly code: string
-  readonly answer: (folder: string, built: Release) => Answer
+  readonly answer: (folder: string, built: Release) => RequestHandler
 }
 
 const corrupting = (change: (bytes: Buffer, table: number) => Buffer) => {
-  return (folder: string, built: Release): Answer => {
+  return (folder: string, built: Release): RequestHandler => {
     const right = files(folder)
     return async (request, response) => {
       const path = join(folder, (request.url ?? '').replace('/files/', ''))
-      if (!path.endsWith(toName(built.artifact.tree.key))) return await right(request, response)
+      if (!path.endsWith(toZ32(built.artifact.tree.key))) return await right(request, response)
       const bytes = await readFile(path)
       const other = change(Buffer.from(bytes), coreTableBytes(built.artifact.tree.blocks))
       const copy = join(folder, 'spoilt')
@@ -110,17 +110,17 @@ const faultCases: readonly FaultCase[] = [
 test('a faulty mirror is dropped and logged, and the next one is used', async (t) => {
   const built = await release(await t.tmp(), spec(1, 100_000))
   const tries = faultCases.map(async ({ name, code, answer }) => {
-    const folder = await mirrorOf(t, [built])
+    const folder = await createMirror(t, [built])
     const wrong = await serve(t, answer(folder, built))
     const right = await serve(t, files(folder))
     const alarms: PeerAlarm[] = []
-    const alone = await impatient(t, 3_000, [wrong.url])
+    const alone = await clientWithTimeout(t, 3_000, [wrong.url])
     const onAlarm = (alarm: PeerAlarm): void => {
       alarms.push(alarm)
     }
     await t.exception(async () => await fetchInto(t, alone, built, { onAlarm }), name)
     t.is(alone.mirrors.views()[0]?.dropped?.code, code, name)
-    const dropped = alone.said.find(({ event }) => event === 'mirror-dropped')
+    const dropped = alone.mirrorLog.find(({ event }) => event === 'mirror-dropped')
     t.is(dropped?.facts?.['mirror'], wrong.url)
     t.is(alarms.length, code === 'HASH_MISMATCH' ? 1 : 0)
     await fetchInto(t, await client(t, wrong.url, right.url), built)
@@ -130,7 +130,7 @@ test('a faulty mirror is dropped and logged, and the next one is used', async (t
 
 test('a mirror that sends more than it should is read no further', async (t) => {
   const built = await release(await t.tmp(), spec(1, 100_000))
-  const folder = await mirrorOf(t, [built])
+  const folder = await createMirror(t, [built])
   const right = files(folder)
   const web = await serve(t, async (request, response) => {
     if (request.url !== '/files/index') return await right(request, response)
@@ -158,8 +158,8 @@ test('a mirror that stalls before or during its response times out', async (t) =
   const real = realClock()
   // A minute passes in less than a second.
   const clock: Clock = { ...real, after: (delayMs, fn) => real.after(delayMs / 80, fn) }
-  const ports = { clock, dice: realDice(), disk, log: () => undefined }
-  const mirrors = new Mirrors(ports, { urls: [silent.url, slow.url], network })
+  const ports = { clock, random: realRandom(), disk, log: () => undefined }
+  const mirrors = new MirrorSet(ports, { urls: [silent.url, slow.url], network })
   await mirrors.ready()
   mirrors.follow(idleConsumer)
   await until(() => mirrors.views().every(({ dropped }) => dropped !== null))
@@ -172,11 +172,11 @@ test('a mirror that stalls before or during its response times out', async (t) =
 
 test('invalid URLs are rejected, and closing cancels open requests', async (t) => {
   const silent = await serve(t, async () => await Promise.resolve())
-  const ports = { clock: realClock(), dice: realDice(), disk, log: () => undefined }
+  const ports = { clock: realClock(), random: realRandom(), disk, log: () => undefined }
   for (const url of ['mirror', 'ftp://host/x', 'https://host/x?y', './folder', '']) {
-    await t.exception(() => new Mirrors(ports, { urls: [url], network }), url)
+    await t.exception(() => new MirrorSet(ports, { urls: [url], network }), url)
   }
-  const mirrors = new Mirrors(ports, { urls: [silent.url], network })
+  const mirrors = new MirrorSet(ports, { urls: [silent.url], network })
   await mirrors.ready()
   mirrors.follow(idleConsumer)
   await until(() => silent.requests > 0)
@@ -185,12 +185,12 @@ test('invalid URLs are rejected, and closing cancels open requests', async (t) =
 })
 
 test('a mirror of another network, or of made-up statements, is dropped', async (t) => {
-  const folder = await mirrorOf(t, [])
+  const folder = await createMirror(t, [])
   const statement = new Uint8Array(40).fill(3)
   const id = { type: 2, id: new Uint8Array(32).fill(8), a: 1, b: 1, sigs: 2 }
   const parts = { network, evidence: [], cores: [], keep: [] }
   await writeMirror(disk, folder, { ...parts, statements: [{ id, bytes: statement }] })
-  const foreign = await mirrorOf(t, [])
+  const foreign = await createMirror(t, [])
   const other = { ...parts, network: new Uint8Array(32).fill(6), statements: [] }
   await writeMirror(disk, foreign, other)
   const seen: Uint8Array[] = []

@@ -5,15 +5,15 @@ import { join } from 'node:path'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import { writeMirror } from '../../lib/feed/mirror/write.ts'
 import { coreTableBytes } from '../../lib/records/mirror.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { disk, prose } from '../artifact/trees.ts'
 import { baseOf, publish, release, spec, type Release } from './releases.ts'
 import { link, openStore } from './stores.ts'
-import { client, fetchInto, files, mirrorOf, network, serve } from './web.ts'
+import { client, fetchInto, files, createMirror, network, serve } from './web.ts'
 
 test('a node without peers fetches from a folder and over HTTP', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
-  const folder = await mirrorOf(t, [first])
+  const folder = await createMirror(t, [first])
   const web = await serve(t, files(folder))
   const urls = [folder, `file://${folder}`, web.url]
   await Promise.all(
@@ -30,7 +30,7 @@ test('a node with a base downloads only the patch', async (t) => {
   const top = await t.tmp()
   const before = await release(top, spec(1, 100_000))
   const after = await release(top, spec(2, 100_000), [before])
-  const folder = await mirrorOf(t, [before, after])
+  const folder = await createMirror(t, [before, after])
   const web = await serve(t, files(folder))
   const node = await client(t, web.url)
   await fetchInto(t, node, after, { bases: [baseOf(before)] })
@@ -41,24 +41,24 @@ test('a node with a base downloads only the patch', async (t) => {
 
 test('a server without range support works', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
-  const web = await serve(t, files(await mirrorOf(t, [first]), { ranges: false }))
+  const web = await serve(t, files(await createMirror(t, [first]), { ranges: false }))
   await fetchInto(t, await client(t, web.url), first)
   t.pass('the whole tree came')
 })
 
 test('credentials reach the server but not logs or status', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
-  const web = await serve(t, files(await mirrorOf(t, [first]), { login: 'ana:schlüssel' }))
+  const web = await serve(t, files(await createMirror(t, [first]), { login: 'ana:schlüssel' }))
   const urlWithLogin = web.url.replace('//', '//ana:schl%C3%BCssel@')
   const node = await client(t, urlWithLogin)
   await fetchInto(t, node, first)
   t.alike(node.mirrors.views(), [{ url: web.url, dropped: null }])
-  t.absent(JSON.stringify(node.said).includes('schl'))
+  t.absent(JSON.stringify(node.mirrorLog).includes('schl'))
 })
 
 test('blocks from a mirror are stored and served to peers', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
-  const node = await client(t, await mirrorOf(t, [first]))
+  const node = await client(t, await createMirror(t, [first]))
   await fetchInto(t, node, first)
   t.ok(await node.store.hasWhole(first.artifact.tree), 'every block was kept')
   const other = await openStore(t, join(await t.tmp(), 'other'))
@@ -70,7 +70,7 @@ test('blocks from a mirror are stored and served to peers', async (t) => {
 
 test('peers are preferred over mirrors', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
-  const web = await serve(t, files(await mirrorOf(t, [first])))
+  const web = await serve(t, files(await createMirror(t, [first])))
   const node = await client(t, web.url)
   const seeder = await openStore(t, join(await t.tmp(), 'seeder'))
   await publish(seeder, first)
@@ -82,8 +82,8 @@ test('peers are preferred over mirrors', async (t) => {
 test('updating a mirror removes stale cores and keeps unrelated files', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
   const second = await release(await t.tmp(), { ...spec(2), 'more.txt': prose(90_000, 9) })
-  const folder = await mirrorOf(t, [first])
-  const fileOf = ({ artifact }: Release): string => join(folder, 'cores', toName(artifact.tree.key))
+  const folder = await createMirror(t, [first])
+  const fileOf = ({ artifact }: Release): string => join(folder, 'cores', toZ32(artifact.tree.key))
   await writeFile(join(folder, 'cores', 'README'), 'by hand')
   const before = await stat(fileOf(first))
   t.is(before.size, coreTableBytes(first.artifact.tree.blocks) + first.artifact.tree.bytes)

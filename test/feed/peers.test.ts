@@ -7,7 +7,7 @@ import { verifyTree } from '../../lib/artifact/verify.ts'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { KIB, MIB, SECOND } from '../../lib/base/units.ts'
 import type { PeerAlarm } from '../../lib/feed/peers/sources.ts'
-import type { Progress } from '../../lib/feed/progress.ts'
+import type { DownloadProgress } from '../../lib/feed/progress.ts'
 import { artifactOf, codeOf, disk, noise, writeTree } from '../artifact/trees.ts'
 import { drivenClock } from './driven.ts'
 import { link, openStore, until } from './stores.ts'
@@ -27,7 +27,7 @@ test('fetching from three seeds duplicates less than 15 %', async (t) => {
     await seed.store.buildTreeCore(pack)
     wires.push(link(t, seed, node))
   }
-  const seen: Progress[] = []
+  const seen: DownloadProgress[] = []
   const into = `${root}/into`
   await node.store.fetchTree(artifact, { into, onProgress: (event) => seen.push(event) })
   await verifyTree(disk, into, artifact)
@@ -112,7 +112,7 @@ test('S85 a stalled peer is reported and replaced by a faster one', async (t) =>
   const fast = await openStore(t, `${root}/fast`)
   for (const { store } of [slow, fast]) await store.buildTreeCore(pack)
   const slowLink = link(t, slow, node, { bytesMax: 40 * KIB })
-  const seen: Progress[] = []
+  const seen: DownloadProgress[] = []
   const alarms: PeerAlarm[] = []
   const into = `${root}/into`
   const fetching = node.store.fetchTree(artifact, {
@@ -122,16 +122,16 @@ test('S85 a stalled peer is reported and replaced by a faster one', async (t) =>
   })
   await until(() => slowLink.isFull())
   // A slow peer is kept while it is the only source.
-  for (let i = 0; i < 48; i += 1) await clock.pass(250)
+  for (let i = 0; i < 48; i += 1) await clock.advance(250)
   t.is(alarms.length, 0)
   t.is(seen.at(-1)!.rate, 0, 'the rate falls while nothing comes')
   t.is(seen.at(-1)!.msLeft, null)
   const steady = link(t, fast, node)
-  while (alarms.length === 0) await clock.pass(250)
+  while (alarms.length === 0) await clock.advance(250)
   t.is(alarms[0]!.code, 'SLOW_PEER')
   t.ok(alarms[0]!.text.includes(alarms[0]!.peer))
   t.ok(slowLink.isOpen(), 'the connection itself stays')
-  await clock.passUntilOver(fetching)
+  await clock.advanceUntilSettled(fetching)
   await verifyTree(disk, into, artifact)
   t.ok(steady.bytes.value > pack.core.bytes / 2)
 })

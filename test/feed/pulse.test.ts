@@ -2,21 +2,21 @@
 import test from 'brittle'
 import { feedKey } from '../../lib/feed/cores.ts'
 import type { FeedAlarm } from '../../lib/feed/reader.ts'
-import { Store } from '../../lib/feed/store.ts'
-import { alive, beat, type Pulse } from '../../lib/feed/pulse.ts'
+import { ReleaseStore } from '../../lib/feed/store.ts'
+import { initialLiveness, updateLiveness, type FeedLiveness } from '../../lib/feed/pulse.ts'
 import { fromText, toHex } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
-import { realDice } from '../../lib/host/dice.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { realRandom } from '../../lib/host/dice.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { DrivenClock } from '../net/clocks.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { link, openStore, signer, until } from './stores.ts'
 
 const quiet = { elapsedMs: 30 * SECOND, hasPeers: true, isHeard: false }
 
-function after(polls: number, poll: typeof quiet, from: Pulse = alive): Pulse {
+function after(polls: number, poll: typeof quiet, from: FeedLiveness = initialLiveness): FeedLiveness {
   let liveness = from
-  for (let count = 0; count < polls; count++) liveness = beat(liveness, poll)
+  for (let count = 0; count < polls; count++) liveness = updateLiveness(liveness, poll)
   return liveness
 }
 
@@ -28,14 +28,14 @@ test('S35 a feed is dead after seven days of silence among peers, not before', (
 })
 
 test('S35 time without peers or in suspend does not count as silence', (t) => {
-  t.alike(after(100_000, { ...quiet, hasPeers: false }), alive)
-  t.alike(beat(alive, { ...quiet, elapsedMs: 30 * DAY }), { silentMs: MINUTE, isDead: false })
+  t.alike(after(100_000, { ...quiet, hasPeers: false }), initialLiveness)
+  t.alike(updateLiveness(initialLiveness, { ...quiet, elapsedMs: 30 * DAY }), { silentMs: MINUTE, isDead: false })
 })
 
 test('S35 one sign of life makes a dead feed live again', (t) => {
   const dead = { silentMs: 7 * DAY, isDead: true }
-  t.alike(beat(dead, { ...quiet, isHeard: true }), alive)
-  t.alike(beat(dead, { ...quiet, hasPeers: false }), dead, 'being alone changes nothing')
+  t.alike(updateLiveness(dead, { ...quiet, isHeard: true }), initialLiveness)
+  t.alike(updateLiveness(dead, { ...quiet, hasPeers: false }), dead, 'being alone changes nothing')
 })
 
 test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', async (t) => {
@@ -50,7 +50,7 @@ test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', as
   const start = async () => {
     const events: string[] = []
     const log = (event: string): void => void events.push(event)
-    const store = new Store(clock, realDice(), log, { disk, folder: `${top}/node` })
+    const store = new ReleaseStore(clock, realRandom(), log, { disk, folder: `${top}/node` })
     await store.ready()
     t.teardown(async () => await store.close(), { order: 2 })
     const [texts, alarms] = [[] as string[], [] as FeedAlarm[]]
@@ -80,7 +80,7 @@ test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', as
   await clock.drive(DAY + 2 * HOUR)
   await until(() => second.alarms.length === 1)
   t.is(second.alarms[0]?.code, 'FEED_DEAD')
-  t.ok(second.alarms[0]!.text.includes(toName(deadKey)), 'the alarm names it')
+  t.ok(second.alarms[0]!.text.includes(toZ32(deadKey)), 'the alarm names it')
   t.alike([second.isDead(deadKey), second.isDead(own.key)], [true, false])
   await own.append(fromText('still'))
   await until(() => second.texts.length === 2)

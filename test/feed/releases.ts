@@ -3,7 +3,7 @@ import { packTree, type Pack } from '../../lib/artifact/pack.ts'
 import { packPatches } from '../../lib/artifact/patch/core.ts'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
-import { artifactOf, disk, prose, writeTree, type Spec } from '../artifact/trees.ts'
+import { artifactOf, disk, prose, writeTree, type TreeSpec } from '../artifact/trees.ts'
 import type { TestStore } from './stores.ts'
 
 /** A release on the publisher's side: source folder, packed cores and artifact. */
@@ -23,7 +23,7 @@ function program(version: number, size = 400_000): Bytes {
   return text
 }
 
-export function spec(version: number, size?: number): Spec {
+export function spec(version: number, size?: number): TreeSpec {
   return {
     'bin/app': { exec: program(version, size) },
     'lib/same.js': prose(50_000, 5),
@@ -35,7 +35,7 @@ export function spec(version: number, size?: number): Spec {
 /** Packs a tree and patches to it from earlier releases. */
 export async function release(
   root: string,
-  files: Spec,
+  files: TreeSpec,
   bases: readonly Release[] = []
 ): Promise<Release> {
   releaseCount += 1

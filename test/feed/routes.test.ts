@@ -6,8 +6,8 @@ import { routeBlockBytes } from '../../lib/artifact/patch/core-index.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { KIB } from '../../lib/base/units.ts'
-import type { Progress } from '../../lib/feed/progress.ts'
-import { codeOf, disk, noise, type Spec } from '../artifact/trees.ts'
+import type { DownloadProgress } from '../../lib/feed/progress.ts'
+import { codeOf, disk, noise, type TreeSpec } from '../artifact/trees.ts'
 import { baseOf, publish, release, spec, type Release } from './releases.ts'
 import { link, openStore, type TestStore } from './stores.ts'
 
@@ -33,8 +33,8 @@ test('S109 a patched node serves the full tree after the publisher has left', as
   const b = await release(root, spec(2), [a])
   await publish(publisher, b)
   const into = `${root}/tmp`
-  const seen: Progress[] = []
-  const onProgress = (one: Progress): unknown => seen.push(one)
+  const seen: DownloadProgress[] = []
+  const onProgress = (one: DownloadProgress): unknown => seen.push(one)
   await node.store.fetchTree(b.artifact, { into, bases: [baseOf(a)], onProgress })
   await verifyTree(disk, into, b.artifact)
   t.alike(routesTaken(node), ['patch'])
@@ -79,14 +79,14 @@ test('a node without a base uses the solid stream and can resume it', async (t) 
   const one = await release(root, similarFiles(noise(700 * KIB, 3)))
   await publish(publisher, one)
   const abort = new AbortController()
-  const onProgress = ({ blocks }: Progress): void => {
+  const onProgress = ({ blocks }: DownloadProgress): void => {
     if (blocks >= 2) abort.abort(new Error('stop here'))
   }
   const into = `${root}/into`
   const first = node.store.fetchTree(one.artifact, { into, signal: abort.signal, onProgress })
   await t.exception(first, /stop here/)
   t.is(await disk.stat(into), null)
-  const seen: Progress[] = []
+  const seen: DownloadProgress[] = []
   await node.store.fetchTree(one.artifact, { into, onProgress: (p) => seen.push(p) })
   t.alike(routesTaken(node), ['solid'])
   t.ok(seen[0]!.blocks >= 2, 'stored blocks are reused')
@@ -140,7 +140,7 @@ test('a corrupt index or modified base falls back to chunks', async (t) => {
 })
 
 /** Two similar files, which compress well as a solid stream but share no chunks. */
-function similarFiles(text: Bytes): Spec {
+function similarFiles(text: Bytes): TreeSpec {
   return { a: text, b: text.map((byte, i) => (i % 999 === 0 ? 1 : byte)) }
 }
 

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { packTree } from '../../lib/artifact/pack.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
-import { makesWhole } from '../../lib/feed/seeding.ts'
+import { shouldSeedFully } from '../../lib/feed/seeding.ts'
 import { artifactOf, codeOf, disk, noise, writeTree } from '../artifact/trees.ts'
 import { drivenClock } from './driven.ts'
 import { baseOf, publish, release, spec } from './releases.ts'
@@ -27,14 +27,14 @@ test('uploads respect the rate limit and are shared fairly', async (t) => {
   const sent = (): number => wires.reduce((sum, { bytes }) => sum + bytes.value, 0)
   await until(() => sent() > 200 * KIB)
   for (let second = 1; second <= 4; second += 1) {
-    for (let i = 0; i < 20; i += 1) await clock.pass(50)
+    for (let i = 0; i < 20; i += 1) await clock.advance(50)
     const max = second * rate + 256 * KIB + 256 * KIB
     t.ok(sent() <= max, `${sent()} bytes after ${second} s, at most ${max}`)
   }
   t.ok(sent() > 3 * rate, `${sent()} bytes after 4 s: the limit is used`)
   const [a = 0, b = 0] = wires.map(({ bytes }) => bytes.value)
   t.ok(Math.min(a, b) > Math.max(a, b) / 3, `${a} and ${b}: both are served`)
-  await clock.passUntilOver(Promise.all(fetches))
+  await clock.advanceUntilSettled(Promise.all(fetches))
   for (const name of ['a', 'b']) await verifyTree(disk, `${root}/into-${name}`, artifact)
 })
 
@@ -54,7 +54,7 @@ test('S79 peers on an old release are served in full, at lower priority', async 
   await soon
   // The seed's clock has not moved since the last high-priority request.
   t.ok(last.bytes.value < 64 * KIB, `${last.bytes.value} bytes went to the old one meanwhile`)
-  await clock.passUntilOver(later)
+  await clock.advanceUntilSettled(later)
   await verifyTree(disk, `${root}/into-old`, artifact)
 })
 
@@ -103,11 +103,11 @@ test('a stable quarter of the nodes seeds a large tree', (t) => {
     ['full', large],
     ['sparse', small]
   ] as const) {
-    const drawn = tickets.filter((ticket) => makesWhole(seed, ticket, core))
+    const drawn = tickets.filter((ticket) => shouldSeedFully(seed, ticket, core))
     t.ok(drawn.length > 60 && drawn.length < 140, `${drawn.length} of 400 carry it`)
-    t.ok(drawn.every((ticket) => makesWhole(seed, ticket, core)))
+    t.ok(drawn.every((ticket) => shouldSeedFully(seed, ticket, core)))
   }
-  t.ok(tickets.every((ticket) => makesWhole('full', ticket, small)))
-  t.ok(makesWhole('full', null, large), 'a publisher always seeds')
-  t.absent(tickets.some((ticket) => makesWhole('off', ticket, small)))
+  t.ok(tickets.every((ticket) => shouldSeedFully('full', ticket, small)))
+  t.ok(shouldSeedFully('full', null, large), 'a publisher always seeds')
+  t.absent(tickets.some((ticket) => shouldSeedFully('off', ticket, small)))
 })

@@ -3,11 +3,11 @@ import { Transform } from 'node:stream'
 import type { TestContext } from 'brittle'
 import Hypercore from 'hypercore'
 import type { StoreOptions } from '../../lib/feed/opened.ts'
-import { Store } from '../../lib/feed/store.ts'
+import { ReleaseStore } from '../../lib/feed/store.ts'
 import type { Facts } from '../../lib/base/errors.ts'
 import type { Clock } from '../../lib/base/ports.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { keyPairFromSeed, type KeyPair } from '../../lib/trust/keys.ts'
 import { disk } from '../artifact/trees.ts'
 
@@ -26,7 +26,7 @@ interface Logged {
 }
 
 export interface TestStore {
-  readonly store: Store
+  readonly store: ReleaseStore
   readonly log: readonly Logged[]
   readonly folder: string
 }
@@ -41,7 +41,7 @@ export async function openStore(
   const note = (event: string, facts?: Facts): void => {
     log.push({ event, facts })
   }
-  const store = new Store(other ?? clock, realDice(), note, {
+  const store = new ReleaseStore(other ?? clock, realRandom(), note, {
     disk,
     folder,
     stallMs: 8_000,

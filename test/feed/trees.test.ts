@@ -5,7 +5,7 @@ import { packTree } from '../../lib/artifact/pack.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import { fromHex, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
-import type { Progress } from '../../lib/feed/progress.ts'
+import type { DownloadProgress } from '../../lib/feed/progress.ts'
 import { artifactOf, codeOf, disk, noise, prose, writeTree } from '../artifact/trees.ts'
 import { link, openStore, until } from './stores.ts'
 
@@ -29,7 +29,7 @@ test('a node that fetched a whole tree is counted as a holder', async (t) => {
   t.absent(await node.store.hasWhole(pack.core))
   t.is(publisher.store.holders(pack.core), 0)
   link(t, publisher, node)
-  const seen: Progress[] = []
+  const seen: DownloadProgress[] = []
   const into = `${root}/into`
   await node.store.fetchTree(artifact, { into, reuse: [], onProgress: (one) => seen.push(one) })
   await verifyTree(disk, into, artifact)
@@ -51,15 +51,15 @@ test('an interrupted fetch resumes', async (t) => {
   link(t, publisher, node)
   const abort = new AbortController()
   const into = `${root}/into`
-  const first: Progress[] = []
-  const onProgress = (one: Progress): void => {
+  const first: DownloadProgress[] = []
+  const onProgress = (one: DownloadProgress): void => {
     first.push(one)
     if (one.blocks >= 10) abort.abort(new Error('stop here'))
   }
   const options = { into, reuse: [], signal: abort.signal, onProgress }
   await t.exception(node.store.fetchTree(artifactOf(pack), options), /stop here/)
   t.is(await disk.stat(into), null, 'no partial tree remains')
-  const second: Progress[] = []
+  const second: DownloadProgress[] = []
   await node.store.fetchTree(artifactOf(pack), {
     into,
     reuse: [],

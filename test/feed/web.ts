@@ -6,10 +6,10 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Facts } from '../../lib/base/errors.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
-import { Mirrors } from '../../lib/feed/mirror/mirrors.ts'
+import { MirrorSet } from '../../lib/feed/mirror/mirrors.ts'
 import { writeMirror } from '../../lib/feed/mirror/write.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { disk } from '../artifact/trees.ts'
 import type { Release } from './releases.ts'
 import { openStore, type TestStore } from './stores.ts'
@@ -17,7 +17,7 @@ import { openStore, type TestStore } from './stores.ts'
 export const network = new Uint8Array(32).fill(7)
 
 /** Writes a mirror folder containing these releases. */
-export async function mirrorOf(t: TestContext, releases: readonly Release[]): Promise<string> {
+export async function createMirror(t: TestContext, releases: readonly Release[]): Promise<string> {
   const folder = join(await t.tmp(), 'mirror')
   const cores = releases.flatMap(({ pack, patches }) => [
     pack,
@@ -33,9 +33,9 @@ export async function mirrorOf(t: TestContext, releases: readonly Release[]): Pr
   return folder
 }
 
-export type Answer = (request: IncomingMessage, response: ServerResponse) => Promise<void>
+export type RequestHandler = (request: IncomingMessage, response: ServerResponse) => Promise<void>
 
-export interface Web {
+export interface MirrorServer {
   readonly url: string
   /** Response body bytes sent. */
   sent: number
@@ -43,8 +43,8 @@ export interface Web {
 }
 
 /** Starts a loopback HTTP server that counts requests and bytes. */
-export async function serve(t: TestContext, handler: Answer): Promise<Web> {
-  const web: Web = { url: '', sent: 0, requests: 0 }
+export async function serve(t: TestContext, handler: RequestHandler): Promise<MirrorServer> {
+  const web: MirrorServer = { url: '', sent: 0, requests: 0 }
   const server = createServer((request, response) => {
     web.requests += 1
     const write = response.write.bind(response)
@@ -71,7 +71,7 @@ export async function serve(t: TestContext, handler: Answer): Promise<Web> {
 }
 
 /** A static file handler with optional range support and basic authentication. */
-export function files(folder: string, { ranges = true, login = '' } = {}): Answer {
+export function files(folder: string, { ranges = true, login = '' } = {}): RequestHandler {
   const wanted = `Basic ${Buffer.from(login).toString('base64')}`
   return async (request, response) => {
     if (login !== '' && request.headers.authorization !== wanted) {
@@ -96,30 +96,30 @@ export function files(folder: string, { ranges = true, login = '' } = {}): Answe
 }
 
 export interface Client extends TestStore {
-  readonly mirrors: Mirrors
-  readonly said: { readonly event: string; readonly facts: Facts | undefined }[]
+  readonly mirrors: MirrorSet
+  readonly mirrorLog: { readonly event: string; readonly facts: Facts | undefined }[]
 }
 
 /** A store with these mirrors and without peers. */
 export async function client(t: TestContext, ...urls: readonly string[]): Promise<Client> {
-  return await impatient(t, 6_000, urls)
+  return await clientWithTimeout(t, 6_000, urls)
 }
 
-export async function impatient(
+export async function clientWithTimeout(
   t: TestContext,
   stallMs: number,
   urls: readonly string[]
 ): Promise<Client> {
-  const mirrorLog: Client['said'] = []
+  const mirrorLog: Client['mirrorLog'] = []
   const log = (event: string, facts?: Facts): void => {
     mirrorLog.push({ event, facts })
   }
-  const ports = { clock: realClock(), dice: realDice(), disk, log }
-  const mirrors = new Mirrors(ports, { urls, network })
+  const ports = { clock: realClock(), random: realRandom(), disk, log }
+  const mirrors = new MirrorSet(ports, { urls, network })
   await mirrors.ready()
   t.teardown(async () => await mirrors.close(), { order: 3 })
   const store = await openStore(t, join(await t.tmp(), 'store'), { mirrors, stallMs })
-  return { ...store, mirrors, said: mirrorLog }
+  return { ...store, mirrors, mirrorLog }
 }
 
 export async function fetchInto(

@@ -4,17 +4,17 @@ import { appendFile, chmod } from 'node:fs/promises'
 import { packTree } from '../../lib/artifact/pack.ts'
 import { makePatch } from '../../lib/artifact/patch/make.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
-import { workHere } from '../../lib/artifact/work.ts'
+import { inlineTreeWorker } from '../../lib/artifact/work.ts'
 import { equal, type Bytes } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { GIB, KIB, MIB } from '../../lib/base/units.ts'
-import { workAside } from '../../lib/host/work/aside.ts'
+import { threadedTreeWork } from '../../lib/host/work/aside.ts'
 import { windowBits } from '../../lib/host/work/memory.ts'
 import { artifactOf, codeOf, disk, noise, packFolder, prose, writeTree } from '../artifact/trees.ts'
 import { link, openStore } from './stores.ts'
 
 /** Uses the worker even for small trees. */
-const work = workAside(disk, { smallBytes: 0 })
+const work = threadedTreeWork(disk, { smallBytes: 0 })
 
 const before = { 'app.js': prose(300 * KIB, 3), 'bin/run': { exec: noise(20 * KIB) } }
 const after = { ...before, 'app.js': prose(310 * KIB, 3), 'more.js': prose(5 * KIB, 4) }
@@ -48,7 +48,7 @@ test('a worker produces the same trees and cores as the main thread', async (t) 
   await verifyTree(disk, `${top}/unpacked`, artifact)
   t.ok(needed.length > 0 && needed.length < now.blocks.length, 'local blocks are reused')
   const tree = { folder: `${top}/now`, platform: '', bytes: artifact.bytes }
-  for (const runner of [work, workHere(disk)]) {
+  for (const runner of [work, inlineTreeWorker(disk)]) {
     const found = await runner.packed(tree, async (pack) => {
       const blocks: Bytes[] = []
       for await (const block of pack.blocks()) blocks.push(block)

@@ -2,7 +2,7 @@ import { alloc, copy, fromText, type Bytes } from '../../lib/base/bytes.ts'
 import { hash } from '../../lib/trust/hash.ts'
 
 /** Deterministic generator (sfc32), seeded per run so that any run can be replayed alone. */
-export class Dice {
+export class FuzzRandom {
   #a: number
   #b: number
   #c: number

@@ -2,7 +2,7 @@ import sodium from 'sodium-native'
 import { alloc, concat, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
 import { armOf } from '../../lib/crowd/bands.ts'
-import { placeOf } from '../../lib/crowd/draws.ts'
+import { drawPosition } from '../../lib/crowd/draws.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
 import { censusInterval } from '../../lib/crowd/sets/census.ts'
@@ -18,19 +18,19 @@ import {
 } from '../../lib/records/evidence/evidence.ts'
 import { sign, type KeyPair } from '../../lib/trust/keys.ts'
 import { idOfStatement, makeMembership, nodePair, person, testNowMs } from '../tools/people.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { attempt, demand, written, type Offered, type Outcome, type Target } from './outcome.ts'
-import { network, samples, scenes } from './scenes.ts'
+import { attempt, assertSanity, tryEncode, type FuzzInput, type Outcome, type Target } from './outcome.ts'
+import { network, samples, startStates } from './scenes.ts'
 
 /** Fuzzes the evidence pool with mutated reports, attestations, brakes and beacons. */
 export const evidence: Target = { name: 'evidence', weight: 10, sanity, run }
 
-const scene = scenes.find(({ name }) => name === 'trust 1 and its life')!
+const scene = startStates.find(({ name }) => name === 'trust 1 and its life')!
 const nowMs = testNowMs + HOUR
 const release = samples.find(({ name }) => name === 'release 2')!.statement
 const releaseId = idOfStatement(release)
-const rollout = rolloutsOf(scene.believed).get(toHex(releaseId))!
+const rollout = rolloutsOf(scene.trustState).get(toHex(releaseId))!
 
 /** Enrolled nodes: one treated, one control and one other. */
 const nodes: readonly number[] = [reporter('treated'), reporter('control'), 3_999]
@@ -38,7 +38,7 @@ const memberships = nodes.map((node, slot) => makeMembership({ network: network.
 
 function reporter(arm: 'treated' | 'control'): number {
   for (let node = 3_000; node < 3_900; node++) {
-    const u = placeOf(rollout.lottery.seed, nodePair(node).key)
+    const u = drawPosition(rollout.lottery.seed, nodePair(node).key)
     if (armOf(rollout.bands, 1, { u, who: 0, lag: 0 }) === arm) return node
   }
   throw new Error(`invalid fuzz setup: no node is drawn as ${arm}`)
@@ -113,7 +113,7 @@ const good = corpus.map((sample) => sealed(sample))
 
 /** A pool with the three members in it; each run has its own. */
 function poolNow(): Pool {
-  const pool = new Pool(scene.believed)
+  const pool = new Pool(scene.trustState)
   for (const sample of memberships) pool.offer(sample.wire, nowMs)
   return pool
 }
@@ -125,11 +125,11 @@ function sanity(): void {
     const { answer } = pool.offer(wire, nowMs)
     // Votes and verdicts are not required to be accepted here.
     const isCollected = tag !== 'vote' && tag !== 'verdict'
-    demand(!isCollected || answer === 'accepted', `good evidence ${tag} is ${answer}`)
+    assertSanity(!isCollected || answer === 'accepted', `good evidence ${tag} is ${answer}`)
   }
 }
 
-async function run(random: Dice, offered: Offered): Promise<Outcome> {
+async function run(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const at = random.below(corpus.length)
   const bytes = mutated(random, at)
   offered.what = corpus[at]!.draft.body.tag
@@ -170,7 +170,7 @@ function authorizedKeys(type: number): readonly Bytes[] {
   return pairs.map(({ key }) => key)
 }
 
-function mutated(random: Dice, at: number): Bytes {
+function mutated(random: FuzzRandom, at: number): Bytes {
   switch (random.below(6)) {
     case 0:
     case 1:
@@ -183,13 +183,13 @@ function mutated(random: Dice, at: number): Bytes {
 }
 
 /** Mutates fields or dates and re-signs, sometimes with the wrong key. */
-function resealed(random: Dice, sample: EvidenceSample): Bytes {
+function resealed(random: FuzzRandom, sample: EvidenceSample): Bytes {
   const signingPairs = [sample.pair, sample.pair, nodePair(1), person(9)]
   const signers = [sample.pair, sample.pair, nodePair(nodes[1]!), nodePair(77), person(1)]
   const times = [nowS, nowS, nowS + 299, nowS + 301, 0, nowS + 10 * 365 * 86_400, 2 ** 53 - 1]
   const pair = random.pick(signers)
   const signingPair = random.chance(1, 3) ? random.pick(signingPairs) : pair
   const other = mutateValue(sample.draft, random)
-  const bytes = written(() => sealed({ draft: other, pair }, signingPair, random.pick(times)))
+  const bytes = tryEncode(() => sealed({ draft: other, pair }, signingPair, random.pick(times)))
   return bytes ?? mutateBytes(sealed({ ...sample, pair }, signingPair), random)
 }

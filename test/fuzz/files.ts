@@ -13,9 +13,9 @@ import { checkPolicy } from '../../lib/rollout/plan/policy.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { attempt, demand, type Offered, type Outcome, type Target } from './outcome.ts'
+import { attempt, assertSanity, type FuzzInput, type Outcome, type Target } from './outcome.ts'
 
 /** `ota.json` of a release. */
 export const otaJsons: Target = { name: 'ota.json', weight: 5, sanity: sanityOfOta, run: runOta }
@@ -59,17 +59,17 @@ const otas: readonly unknown[] = [
 const textOf = (value: unknown): Bytes => fromText(JSON.stringify(value) ?? 'null')
 
 function sanityOfOta(): void {
-  for (const ota of otas) demand(decodeOtaJson(textOf(ota)).name !== '', 'a good ota.json')
+  for (const ota of otas) assertSanity(decodeOtaJson(textOf(ota)).name !== '', 'a good ota.json')
 }
 
-async function runOta(random: Dice, offered: Offered): Promise<Outcome> {
+async function runOta(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const bytes = mutatedJson(otas, random)
   offered.what = 'ota.json'
   offered.bytes = bytes
   return await attempt(() => decodeOtaJson(bytes), otaViolation)
 }
 
-function mutatedJson(list: readonly unknown[], random: Dice): Bytes {
+function mutatedJson(list: readonly unknown[], random: FuzzRandom): Bytes {
   const value = random.pick(list)
   if (random.chance(1, 3)) return mutateBytes(textOf(value), random)
   if (random.chance(1, 6)) return splice(textOf(value), textOf(random.pick(list)), random)
@@ -119,7 +119,7 @@ function sanityOfPolicies(): void {
   for (const bytes of policyBytes) checkPolicy(decodePolicy(bytes))
 }
 
-async function runPolicy(random: Dice, offered: Offered): Promise<Outcome> {
+async function runPolicy(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   if (random.chance(1, 3)) {
     const bytes = random.chance(1, 4)
       ? splice(random.pick(policyBytes), random.pick(policyBytes), random)
@@ -201,12 +201,12 @@ async function unpacked(blocks: readonly Bytes[], artifact: Artifact): Promise<M
 }
 
 async function sanityOfManifests(): Promise<void> {
-  demand(decodeManifest(manifest).entries.length === entries.length, 'a good manifest')
+  assertSanity(decodeManifest(manifest).entries.length === entries.length, 'a good manifest')
   const { blocks, artifact } = await coreOnce()
-  demand((await treeMismatch(await unpacked(blocks, artifact))) === null, 'a good tree core')
+  assertSanity((await treeMismatch(await unpacked(blocks, artifact))) === null, 'a good tree core')
 }
 
-async function runManifest(random: Dice, offered: Offered): Promise<Outcome> {
+async function runManifest(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   if (random.chance(1, 3)) return await runCore(random, offered)
   const bytes = random.chance(1, 4)
     ? splice(manifest, otherManifest, random)
@@ -220,7 +220,7 @@ async function runManifest(random: Dice, offered: Offered): Promise<Outcome> {
 }
 
 /** Mutates a block and sometimes the signed sizes. Unpacking must never yield a different tree. */
-async function runCore(random: Dice, offered: Offered): Promise<Outcome> {
+async function runCore(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const { blocks, artifact } = await coreOnce()
   const at = random.below(blocks.length)
   const block = mutateBytes(blocks[at]!, random)
@@ -231,7 +231,7 @@ async function runCore(random: Dice, offered: Offered): Promise<Outcome> {
   return await attempt(() => unpacked(others, signed), treeMismatch)
 }
 
-function mutateSizes(artifact: Artifact, random: Dice): Artifact {
+function mutateSizes(artifact: Artifact, random: FuzzRandom): Artifact {
   const { entries: count, bytes, tree } = artifact
   const sizes = mutateValue({ count, bytes, blocks: tree.blocks, stored: tree.bytes }, random)
   const changed = { ...tree, blocks: sizes.blocks, bytes: sizes.stored }

@@ -4,18 +4,18 @@ import { crc32 } from '../../lib/records/crc.ts'
 import type { JournalDraft } from '../../lib/records/journal-line.ts'
 import { decodeJournal, encodeJournalLine } from '../../lib/records/journal.ts'
 import { decodePointer, encodePointer, type Pointer } from '../../lib/records/pointer.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { bareNode } from '../tools/authority.ts'
 import type { MemoryDisk } from '../tools/memory-disk.ts'
 import { idOf, idOfStatement, testNowMs, wire } from '../tools/people.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { unlawful } from './oracle.ts'
-import { attempt, demand, refusedWith, type Offered, type Outcome, type Target } from './outcome.ts'
-import { network, samples, wholeLife } from './scenes.ts'
+import { findAdmissionViolation } from './oracle.ts'
+import { attempt, assertSanity, refusedWith, type FuzzInput, type Outcome, type Target } from './outcome.ts'
+import { network, samples, fullHistory } from './scenes.ts'
 
 /** Fuzzes start-up from a corrupted or tampered statement folder. */
 export const folders: Target = { name: 'authority folders', weight: 3, sanity, run }
@@ -35,26 +35,26 @@ let disk: MemoryDisk | null = null
 async function populatedDisk(): Promise<MemoryDisk> {
   if (disk !== null) return disk
   const node = await bareNode(network)
-  await node.take(...wholeLife)
+  await node.take(...fullHistory)
   const late = samples.find(({ name }) => name === 'trust 3')!.statement
   await node.take({ ...late, entries: late.entries.slice(0, 1) })
   disk = node.disk
   return disk
 }
 
-async function open(target: MemoryDisk): Promise<Believed> {
+async function open(target: MemoryDisk): Promise<TrustState> {
   const options = { folder, join: formatJoin(network.id), nowMs: () => testNowMs }
-  return (await Authority.open(target, () => {}, options)).believed
+  return (await Authority.open(target, () => {}, options)).trustState
 }
 
 async function sanity(): Promise<void> {
   const believed = await open((await populatedDisk()).fork())
-  demand(believed.trust?.body.version === 2, 'a good folder')
+  assertSanity(believed.trust?.body.version === 2, 'a good folder')
   // Of four, the first has lost a signer to trust 2.
-  demand(believed.releases.length === 3, 'a good folder holds its releases')
+  assertSanity(believed.releases.length === 3, 'a good folder holds its releases')
 }
 
-async function run(random: Dice, offered: Offered): Promise<Outcome> {
+async function run(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const copy = (await populatedDisk()).fork()
   for (let times = 1 + random.below(3); times > 0; times--) await damage(copy, random, offered)
   return await attempt(() => open(copy), checkLoadedState)
@@ -64,18 +64,18 @@ async function run(random: Dice, offered: Offered): Promise<Outcome> {
  * Checks the signatures of all loaded statements. Known resumes are exempt: a stored resume stays
  * in effect without being recounted (S65).
  */
-function checkLoadedState(believed: Believed): string | null {
-  const held = [...believed.held].filter(([hex, { any, standing }]) => {
-    const isKnownResume = any.tag === 'control' && any.known.body.action === 'resume' && knownIds.has(hex)
+function checkLoadedState(believed: TrustState): string | null {
+  const held = [...believed.held].filter(([hex, { parsed, status }]) => {
+    const isKnownResume = parsed.tag === 'control' && parsed.known.body.action === 'resume' && knownIds.has(hex)
     // Pending statements have no effect and are not advertised.
-    return !isKnownResume && standing.tag !== 'pending'
+    return !isKnownResume && status.tag !== 'pending'
   })
-  return unlawful(believeNothing(network.id), { ...believed, held: new Map(held) }, knownIds)
+  return findAdmissionViolation(emptyTrustState(network.id), { ...believed, held: new Map(held) }, knownIds)
 }
 
-const knownIds = new Set(wholeLife.map((statement) => toHex(idOfStatement(statement))))
+const knownIds = new Set(fullHistory.map((statement) => toHex(idOfStatement(statement))))
 
-async function damage(target: MemoryDisk, random: Dice, offered: Offered): Promise<void> {
+async function damage(target: MemoryDisk, random: FuzzRandom, offered: FuzzInput): Promise<void> {
   const files = target.files()
   const path = random.pick(files)
   const bytes = (await target.read(path)) ?? alloc(0)
@@ -95,7 +95,7 @@ async function damage(target: MemoryDisk, random: Dice, offered: Offered): Promi
       // Plant an under-signed statement in the trusted folder.
       const { statement } = random.pick(samples)
       const few = { ...statement, entries: statement.entries.slice(0, random.below(3)) }
-      const name = toName(idOfStatement(statement))
+      const name = toZ32(idOfStatement(statement))
       offered.bytes = wire(few)
       return await target.writeDurable(`${folder}/trusted/${name}`, offered.bytes)
     }
@@ -108,7 +108,7 @@ async function damage(target: MemoryDisk, random: Dice, offered: Offered): Promi
   }
 }
 
-const pair = { release: toName(idOf(1)), gen: '1-1' }
+const pair = { release: toZ32(idOf(1)), gen: '1-1' }
 const pointer: Pointer = {
   ...pair,
   v: 1,
@@ -137,9 +137,9 @@ const drafts: readonly JournalDraft[] = [
 const lines = drafts.map((draft, i) => encodeJournalLine(draft, i + 1, testNowMs))
 
 function sanityOfJournals(): void {
-  demand(decodePointer(encodePointer(pointer)).seq === 4, 'a good pointer')
+  assertSanity(decodePointer(encodePointer(pointer)).seq === 4, 'a good pointer')
   const { fault, lines: read } = decodeJournal(concat(lines))
-  demand(fault === null && read.length === lines.length, 'a good journal')
+  assertSanity(fault === null && read.length === lines.length, 'a good journal')
 }
 
 /** Encodes a line with a valid checksum, so that its content gets parsed. */
@@ -148,7 +148,7 @@ function withChecksum(value: unknown): Bytes {
   return fromText(`${crc32(fromText(json))} ${json}\n`)
 }
 
-async function runJournal(random: Dice, offered: Offered): Promise<Outcome> {
+async function runJournal(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   if (random.chance(1, 2)) {
     offered.what = 'a pointer'
     offered.bytes = random.chance(1, 2)
@@ -167,7 +167,7 @@ async function runJournal(random: Dice, offered: Offered): Promise<Outcome> {
   return { codes: [], taken: true, fault: isPast ? 'it reads past its end' : null }
 }
 
-function mutatedJournal(random: Dice): Bytes {
+function mutatedJournal(random: FuzzRandom): Bytes {
   switch (random.below(3)) {
     case 0:
       return mutateBytes(concat(lines), random)

@@ -1,11 +1,11 @@
 import { equal, type Bytes } from '../../lib/base/bytes.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
-import { decodeIndex, encodeIndex, type IndexItem } from '../../lib/artifact/patch/core-index.ts'
-import { routesOf } from '../../lib/artifact/route.ts'
+import { decodePatchIndex, encodePatchIndex, type PatchIndexItem } from '../../lib/artifact/patch/core-index.ts'
+import { rankRoutes } from '../../lib/artifact/route.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 import { mutateBytes, mutateValue } from './mutate.ts'
-import { attempt, demand, written, type Offered, type Outcome, type Target } from './outcome.ts'
+import { attempt, assertSanity, tryEncode, type FuzzInput, type Outcome, type Target } from './outcome.ts'
 
 /** Fuzzes the index in block 0 of a patch core. */
 export const indices: Target = {
@@ -28,7 +28,7 @@ const artifact: Artifact = {
   patch: null
 }
 
-const items: readonly IndexItem[] = [
+const items: readonly PatchIndexItem[] = [
   {
     kind: 'patch',
     from: digest(1),
@@ -47,24 +47,24 @@ const items: readonly IndexItem[] = [
 const blocksOfItems = 5
 
 function sanityOfIndices(): void {
-  const read = decodeIndex(encodeIndex(items), blocksOfItems)
-  demand(equal(encodeIndex(read), encodeIndex(items)), 'a good index')
+  const read = decodePatchIndex(encodePatchIndex(items), blocksOfItems)
+  assertSanity(equal(encodePatchIndex(read), encodePatchIndex(items)), 'a good index')
 }
 
-async function runIndex(random: Dice, offered: Offered): Promise<Outcome> {
-  const changed = random.chance(1, 2) ? written(() => encodeIndex(mutateItems(random))) : null
-  const bytes = changed ?? mutateBytes(encodeIndex(items), random)
+async function runIndex(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
+  const changed = random.chance(1, 2) ? tryEncode(() => encodePatchIndex(mutateItems(random))) : null
+  const bytes = changed ?? mutateBytes(encodePatchIndex(items), random)
   const blocks = random.chance(1, 4) ? random.below(2_000) : blocksOfItems
   offered.what = `an index of ${blocks} blocks`
   offered.bytes = bytes
   return await attempt(
-    () => decodeIndex(bytes, blocks),
+    () => decodePatchIndex(bytes, blocks),
     (read) => indexViolation(read, bytes, blocks)
   )
 }
 
 /** Mutates the items, reverting any that cannot be encoded. */
-function mutateItems(random: Dice): readonly IndexItem[] {
+function mutateItems(random: FuzzRandom): readonly PatchIndexItem[] {
   return mutateValue(items, random).map((item, i) => {
     if (!['patch', 'solid', 'base'].includes(item.kind)) return items[i % items.length]!
     const numbers = item.kind === 'solid' ? [] : [item.chunkBytes]
@@ -74,8 +74,8 @@ function mutateItems(random: Dice): readonly IndexItem[] {
   })
 }
 
-function indexViolation(read: readonly IndexItem[], bytes: Bytes, blocks: number): string | null {
-  if (!equal(encodeIndex(read), bytes)) return 'non-canonical encoding'
+function indexViolation(read: readonly PatchIndexItem[], bytes: Bytes, blocks: number): string | null {
+  if (!equal(encodePatchIndex(read), bytes)) return 'non-canonical encoding'
   for (const item of read) {
     if (item.kind === 'base') continue
     const { startBlock, bytes: size } = item.place
@@ -83,7 +83,7 @@ function indexViolation(read: readonly IndexItem[], bytes: Bytes, blocks: number
     if (startBlock < 1 || size < 1 || end > blocks) return 'a route that lies outside its core'
   }
   const local = [digest(1), digest(2), digest(3)]
-  const routes = routesOf({ artifact, items: read, local, others: [], lgwinMax: 24 })
+  const routes = rankRoutes({ artifact, items: read, local, others: [], lgwinMax: 24 })
   if (!routes.some(({ tag }) => tag === 'chunks')) return 'the chunk route is missing'
   const isFinite = routes.every(({ cost }) => Number.isFinite(cost) && cost >= 0)
   if (!isFinite) return 'invalid route cost'

@@ -12,26 +12,26 @@ import {
   type Membership
 } from '../../lib/records/authority/membership.ts'
 import { sign, type KeyPair } from '../../lib/trust/keys.ts'
-import { Slots, type Seated } from '../../lib/trust/slots.ts'
+import { SlotRegistry, type SlotClaimResult } from '../../lib/trust/slots.ts'
 import { keyOf, makeMembership, nodePair, person, testNowMs } from '../tools/people.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import {
   attempt,
-  demand,
+  assertSanity,
   refusedWith,
   taken,
-  written,
-  type Offered,
+  tryEncode,
+  type FuzzInput,
   type Outcome,
   type Target
 } from './outcome.ts'
-import { network, scenes } from './scenes.ts'
+import { network, startStates } from './scenes.ts'
 
 /** Fuzzes invites, certificates and slot assignment. */
 export const members: Target = { name: 'memberships', weight: 8, sanity, run }
 
-const scene = scenes.find(({ name }) => name === 'trust 1 and its life')!
+const scene = startStates.find(({ name }) => name === 'trust 1 and its life')!
 const enroller = person(4)
 /** Slot 3 of invite 2 is revoked in this state. */
 const invitePair = (invite: number): KeyPair => nodePair(1_000_000 + invite)
@@ -84,8 +84,8 @@ const seated: readonly Membership[] = [
   [8, 52]
 ].map(([slot, node]) => decodeMembership(membershipOf(1, slot!, node!)))
 
-function slotsNow(): Slots {
-  const slots = new Slots(scene.believed)
+function slotsNow(): SlotRegistry {
+  const slots = new SlotRegistry(scene.trustState)
   for (const record of seated) slots.addMembership(record, testNowMs)
   return slots
 }
@@ -93,13 +93,13 @@ function slotsNow(): Slots {
 async function sanity(): Promise<void> {
   for (const bytes of good) {
     const seat = slotsNow().addMembership(decodeMembership(bytes, network.id), testNowMs)
-    demand(seat.tag === 'added', `a good membership is ${seat.tag}`)
+    assertSanity(seat.tag === 'added', `a good membership is ${seat.tag}`)
   }
   const other = makeMembership({ network: network.id, slot: 1, node: 60 })
-  demand(slotsNow().addMembership(other, testNowMs).tag === 'added', 'another good membership')
+  assertSanity(slotsNow().addMembership(other, testNowMs).tag === 'added', 'another good membership')
 }
 
-async function run(random: Dice, offered: Offered): Promise<Outcome> {
+async function run(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   switch (random.below(8)) {
     case 0:
       return await readRecord(random, offered, { what: 'an invite', list: invites })
@@ -115,7 +115,7 @@ interface Records {
   readonly list: readonly Bytes[]
 }
 
-async function readRecord(random: Dice, offered: Offered, { what, list }: Records): Promise<Outcome> {
+async function readRecord(random: FuzzRandom, offered: FuzzInput, { what, list }: Records): Promise<Outcome> {
   const bytes = random.pick(list)
   const from = random.pick([...invites, ...certificates])
   const mutated = random.chance(1, 4) ? splice(bytes, from, random) : mutateBytes(bytes, random)
@@ -134,11 +134,11 @@ async function readRecord(random: Dice, offered: Offered, { what, list }: Record
   )
 }
 
-async function runMembership(random: Dice, offered: Offered): Promise<Outcome> {
+async function runMembership(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const bytes = membership(random)
   offered.what = 'a membership'
   offered.bytes = bytes
-  let seating: Seated | null = null
+  let seating: SlotClaimResult | null = null
   const outcome = await attempt(
     () => {
       const read = decodeMembership(bytes, network.id)
@@ -148,14 +148,14 @@ async function runMembership(random: Dice, offered: Offered): Promise<Outcome> {
     ({ read, seating: result }) => (result.tag === 'refused' ? null : membershipViolation(read, result))
   )
   // The compiler does not see the assignment in the callback.
-  const result = seating as Seated | null
+  const result = seating as SlotClaimResult | null
   if (result?.tag === 'refused') return refusedWith(result.code)
   if (result?.tag === 'clash') return { ...refusedWith('SLOT_CLASH'), fault: outcome.fault }
   return outcome.taken ? taken(outcome.fault) : outcome
 }
 
 /** Independently checks the signatures, enroller, slot and dates. */
-function membershipViolation({ invite, certificate }: Membership, result: Seated): string | null {
+function membershipViolation({ invite, certificate }: Membership, result: SlotClaimResult): string | null {
   const { node, slot, issuedMs } = certificate
   if (result.tag === 'known') {
     const held = seated.some((record) => equal(record.certificate.node, node))
@@ -173,7 +173,7 @@ function membershipViolation({ invite, certificate }: Membership, result: Seated
   return isRevoked ? 'seated in a revoked slot' : null
 }
 
-function membership(random: Dice): Bytes {
+function membership(random: FuzzRandom): Bytes {
   const bytes = random.pick(good)
   switch (random.below(6)) {
     case 0:
@@ -188,7 +188,7 @@ function membership(random: Dice): Bytes {
 }
 
 /** Mutates fields and re-signs both records, sometimes with the wrong keys. */
-function mutateAndResign(random: Dice): Bytes {
+function mutateAndResign(random: FuzzRandom): Bytes {
   const number = 1 + random.below(2)
   const spots = [3, 5, 7, 8, 19, 20, 65_535]
   const times = [0, testNowMs - 400 * DAY, testNowMs + 4 * MINUTE, testNowMs + DAY, 2 ** 53 - 1]
@@ -201,7 +201,7 @@ function mutateAndResign(random: Dice): Bytes {
   const changed = random.chance(1, 3) ? mutateValue(free, random) : free
   const enrollers = [enroller, enroller, enroller, person(5), invitePair(number)]
   const issuers = [invitePair(number), invitePair(number), invitePair(3), enroller]
-  const bytes = written(() =>
+  const bytes = tryEncode(() =>
     concat([
       signedBy(encodeInvite(changed), random.pick(enrollers)),
       signedBy(encodeCertificate(certificate), random.pick(issuers))

@@ -1,6 +1,6 @@
 /** Byte-level and structural mutators. */
 import { alloc, concat, copy, fromHex, type Bytes } from '../../lib/base/bytes.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 
 /** Boundary values and non-canonical encodings. */
 const boundaries: readonly Bytes[] = [
@@ -9,7 +9,7 @@ const boundaries: readonly Bytes[] = [
   'ffffffffffffffffff', '00000000', 'ffffffff', 'c3a9', '65cc81', 'e280ae', '0d0a', '1b5b324a'
 ].map((hex) => fromHex(hex)) // prettier-ignore
 
-type Op = (bytes: Bytes, random: Dice) => Bytes
+type Op = (bytes: Bytes, random: FuzzRandom) => Bytes
 
 const ops: readonly Op[] = [
   flip,
@@ -26,20 +26,20 @@ const ops: readonly Op[] = [
 ]
 
 /** Applies one to three random byte mutations. */
-export function mutateBytes(bytes: Bytes, random: Dice): Bytes {
+export function mutateBytes(bytes: Bytes, random: FuzzRandom): Bytes {
   let mutated = bytes
   for (let times = 1 + random.below(3); times > 0; times--) mutated = random.pick(ops)(mutated, random)
   return mutated
 }
 
 /** Joins a prefix of `a` to a suffix of `b`. */
-export function splice(a: Bytes, b: Bytes, random: Dice): Bytes {
+export function splice(a: Bytes, b: Bytes, random: FuzzRandom): Bytes {
   const from = random.below(a.byteLength + 1)
   const to = random.chance(1, 2) ? Math.min(from, b.byteLength) : random.below(b.byteLength + 1)
   return concat([a.subarray(0, from), b.subarray(to)])
 }
 
-function flip(bytes: Bytes, random: Dice): Bytes {
+function flip(bytes: Bytes, random: FuzzRandom): Bytes {
   if (bytes.byteLength === 0) return random.bytes(1)
   const flipped = copy(bytes)
   for (let bits = 1 + random.below(3); bits > 0; bits--) {
@@ -52,19 +52,19 @@ function put(bytes: Bytes, at: number, insert: Bytes, remove: number): Bytes {
   return concat([bytes.subarray(0, at), insert, bytes.subarray(at + remove)])
 }
 
-function cut(bytes: Bytes, random: Dice, at: number, size: number): Bytes {
+function cut(bytes: Bytes, random: FuzzRandom, at: number, size: number): Bytes {
   return put(bytes, at, alloc(random.below(2)), size)
 }
 
 /** Duplicates a random range. */
-function duplicate(bytes: Bytes, random: Dice): Bytes {
+function duplicate(bytes: Bytes, random: FuzzRandom): Bytes {
   const from = random.below(bytes.byteLength + 1)
   const piece = bytes.subarray(from, from + 1 + random.below(100))
   return put(bytes, random.below(bytes.byteLength + 1), piece, 0)
 }
 
 /** Swaps two ranges of equal size. */
-function swap(bytes: Bytes, random: Dice): Bytes {
+function swap(bytes: Bytes, random: FuzzRandom): Bytes {
   const size = 1 + random.below(40)
   if (bytes.byteLength < 2 * size) return flip(bytes, random)
   const swapped = copy(bytes)
@@ -90,7 +90,7 @@ interface Spot {
 }
 
 /** Mutates one or two nested values. With `loose`, their types may change too. */
-export function mutateValue<T>(value: T, random: Dice, loose = false): T {
+export function mutateValue<T>(value: T, random: FuzzRandom, loose = false): T {
   let mutated: unknown = value
   for (let times = 1 + random.below(2); times > 0; times--) {
     const spots: Spot[] = []
@@ -125,7 +125,7 @@ function replaceAt(value: unknown, path: Spot['path'], change: (old: unknown) =>
 
 const kinds: readonly unknown[] = [null, true, false, 7, -1, 'x', [], {}, [[]], { a: 1 }]
 
-function mutateField(old: unknown, random: Dice, loose: boolean): unknown {
+function mutateField(old: unknown, random: FuzzRandom, loose: boolean): unknown {
   if (loose && random.chance(1, 3)) return random.pick(kinds)
   if (typeof old === 'number') return random.chance(1, 4) ? old + 1 : random.pick(numbers)
   if (typeof old === 'boolean') return !old
@@ -136,7 +136,7 @@ function mutateField(old: unknown, random: Dice, loose: boolean): unknown {
   return old
 }
 
-function mutateByteField(old: Bytes, random: Dice): Bytes {
+function mutateByteField(old: Bytes, random: FuzzRandom): Bytes {
   switch (random.below(4)) {
     case 0:
       return alloc(old.byteLength)
@@ -150,7 +150,7 @@ function mutateByteField(old: Bytes, random: Dice): Bytes {
 }
 
 /** Entries dropped, doubled, out of order, or far too many. */
-function mutateList(old: readonly unknown[], random: Dice): readonly unknown[] {
+function mutateList(old: readonly unknown[], random: FuzzRandom): readonly unknown[] {
   const item = random.pick(old)
   switch (random.below(5)) {
     case 0:
@@ -166,7 +166,7 @@ function mutateList(old: readonly unknown[], random: Dice): readonly unknown[] {
   }
 }
 
-function mutateKeys(old: object, random: Dice): object {
+function mutateKeys(old: object, random: FuzzRandom): object {
   const entries = Object.entries(old)
   const at = random.below(entries.length)
   switch (random.below(3)) {

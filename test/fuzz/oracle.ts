@@ -5,8 +5,8 @@ import { ROLE, type RoleName } from '../../lib/records/authority/roles.ts'
 import { encodeCanonical } from '../../lib/records/authority/statement.ts'
 import type { Trust } from '../../lib/records/authority/trust.ts'
 import { isCritical } from '../../lib/records/codec/lists.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import type { AnyKnown, KnownTrust } from '../../lib/trust/belief/known.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import type { ParsedStatement, KnownTrust } from '../../lib/trust/belief/known.ts'
 import { checkProof } from '../../lib/trust/draw.ts'
 import { writtenTrusts } from './scenes.ts'
 
@@ -15,35 +15,35 @@ import { writtenTrusts } from './scenes.ts'
  * libsodium. Returns the first violation among the changes from `before` to `after`, or null.
  * `pinned` lists trust ids that need no predecessor.
  */
-export function unlawful(
-  before: Believed,
-  after: Believed,
+export function findAdmissionViolation(
+  before: TrustState,
+  after: TrustState,
   pinned: ReadonlySet<string> = new Set()
 ): string | null {
   for (const [hex, held] of after.held) {
     const previous = before.held.get(hex)
-    const isNew = previous?.standing.tag !== held.standing.tag || previous.any !== held.any
-    if (!isNew || held.standing.tag === 'refused') continue
-    const { known } = held.any
+    const isNew = previous?.status.tag !== held.status.tag || previous.parsed !== held.parsed
+    if (!isNew || held.status.tag === 'refused') continue
+    const { known } = held.parsed
     const violation =
-      checkEncoding(held.any) ??
-      (held.standing.tag === 'pending'
-        ? checkSigned(held.any)
-        : checkAuthorized(held.any, after, held.standing.tag))
+      checkEncoding(held.parsed) ??
+      (held.status.tag === 'pending'
+        ? checkSigned(held.parsed)
+        : checkAuthorized(held.parsed, after, held.status.tag))
     if (violation !== null) {
-      return `${held.standing.tag} ${held.any.tag} ${toHex(known.id).slice(0, 8)}: ${violation}`
+      return `${held.status.tag} ${held.parsed.tag} ${toHex(known.id).slice(0, 8)}: ${violation}`
     }
   }
   return checkChain(after, pinned)
 }
 
 /** A pending statement needs at least one valid signature (S99). */
-function checkSigned({ known }: AnyKnown): string | null {
+function checkSigned({ known }: ParsedStatement): string | null {
   return signersOf(known).length > 0 ? null : 'stored without a valid signature'
 }
 
 /** Checks that the id is the hash of the bytes and that the encoding is canonical. */
-function checkEncoding(any: AnyKnown): string | null {
+function checkEncoding(any: ParsedStatement): string | null {
   const { id, statement } = any.known
   const hash = alloc(32)
   sodium.crypto_generichash_batch(hash, [statement.canonical])
@@ -54,12 +54,12 @@ function checkEncoding(any: AnyKnown): string | null {
   return equal(again, statement.canonical) ? null : 'non-canonical encoding'
 }
 
-function bodyOf(any: Exclude<AnyKnown, { tag: 'other' }>): KnownBody {
+function bodyOf(any: Exclude<ParsedStatement, { tag: 'other' }>): KnownBody {
   // The tag and body come from the same decoded statement.
   return { tag: any.tag, [any.tag]: any.known.body } as unknown as KnownBody
 }
 
-function checkAuthorized(any: AnyKnown, { trust, trusts }: Believed, status: string): string | null {
+function checkAuthorized(any: ParsedStatement, { trust, trusts }: TrustState, status: string): string | null {
   if (any.tag === 'trust') return null // See `checkChain`.
   if (trust === null) return 'there is no trust'
   const now = rolesOf(trust)
@@ -82,7 +82,7 @@ function checkAuthorized(any: AnyKnown, { trust, trusts }: Believed, status: str
   return checkThreshold(now, 'release', any) ?? checkExtensions(any, status)
 }
 
-type Control = Extract<AnyKnown, { tag: 'control' }>
+type Control = Extract<ParsedStatement, { tag: 'control' }>
 
 function checkControl(any: Control, { now, named }: { now: Trust; named: Trust }): string | null {
   const { action, stage } = any.known.body
@@ -91,12 +91,12 @@ function checkControl(any: Control, { now, named }: { now: Trust; named: Trust }
   return checkThreshold(now, 'release', any)
 }
 
-function checkExtensions(any: AnyKnown, status: string): string | null {
+function checkExtensions(any: ParsedStatement, status: string): string | null {
   if (status !== 'admitted' || any.tag === 'other') return null
   return isCritical(any.known.body.ext) ? 'unsupported critical extension' : null
 }
 
-function checkDraw(any: Extract<AnyKnown, { tag: 'release' }>, named: Trust): string | null {
+function checkDraw(any: Extract<ParsedStatement, { tag: 'release' }>, named: Trust): string | null {
   const { drawers, drawNumber } = any.known.body
   const members = named.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
   for (const key of drawers) {
@@ -120,7 +120,7 @@ function rolesOf({ id, body }: KnownTrust): Trust {
 }
 
 /** Returns a violation if valid signatures do not meet the role's threshold. */
-function checkThreshold(trust: Trust, name: RoleName, { known }: AnyKnown): string | null {
+function checkThreshold(trust: Trust, name: RoleName, { known }: ParsedStatement): string | null {
   const role = trust.roles.find((candidate) => candidate.role === ROLE[name])
   if (role === undefined) return `there is no role ${name}`
   const keys = new Set(role.members.map(({ key }) => toHex(key)))
@@ -131,13 +131,13 @@ function checkThreshold(trust: Trust, name: RoleName, { known }: AnyKnown): stri
 // Cached because the same statements recur in every run.
 const signers = new WeakMap<object, readonly string[]>()
 
-function signersOf(known: AnyKnown['known']): readonly string[] {
+function signersOf(known: ParsedStatement['known']): readonly string[] {
   const found = signers.get(known) ?? verified(known)
   signers.set(known, found)
   return found
 }
 
-function verified({ statement }: AnyKnown['known']): readonly string[] {
+function verified({ statement }: ParsedStatement['known']): readonly string[] {
   const found = new Set<string>()
   for (const { alg, bytes } of statement.entries) {
     if (alg !== 1 || bytes.byteLength < 96) continue
@@ -151,7 +151,7 @@ function verified({ statement }: AnyKnown['known']): readonly string[] {
 
 /** Each trust must be the fully signed first trust, a pinned one or a valid successor. */
 function checkChain(
-  { network, checkpoint, trust, trusts }: Believed,
+  { network, checkpoint, trust, trusts }: TrustState,
   pinned: ReadonlySet<string>
 ): string | null {
   const sound: KnownTrust[] = []

@@ -2,7 +2,7 @@
 import type { Bytes } from '../../lib/base/bytes.ts'
 import type { Code } from '../../lib/base/codes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 
 /** The result of one run. */
 export interface Outcome {
@@ -17,7 +17,7 @@ export interface Outcome {
 }
 
 /** The current input, recorded for failure reports. */
-export interface Offered {
+export interface FuzzInput {
   bytes: Bytes
   what: string
 }
@@ -29,7 +29,7 @@ export interface Target {
   readonly weight: number
   /** Throws unless valid input is accepted; otherwise rejections would prove nothing. */
   readonly sanity: () => void | Promise<void>
-  readonly run: (random: Dice, offered: Offered) => Outcome | Promise<Outcome>
+  readonly run: (random: FuzzRandom, offered: FuzzInput) => Outcome | Promise<Outcome>
 }
 
 export const refusedWith = (code: Code): Outcome => ({ codes: [code], taken: false, fault: null })
@@ -52,7 +52,7 @@ export async function attempt<T>(
 }
 
 /** Returns the encoded bytes, or null if the encoder rejects the value. */
-export function written(write: () => Bytes): Bytes | null {
+export function tryEncode(write: () => Bytes): Bytes | null {
   try {
     return write()
   } catch (error) {
@@ -62,6 +62,6 @@ export function written(write: () => Bytes): Bytes | null {
 }
 
 /** Assertion for `sanity` checks. */
-export function demand(condition: boolean, label: string): void {
+export function assertSanity(condition: boolean, label: string): void {
   if (!condition) throw new Error(`fuzz sanity check failed: ${label}`)
 }

@@ -9,23 +9,23 @@ import {
   encodeInviteFile,
   encodeRequest
 } from '../../lib/records/people.ts'
-import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import { pathsInHome, type PublisherContext } from '../../lib/publish/desk.ts'
 import { readCard } from '../../lib/publish/papers/card.ts'
 import { fromLine, toLine } from '../../lib/publish/papers/line.ts'
-import { draftFrom, readAnswers, readRequest } from '../../lib/publish/papers/request.ts'
+import { draftFromStatement, readAnswers, readRequest } from '../../lib/publish/papers/request.ts'
 import { formatJoin, parseJoin } from '../../lib/trust/join.ts'
 import { sign } from '../../lib/trust/keys.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { entryOf, idOf, idOfStatement, makeAnchor, person, testNowMs } from '../tools/people.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 import { invites } from './members.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { attempt, demand, written, type Offered, type Outcome, type Target } from './outcome.ts'
-import { network, samples, scenes } from './scenes.ts'
+import { attempt, assertSanity, tryEncode, type FuzzInput, type Outcome, type Target } from './outcome.ts'
+import { network, samples, startStates } from './scenes.ts'
 
 /** Fuzzes the one-line files that signers exchange: requests, answers, cards and invites. */
-export const papers: Target = { name: 'papers', weight: 10, sanity: sanityOfFiles, run: runFiles }
+export const signerFiles: Target = { name: 'papers', weight: 10, sanity: sanityOfFiles, run: runFiles }
 
 /** Fuzzes join strings. */
 export const joins: Target = {
@@ -36,9 +36,9 @@ export const joins: Target = {
 }
 
 const release = samples.find(({ name }) => name === 'release 1')!.statement
-const draft = draftFrom(release)
-const trustDraft = draftFrom(samples.find(({ name }) => name === 'trust 2')!.statement)
-const trustState = scenes.find(({ name }) => name === 'trust 1 and its life')!.believed
+const draft = draftFromStatement(release)
+const trustDraft = draftFromStatement(samples.find(({ name }) => name === 'trust 2')!.statement)
+const trustState = startStates.find(({ name }) => name === 'trust 1 and its life')!.trustState
 const held = trustState.releases.find(({ id }) => equal(id, draft.id))!
 const fields = { label: 'p7', key: person(7).key, feed: idOf(9), draw: null }
 const drawn = { ...fields, draw: { root: makeAnchor(7).root, first: 0 } }
@@ -57,11 +57,11 @@ const all: readonly Bytes[] = [...requests, answer, ...cards, ...inviteFiles]
 const path = '/desk/paper'
 
 /** A publisher context whose disk contains one file. */
-async function contextWith(line: Bytes): Promise<Desk> {
+async function contextWith(line: Bytes): Promise<PublisherContext> {
   const disk = new MemoryDisk()
   await disk.writeDurable(path, line)
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
-  return { disk, clock, places: placesIn('/desk'), dice: { next: () => 0, fill: (bytes) => bytes } }
+  return { disk, clock, places: pathsInHome('/desk'), random: { next: () => 0, fill: (bytes) => bytes } }
 }
 
 interface Reader {
@@ -70,7 +70,7 @@ interface Reader {
   readonly read: (line: Bytes) => Promise<Outcome>
 }
 
-const same = (a: Bytes, line: Bytes): boolean => toName(a) === toText(line).replaceAll(/\s/g, '')
+const same = (a: Bytes, line: Bytes): boolean => toZ32(a) === toText(line).replaceAll(/\s/g, '')
 
 const readers: readonly Reader[] = [
   {
@@ -150,12 +150,12 @@ async function sanityOfFiles(): Promise<void> {
   for (const { good, read } of readers) {
     for (const bytes of good) {
       const { taken, fault } = await read(toLine(bytes))
-      demand(taken && fault === null, 'a valid file is rejected')
+      assertSanity(taken && fault === null, 'a valid file is rejected')
     }
   }
 }
 
-async function runFiles(random: Dice, offered: Offered): Promise<Outcome> {
+async function runFiles(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const reader = random.pick(readers)
   const bytes = random.pick(reader.good)
   offered.what = 'a signer file'
@@ -163,7 +163,7 @@ async function runFiles(random: Dice, offered: Offered): Promise<Outcome> {
   return await reader.read(offered.bytes)
 }
 
-function mutatedLine(bytes: Bytes, random: Dice): Bytes {
+function mutatedLine(bytes: Bytes, random: FuzzRandom): Bytes {
   switch (random.below(6)) {
     case 0:
       return mutateBytes(toLine(bytes), random)
@@ -179,12 +179,12 @@ function mutatedLine(bytes: Bytes, random: Dice): Bytes {
 }
 
 /** Mutates a card and signs it with its own key, another key or the old signature. */
-function otherCard(random: Dice): Bytes {
+function otherCard(random: FuzzRandom): Bytes {
   const card = mutateValue(random.chance(1, 2) ? fields : drawn, random)
   const old = random.pick(cards).slice(-64)
   const signers = [person(7), person(8), null]
   const signer = random.pick(signers)
-  const bytes = written(() => encodeCard(card, (c) => (signer === null ? old : sign(c, signer))))
+  const bytes = tryEncode(() => encodeCard(card, (c) => (signer === null ? old : sign(c, signer))))
   return bytes ?? mutateBytes(random.pick(cards), random)
 }
 
@@ -196,11 +196,11 @@ const joinTexts = [
 
 function sanityOfJoins(): void {
   for (const text of joinTexts) {
-    demand(formatJoin(parseJoin(text).network, parseJoin(text).checkpoint) === text, 'a good join')
+    assertSanity(formatJoin(parseJoin(text).network, parseJoin(text).checkpoint) === text, 'a good join')
   }
 }
 
-async function runJoin(random: Dice, offered: Offered): Promise<Outcome> {
+async function runJoin(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const text = random.pick(joinTexts)
   const mutated = random.chance(1, 4)
     ? splice(fromText(text), fromText(random.pick(joinTexts)), random)

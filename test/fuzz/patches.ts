@@ -10,14 +10,14 @@ import { makePatch } from '../../lib/artifact/patch/make.ts'
 import { scanTree } from '../../lib/artifact/scan.ts'
 import { unpackPatch } from '../../lib/artifact/unpack-patch.ts'
 import { unpackTree } from '../../lib/artifact/unpack.ts'
-import { decodePrefix, encodePatch } from '../../lib/artifact/patch/file.ts'
+import { decodePatchHeader, encodePatch } from '../../lib/artifact/patch/file.ts'
 import { packStream, unpackStream } from '../../lib/artifact/patch/stream-coder.ts'
-import type { Desc, PackedStream } from '../../lib/artifact/patch/desc.ts'
+import type { StreamDescriptor, PackedStream } from '../../lib/artifact/patch/desc.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
-import { Dice } from './dice.ts'
+import { FuzzRandom } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { attempt, demand, type Offered, type Outcome, type Target } from './outcome.ts'
+import { attempt, assertSanity, type FuzzInput, type Outcome, type Target } from './outcome.ts'
 
 /** Fuzzes patch bytes and their uncompressed streams. */
 export const patches: Target = { name: 'patches', weight: 8, sanity, run: runPatch }
@@ -66,7 +66,7 @@ async function getFixture(): Promise<Fixture> {
 
 async function makeFixture(): Promise<Fixture> {
   const disk = new MemoryDisk()
-  const random = new Dice('trees', 0)
+  const random = new FuzzRandom('trees', 0)
   const code = letters(random, 6_000)
   const old = await writeTree(disk, '/v/old', [
     ['aa/one', letters(random, 700)],
@@ -100,7 +100,7 @@ async function makeFixture(): Promise<Fixture> {
   return { disk, trees: [old, now], samples }
 }
 
-function letters(random: Dice, size: number): Bytes {
+function letters(random: FuzzRandom, size: number): Bytes {
   return random.bytes(size).map((byte) => 97 + (byte % 7))
 }
 
@@ -129,8 +129,8 @@ async function writeTree(disk: MemoryDisk, folder: string, spec: Spec): Promise<
 
 /** Decompresses a patch's streams in order. */
 async function streamsOf(patch: Bytes): Promise<readonly Stream[]> {
-  const { size, delta, windows } = decodePrefix(patch)
-  const descs: readonly Desc[] = [
+  const { size, delta, windows } = decodePatchHeader(patch)
+  const descs: readonly StreamDescriptor[] = [
     delta,
     ...windows.flatMap((one) => [one.control, one.zeros, one.differences, one.extra])
   ]
@@ -148,13 +148,13 @@ async function sanity(): Promise<void> {
   for (const { from, to, patch, streams } of samples) {
     const work = disk.fork()
     await applied(work, patch, from, to.artifact)
-    demand((await treeMismatch(work, to)) === null, 'a good patch')
-    demand(equal(reassemble(patch, streams), patch), 'streams make the patch they came from')
+    assertSanity((await treeMismatch(work, to)) === null, 'a good patch')
+    assertSanity(equal(reassemble(patch, streams), patch), 'streams make the patch they came from')
   }
   for (const tree of trees) {
     const work = disk.fork()
     await unpacked(work, tree.blocks, tree.artifact)
-    demand((await treeMismatch(work, tree)) === null, 'a good tree core')
+    assertSanity((await treeMismatch(work, tree)) === null, 'a good tree core')
   }
 }
 
@@ -164,7 +164,7 @@ async function packed(bytes: Bytes): Promise<Stream> {
 
 /** Re-encodes the patch with the given streams. */
 function reassemble(patch: Bytes, streams: readonly Stream[]): Bytes {
-  const prefix = decodePrefix(patch)
+  const prefix = decodePatchHeader(patch)
   const [delta, ...rest] = streams.map((one) => one.packed)
   const windows = prefix.windows.map(({ source, targetSize }, i) => {
     const four = rest.slice(4 * i, 4 * i + 4)
@@ -177,7 +177,7 @@ function reassemble(patch: Bytes, streams: readonly Stream[]): Bytes {
 
 type FourStreams = readonly [PackedStream, PackedStream, PackedStream, PackedStream]
 
-async function runPatch(random: Dice, offered: Offered): Promise<Outcome> {
+async function runPatch(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const { disk, samples } = await getFixture()
   const { from, to, patch, streams } = random.pick(samples)
   offered.what = 'a patch'
@@ -196,7 +196,7 @@ interface Parts {
   readonly other: Bytes
 }
 
-async function mutatedPatch({ patch, streams, other }: Parts, random: Dice): Promise<Bytes> {
+async function mutatedPatch({ patch, streams, other }: Parts, random: FuzzRandom): Promise<Bytes> {
   if (random.chance(1, 3)) return mutateBytes(patch, random)
   if (random.chance(1, 10)) return splice(patch, other, random)
   const at = random.chance(1, 3) ? 0 : random.below(streams.length)
@@ -216,7 +216,7 @@ const hostile = [
 ]
 
 /** Mutates bytes or, in a tree delta, inserts an unsafe path. */
-function mutateStream(stream: Bytes, random: Dice): Bytes {
+function mutateStream(stream: Bytes, random: FuzzRandom): Bytes {
   const at = find(stream, fromText('aa/'))
   if (at === -1 || random.chance(1, 2)) return mutateBytes(stream, random)
   const name = fromText(random.pick(hostile))
@@ -232,7 +232,7 @@ function find(bytes: Bytes, part: Bytes): number {
   return -1
 }
 
-async function runCore(random: Dice, offered: Offered): Promise<Outcome> {
+async function runCore(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const { disk, trees } = await getFixture()
   const tree = random.pick(trees)
   const at = random.below(tree.blocks.length)
@@ -252,7 +252,7 @@ async function runCore(random: Dice, offered: Offered): Promise<Outcome> {
   return checkCleanup(work, outcome)
 }
 
-async function runLocal(random: Dice, offered: Offered): Promise<Outcome> {
+async function runLocal(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
   const { disk, samples } = await getFixture()
   const { from, to, patch } = samples[random.below(2)]!
   const work = disk.fork()

@@ -3,20 +3,20 @@ import { alloc, toHex, fromText } from '../../lib/base/bytes.ts'
 import { EXIT, type Code } from '../../lib/base/codes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { Hasher } from '../../lib/trust/hash.ts'
-import { Dice } from './dice.ts'
-import type { Offered, Outcome, Target } from './outcome.ts'
+import { FuzzRandom } from './dice.ts'
+import type { FuzzInput, Outcome, Target } from './outcome.ts'
 import { evidence } from './evidence.ts'
 import { manifests, otaJsons, policies } from './files.ts'
 import { folders, journals } from './folders.ts'
 import { members } from './members.ts'
 import { indices } from './indices.ts'
-import { joins, papers } from './papers.ts'
+import { joins, signerFiles } from './papers.ts'
 import { cores, locals, patches } from './patches.ts'
 import { statements } from './statements.ts'
 
 export const targets: readonly Target[] = [
   statements,
-  papers,
+  signerFiles,
   joins,
   members,
   evidence,
@@ -74,10 +74,10 @@ export async function fuzz(options: Options): Promise<Report> {
   for (const target of of) await target.sanity()
   const tally = new Tally()
   for (let run = from; run < from + runs; run++) {
-    const random = new Dice(seed, run)
+    const random = new FuzzRandom(seed, run)
     const target = choose(of, random)
     const started = process.cpuUsage()
-    const offered: Offered = { bytes: alloc(0), what: '' }
+    const offered: FuzzInput = { bytes: alloc(0), what: '' }
     let outcome: Outcome
     try {
       outcome = await target.run(random, offered)
@@ -132,7 +132,7 @@ function count<K>(counts: Map<K, number>, key: K): void {
   counts.set(key, (counts.get(key) ?? 0) + 1)
 }
 
-function choose(of: readonly Target[], random: Dice): Target {
+function choose(of: readonly Target[], random: FuzzRandom): Target {
   const sum = of.reduce((total, { weight }) => total + weight, 0)
   let at = random.below(sum)
   for (const target of of) {

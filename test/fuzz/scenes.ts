@@ -9,8 +9,8 @@ import {
   type Statement
 } from '../../lib/records/authority/statement.ts'
 import type { Trust } from '../../lib/records/authority/trust.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   drawEntry,
@@ -40,9 +40,9 @@ export interface Sample {
 }
 
 /** A trust state to submit mutated statements to. */
-export interface Scene {
+export interface StartState {
   readonly name: string
-  readonly believed: Believed
+  readonly trustState: TrustState
   readonly nowMs: number
 }
 
@@ -223,16 +223,16 @@ function point(version: number, trustId: Bytes): { version: number; id: Bytes } 
 }
 
 /** Starting states, from empty to forked. */
-export const scenes: readonly Scene[] = specs.map((spec) => {
+export const startStates: readonly StartState[] = specs.map((spec) => {
   const nowMs = spec.nowMs ?? testNowMs
-  let believed = believeNothing(id, spec.checkpoint ?? null)
+  let believed = emptyTrustState(id, spec.checkpoint ?? null)
   for (const statement of spec.statements) {
     const verdict = admit(believed, statement, nowMs)
-    if ('believed' in verdict && verdict.believed !== null) believed = verdict.believed
+    if ('trustState' in verdict && verdict.trustState !== null) believed = verdict.trustState
   }
   const version = believed.trust?.body.version ?? 0
   if (version !== spec.version) throw new Error(`scene "${spec.name}" ends at trust ${version}`)
-  return { name: spec.name, believed, nowMs }
+  return { name: spec.name, trustState: believed, nowMs }
 })
 
 /** The original trust bodies by hex id, independent of the decoder. */
@@ -243,7 +243,7 @@ export const writtenTrusts: ReadonlyMap<string, Trust> = new Map(
 )
 
 /** A sequence that a new node admits in full. */
-export const wholeLife: readonly Statement[] = whole([
+export const fullHistory: readonly Statement[] = whole([
   first, one, two, draws, ...acts, second, under, others.abort
 ]) // prettier-ignore
 

@@ -8,24 +8,24 @@ import {
   type Statement
 } from '../../lib/records/authority/statement.ts'
 import { Writer } from '../../lib/records/codec/writer.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
-import { admit, type Verdict } from '../../lib/trust/intake/admit.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
+import { admit, type AdmissionVerdict } from '../../lib/trust/intake/admit.ts'
 import { laxTrust } from '../records/lax.ts'
 import { otherSignature, plusOrder } from '../tools/malleable.ts'
 import { foundNetwork, testNowMs, wire } from '../tools/people.ts'
-import type { Dice } from './dice.ts'
+import type { FuzzRandom } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { unlawful } from './oracle.ts'
-import { demand, type Offered, type Outcome, type Target } from './outcome.ts'
+import { findAdmissionViolation } from './oracle.ts'
+import { assertSanity, type FuzzInput, type Outcome, type Target } from './outcome.ts'
 import {
   network,
   samples,
-  scenes,
+  startStates,
   signBytes,
-  wholeLife,
+  fullHistory,
   type Sample,
-  type Scene
+  type StartState
 } from './scenes.ts'
 
 /** Fuzzes statement decoding and admission. */
@@ -34,42 +34,42 @@ export const statements: Target = { name: 'statements', weight: 60, sanity, run 
 const otherNetwork = foundNetwork({ name: 'elsewhere' })
 
 function sanity(): void {
-  let believed = believeNothing(network.id)
-  for (const statement of wholeLife) {
+  let believed = emptyTrustState(network.id)
+  for (const statement of fullHistory) {
     const verdict = admit(believed, statement, testNowMs)
-    demand(verdict.tag === 'admitted', `a good statement is ${verdict.tag}`)
-    if (verdict.tag === 'admitted') believed = verdict.believed
+    assertSanity(verdict.tag === 'admitted', `a good statement is ${verdict.tag}`)
+    if (verdict.tag === 'admitted') believed = verdict.trustState
   }
-  demand(unlawful(believeNothing(network.id), believed) === null, 'the oracle rejects valid input')
+  assertSanity(findAdmissionViolation(emptyTrustState(network.id), believed) === null, 'the oracle rejects valid input')
 }
 
-function run(random: Dice, offered: Offered): Outcome {
-  const scene = random.pick(scenes)
+function run(random: FuzzRandom, offered: FuzzInput): Outcome {
+  const scene = random.pick(startStates)
   const codes = new Set<Code>()
   const alarms = new Set<Code>()
-  let { believed } = scene
+  let { trustState } = scene
   // Sometimes submit several, to exercise signature merging and trust succession.
   for (let left = random.chance(1, 5) ? 3 : 1; left > 0; left--) {
     const sample = random.pick(samples)
     const bytes = random.pick(mutators)(sample, random, codes)
     offered.bytes = bytes
     offered.what = `${sample.name} on "${scene.name}"`
-    const before = believed
+    const before = trustState
     const verdict = offer(before, bytes, scene)
     if (typeof verdict === 'string') codes.add(verdict)
     else {
       if ('code' in verdict) codes.add(verdict.code)
       if (verdict.tag === 'admitted' && verdict.alarm !== null) alarms.add(verdict.alarm)
-      believed = stateAfter(before, verdict)
-      const fault = unlawful(before, believed)
+      trustState = stateAfter(before, verdict)
+      const fault = findAdmissionViolation(before, trustState)
       if (fault !== null) return { codes: [...codes], taken: true, fault }
     }
   }
-  const isTaken = believed.held.size > scene.believed.held.size && codes.size === 0
+  const isTaken = trustState.held.size > scene.trustState.held.size && codes.size === 0
   return { codes: [...codes], alarms: [...alarms], taken: isTaken, fault: null }
 }
 
-function offer(believed: Believed, bytes: Bytes, { nowMs }: Scene): Verdict | Code {
+function offer(believed: TrustState, bytes: Bytes, { nowMs }: StartState): AdmissionVerdict | Code {
   try {
     return admit(believed, decodeStatement(bytes), nowMs)
   } catch (error) {
@@ -78,12 +78,12 @@ function offer(believed: Believed, bytes: Bytes, { nowMs }: Scene): Verdict | Co
   }
 }
 
-function stateAfter(before: Believed, verdict: Verdict): Believed {
+function stateAfter(before: TrustState, verdict: AdmissionVerdict): TrustState {
   if (verdict.tag === 'refused' || verdict.tag === 'known') return before
-  return verdict.believed ?? before
+  return verdict.trustState ?? before
 }
 
-type Mutator = (sample: Sample, random: Dice, codes: Set<Code>) => Bytes
+type Mutator = (sample: Sample, random: FuzzRandom, codes: Set<Code>) => Bytes
 
 const unchanged: Mutator = ({ statement }) => wire(statement)
 
@@ -103,7 +103,7 @@ const mutators: readonly Mutator[] = [
 ]
 
 /** Mutates only the signatures. */
-function mutateEntries({ statement, signers }: Sample, random: Dice): Bytes {
+function mutateEntries({ statement, signers }: Sample, random: FuzzRandom): Bytes {
   const { entries, canonical } = statement
   const at = random.below(entries.length)
   const chosen = entries[at] ?? signBytes(canonical, 1)
@@ -138,24 +138,24 @@ function mutateEntries({ statement, signers }: Sample, random: Dice): Bytes {
 }
 
 /** Mutates the body bytes and re-signs them in a valid envelope. */
-function mutateBody({ statement, signers }: Sample, random: Dice): Bytes {
+function mutateBody({ statement, signers }: Sample, random: FuzzRandom): Bytes {
   const other = random.pick(samples).statement.body
   const body = random.chance(1, 4)
     ? splice(statement.body, other, random)
     : mutateBytes(statement.body, random)
-  return signedBy(statement, { ...statement, body }, { signers, dice: random })
+  return signedBy(statement, { ...statement, body }, { signers, random })
 }
 
 /** Mutates a field, falling back to an unchecked encoder if needed. */
 function mutateField(
   { statement, signers, body }: Sample,
-  random: Dice,
+  random: FuzzRandom,
   codes: Set<Code>
 ): Bytes {
   if (body === null) return mutateBody({ name: '', statement, signers, body }, random)
   const mutated = mutateValue(body, random)
   const written = writeBody(mutated, codes)
-  return signedBy(statement, { ...statement, body: written ?? statement.body }, { signers, dice: random })
+  return signedBy(statement, { ...statement, body: written ?? statement.body }, { signers, random })
 }
 
 function writeBody(body: KnownBody, codes: Set<Code>): Bytes | null {
@@ -174,19 +174,19 @@ function writeBody(body: KnownBody, codes: Set<Code>): Bytes | null {
 }
 
 /** Changes the type or network around the same body. */
-function mutateEnvelope({ statement, signers }: Sample, random: Dice): Bytes {
+function mutateEnvelope({ statement, signers }: Sample, random: FuzzRandom): Bytes {
   const type = random.chance(1, 2) ? random.pick([1, 2, 3, 4, 5, 6, 60, 128, 200]) : statement.type
   const nets = [network.id, otherNetwork.id, new Uint8Array(32), statement.network]
-  return signedBy(statement, { ...statement, type, network: random.pick(nets) }, { signers, dice: random })
+  return signedBy(statement, { ...statement, type, network: random.pick(nets) }, { signers, random })
 }
 
 interface SigningOptions {
   readonly signers: readonly number[]
-  readonly dice: Dice
+  readonly random: FuzzRandom
 }
 
 /** Signs with a quorum, too few keys, unknown keys or a mix, or keeps the old signatures. */
-function signedBy(old: Statement, parts: Statement, { signers, dice: random }: SigningOptions): Bytes {
+function signedBy(old: Statement, parts: Statement, { signers, random }: SigningOptions): Bytes {
   const head = canonicalOf(parts.network, parts.type, parts.body)
   const by = (keys: readonly number[]): readonly Entry[] =>
     keys.map((n) => signBytes(head, n === 0 ? 1 : n))

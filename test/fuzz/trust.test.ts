@@ -1,10 +1,10 @@
 import test from 'brittle'
 import { EXIT } from '../../lib/base/codes.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
 import { fuzz, targets } from './run.ts'
-import { unlawful } from './oracle.ts'
-import { network, samples, scenes } from './scenes.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { findAdmissionViolation } from './oracle.ts'
+import { network, samples, startStates } from './scenes.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 
 /** A short run. `npm run test:trust -- --seed X` does 100,000. */
 const runs = 3_000
@@ -33,24 +33,24 @@ test('runs are determined by their seed', async (t) => {
 })
 
 test('the oracle detects a missing signature', (t) => {
-  const { believed } = scenes.find(({ name }) => name === 'trust 1 and its life')!
-  const nothing = believeNothing(network.id)
-  t.is(unlawful(nothing, believed), null, 'a valid history passes')
-  for (const { tag } of [...believed.held.values()].map(({ any }) => any)) {
-    const short = withFewer(believed, tag)
-    t.ok(unlawful(nothing, short), `a ${tag} with one signature too few`)
+  const { trustState } = startStates.find(({ name }) => name === 'trust 1 and its life')!
+  const nothing = emptyTrustState(network.id)
+  t.is(findAdmissionViolation(nothing, trustState), null, 'a valid history passes')
+  for (const { tag } of [...trustState.held.values()].map(({ parsed }) => parsed)) {
+    const short = withFewer(trustState, tag)
+    t.ok(findAdmissionViolation(nothing, short), `a ${tag} with one signature too few`)
   }
   t.is(samples.length, 22)
 })
 
 /** Removes a signature from one statement of the given kind. */
-function withFewer(believed: Believed, tag: string): Believed {
-  const [hex, held] = [...believed.held].find(([, { any }]) => any.tag === tag)!
-  const { statement } = held.any.known
+function withFewer(believed: TrustState, tag: string): TrustState {
+  const [hex, held] = [...believed.held].find(([, { parsed }]) => parsed.tag === tag)!
+  const { statement } = held.parsed.known
   const entries = statement.entries.slice(1)
-  const known = { ...held.any.known, statement: { ...statement, entries } }
-  const any = { ...held.any, known } as typeof held.any
-  const items = new Map([...believed.held, [hex, { ...held, any }]])
+  const known = { ...held.parsed.known, statement: { ...statement, entries } }
+  const any = { ...held.parsed, known } as typeof held.parsed
+  const items = new Map([...believed.held, [hex, { ...held, parsed: any }]])
   const trusts = tag === 'trust' ? [known as never] : believed.trusts
   return { ...believed, held: items, trusts, trust: trusts.at(-1) ?? null }
 }

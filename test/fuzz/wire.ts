@@ -7,7 +7,7 @@ import { FRAME } from '../../lib/records/frames/index.ts'
 import { samples } from '../gossip/samples.ts'
 import { dialAsRogue, greeted, handlerFaults, rejects, type Rogue } from '../net/rogue.ts'
 import { item, makeNetwork, makeNode, until } from '../net/world.ts'
-import { Dice } from './dice.ts'
+import { FuzzRandom } from './dice.ts'
 import { mutateBytes, splice } from './mutate.ts'
 
 /** Messages per connection. A node normally disconnects much earlier. */
@@ -123,13 +123,13 @@ function sendMalformed(
   { seed, from, count }: { seed: string; from: number; count: number }
 ): void {
   for (let number = from; number < from + count && !rogue.gone; number++) {
-    const random = new Dice(seed, number)
+    const random = new FuzzRandom(seed, number)
     rogue.channel.send(random.pick(numbers), malformed(random))
   }
 }
 
 /** Random bytes, two spliced frames or one mutated frame. */
-function malformed(random: Dice): Bytes {
+function malformed(random: FuzzRandom): Bytes {
   const { bytes } = random.pick(samples)
   switch (random.below(4)) {
     case 0:

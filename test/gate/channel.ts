@@ -1,9 +1,9 @@
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { releasesOf } from '../../lib/rollout/decide/facts.ts'
-import { statusOf } from '../../lib/rollout/decide/queue.ts'
-import { World } from '../rollout/world.ts'
+import { channelReleases } from '../../lib/rollout/decide/facts.ts'
+import { rolloutStatus } from '../../lib/rollout/decide/queue.ts'
+import { TestFleet } from '../rollout/world.ts'
 
 export interface ChannelStep {
   /** A signer action or fleet event. */
@@ -16,7 +16,7 @@ export interface ChannelStep {
   readonly is: Readonly<Record<string, string>>
 }
 
-export interface ChannelStory {
+export interface ChannelScenario {
   readonly story: string
   /** Releases that crash on every node. */
   readonly crash?: readonly string[]
@@ -42,18 +42,18 @@ const { policy } = readPolicyFile(
 )
 
 /** Runs a scenario of successive releases on one channel against a simulated fleet. */
-export class Channel {
-  readonly #world: World
+export class ChannelRunner {
+  readonly #world: TestFleet
   readonly #names = new Map<string, Bytes>()
   readonly #crashes: Set<string>
 
-  constructor({ crash = [] }: ChannelStory) {
+  constructor({ crash = [] }: ChannelScenario) {
     this.#crashes = new Set(crash)
     const behaves = (_: unknown, release: string) => {
       const [name = ''] = [...this.#names].find(([, id]) => toHex(id) === release) ?? []
       return this.#crashes.has(name) ? 'crash' : 'good'
     }
-    this.#world = new World({ nodes, latencyMs: 5_000, behaves })
+    this.#world = new TestFleet({ nodes, latencyMs: 5_000, behaves })
     this.#world.installed(this.#world.release(1, policy))
     this.#world.run(MINUTE)
   }
@@ -75,9 +75,9 @@ export class Channel {
     const node = this.#world.nodes[0]!
     const input = this.#world.inputOf(node)
     const hex = toHex(this.#idOf(name))
-    const facts = releasesOf(input.believed, 'stable').find((release) => release.hex === hex)
+    const facts = channelReleases(input.trustState, 'stable').find((release) => release.hex === hex)
     if (facts === undefined) return 'unknown'
-    const status = statusOf(input, facts)
+    const status = rolloutStatus(input, facts)
     if (status === 'ended') return status
     return input.memory.runs[hex]?.phase ?? (status === 'new' ? 'queued' : status)
   }

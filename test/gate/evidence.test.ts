@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
 import { armOf, stageOf } from '../../lib/crowd/bands.ts'
-import { placeOf, reporterRank } from '../../lib/crowd/draws.ts'
+import { drawPosition, reporterRank } from '../../lib/crowd/draws.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { Rollout } from '../../lib/crowd/rollouts.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
@@ -11,22 +11,22 @@ import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelop
 import type { EvidenceBody } from '../../lib/records/evidence/evidence.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { liarBudget } from '../../lib/rollout/gate/evidence.ts'
-import { judge, thresholds } from '../../lib/rollout/gate/judge.ts'
+import { evaluateGate, thresholds } from '../../lib/rollout/gate/judge.ts'
 import { toE } from '../../lib/crowd/kernel.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
-import { simEpochMs, foundNetwork } from '../../lib/sim/network.ts'
-import { keyOf } from '../../lib/sim/fleet.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
+import { simEpochMs, createSimNetwork } from '../../lib/sim/network.ts'
+import { simNodeKey } from '../../lib/sim/fleet.ts'
 
 const nodes = 8_000
 
 function setup(policy: Policy) {
-  const network = foundNetwork(new SimDice(3), policy)
+  const network = createSimNetwork(new SeededRandom(3), policy)
   const seat = { issuedMs: network.seatedMs, operator: 'one', lag: 0 } as const
-  const pool = new Pool(network.believed, { verify: () => true, seatOf: () => seat })
+  const pool = new Pool(network.trustState, { verify: () => true, seatOf: () => seat })
   const hex = toHex(network.release)
   const rollout = pool.rollout(hex)!
   const salt = alloc(32).fill(7)
-  const keys = Array.from({ length: nodes }, (_, i) => keyOf(salt, i))
+  const keys = Array.from({ length: nodes }, (_, i) => simNodeKey(salt, i))
   const say = (key: Bytes, { stage, seq, fails = false, stratum = 0 }: ReportOptions) => {
     const arm = armOn(rollout, stage, key)!
     const enrol = { arm, stratum, dataMask: 0 }
@@ -58,7 +58,7 @@ interface ReportOptions {
 }
 
 function armOn(rollout: Rollout, stage: number, key: Bytes) {
-  const u = placeOf(rollout.lottery.seed, key)
+  const u = drawPosition(rollout.lottery.seed, key)
   return armOf(rollout.bands, stage, { u, who: 0, lag: 0 })
 }
 
@@ -67,10 +67,10 @@ test('failures after the bake halt the rollout without new control reports', (t)
   const treated = drawn(1, 'treated')
   const controls = drawn(1, 'control')
   for (const key of [...treated, ...controls]) say(key, { stage: 1, seq: 4 })
-  const before = judge(pool.fold(hex), rollout)
+  const before = evaluateGate(pool.fold(hex), rollout)
   t.ok(before.haltLg < thresholds(rollout).hold, 'healthy for four hours')
   for (const key of treated.slice(0, 12)) say(key, { stage: 1, seq: 5, fails: true })
-  const after = judge(pool.fold(hex), rollout)
+  const after = evaluateGate(pool.fold(hex), rollout)
   t.ok(after.haltLg >= thresholds(rollout).halt, `E ${toE(after.crashLg)} before a day has passed`)
 })
 
@@ -84,7 +84,7 @@ test('a control counts only up to its last report once its own stage opens', (t)
   const second = drawn(2, 'treated')
   for (const key of second) say(key, { stage: 2, seq: 0 })
   const gone = drawn(1, 'control').filter((key) => {
-    const u = placeOf(rollout.lottery.seed, key)
+    const u = drawPosition(rollout.lottery.seed, key)
     return stageOf(rollout.bands, { u, who: 0, lag: 0 }) === 2
   })
   t.ok(gone.length > 5, `${gone.length} controls of stage 1 move in stage 2`)
@@ -108,8 +108,8 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
     { stratum: 1, x: 9, n: 100 }
   ]
   const blocks = counts.map(({ stratum, x }) => ({ ...block, stratum, x }))
-  const apart = judge({ ...fold, blocks, x: 10, n: 200, strata: counts }, rollout)
-  const mixed = judge(
+  const apart = evaluateGate({ ...fold, blocks, x: 10, n: 200, strata: counts }, rollout)
+  const mixed = evaluateGate(
     { ...fold, blocks, x: 10, n: 200, strata: [{ stratum: 0, x: 10, n: 200 }] },
     rollout
   )

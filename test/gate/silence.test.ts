@@ -3,20 +3,20 @@ import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import { holdLg, judge, thresholds } from '../../lib/rollout/gate/judge.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
-import { foundNetwork } from '../../lib/sim/network.ts'
+import { holdLg, evaluateGate, thresholds } from '../../lib/rollout/gate/judge.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
+import { createSimNetwork } from '../../lib/sim/network.ts'
 
 test('S62 silence is compared with the controls, and 1 % is discounted', (t) => {
-  const network = foundNetwork(new SimDice(3), compilePlan('standard', { nodes: 20_000 }))
-  const pool = new Pool(network.believed, { verify: () => true })
+  const network = createSimNetwork(new SeededRandom(3), compilePlan('standard', { nodes: 20_000 }))
+  const pool = new Pool(network.trustState, { verify: () => true })
   const hex = toHex(network.release)
   const rollout = pool.rollout(hex)!
   const { hold, halt } = thresholds(rollout)
   const isHeld = (n: number, treated: number, controls: number) => {
     const silence = () => ({ treated, controls })
     const fold = { ...pool.fold(hex), n, controlsEnrolled: 3 * n, silence }
-    t.ok(judge(fold, rollout).haltLg < halt, 'it never halts')
+    t.ok(evaluateGate(fold, rollout).haltLg < halt, 'it never halts')
     return holdLg(fold, rollout, 0) >= hold
   }
   t.absent(isHeld(200, 2, 0), 'two of the first two hundred')

@@ -1,10 +1,10 @@
 // Tests the metric quantile sketch and the bucket that a node reports from it.
 import test from 'brittle'
 import { bucketOf, Sketch } from '../../lib/rollout/gate/sketch.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 
 function randomSketch(count: number, seed: number, times = 1): { sketch: Sketch; values: number[] } {
-  const random = new SimDice(seed)
+  const random = new SeededRandom(seed)
   const sketch = new Sketch()
   const values = Array.from({ length: count }, () =>
     Math.floor(times * 1_000 * (1 + random.next() * 9))

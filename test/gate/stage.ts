@@ -4,23 +4,23 @@ import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { PoolView } from '../../lib/crowd/pool-view.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
-import type { Fold } from '../../lib/crowd/sets/fold.ts'
+import type { Aggregate } from '../../lib/crowd/sets/fold.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { DecideInput } from '../../lib/rollout/decide/input.ts'
 import { emptyMemory, type Run } from '../../lib/rollout/decide/memory.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import { releasesOf } from '../../lib/rollout/decide/facts.ts'
-import { adopt, advance } from '../../lib/rollout/stages/advance.ts'
-import { Alarm, newRun, type Scene } from '../../lib/rollout/stages/scene.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
-import { simEpochMs, foundNetwork } from '../../lib/sim/network.ts'
+import { channelReleases } from '../../lib/rollout/decide/facts.ts'
+import { adoptMajorityVerdict, advanceRun } from '../../lib/rollout/stages/advance.ts'
+import { NextWakeup, newRun, type RolloutContext } from '../../lib/rollout/stages/scene.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
+import { simEpochMs, createSimNetwork } from '../../lib/sim/network.ts'
 
 /** Counts of one stage: treated, controls, treated failed, controls failed, treated done. */
 export type Counts = readonly [number, number, number, number, number]
 
 /** The node's observations. Each persists until a later step overrides it. */
-export interface Sight {
+export interface NodeObservations {
   readonly stages?: Readonly<Record<string, Counts>>
   readonly silent?: number
   readonly coverage?: number
@@ -42,7 +42,7 @@ export interface Sight {
   readonly skewMs?: number
 }
 
-export interface Step extends Sight {
+export interface Step extends NodeObservations {
   /** Time since the release, such as "6h". */
   readonly at: string
   readonly is: Run['phase']
@@ -55,7 +55,7 @@ export interface Step extends Sight {
   readonly haltStage?: number
 }
 
-export interface Story {
+export interface StagedScenario {
   readonly story: string
   readonly nodes: number
   readonly plan?: 'standard' | 'short' | 'urgent'
@@ -72,7 +72,7 @@ function timeMs(text: string): number {
   return Number(count) * (units[unit ?? ''] ?? NaN)
 }
 
-function policyOf({ nodes, plan, file }: Story): Policy {
+function policyOf({ nodes, plan, file }: StagedScenario): Policy {
   if (file !== undefined) {
     return readPolicyFile({ plan: plan ?? 'standard', ...file }, { nodes }).policy
   }
@@ -80,34 +80,34 @@ function policyOf({ nodes, plan, file }: Story): Policy {
 }
 
 /** Returns the run state after each step, using fake evidence counts and the step's time. */
-export function playStory(scenario: Story): readonly Run[] {
+export function runStagedScenario(scenario: StagedScenario): readonly Run[] {
   const policy = policyOf(scenario)
-  const network = foundNetwork(new SimDice(1), policy)
+  const network = createSimNetwork(new SeededRandom(1), policy)
   const hex = toHex(network.release)
-  const pool = new Pool(network.believed)
-  const facts = releasesOf(network.believed, 'stable').find((release) => release.hex === hex)!
+  const pool = new Pool(network.trustState)
+  const facts = channelReleases(network.trustState, 'stable').find((release) => release.hex === hex)!
   let run: Run = { ...newRun(0, simEpochMs), away: scenario.away === true }
-  let observed: Sight = { settled: true, coverage: 100, census: [0, 0] }
+  let observed: NodeObservations = { settled: true, coverage: 100, census: [0, 0] }
   return scenario.steps.map((step) => {
     observed = { ...observed, ...step, stages: { ...observed.stages, ...step.stages } }
     const nowMs = simEpochMs + timeMs(step.at)
-    const context: Scene = {
+    const context: RolloutContext = {
       input: inputOf({ story: scenario, sight: observed, nowMs, pool, network }),
       facts: { ...facts, paused: observed.paused === true, widenTo: observed.widenTo ?? 0 },
-      alarm: new Alarm(nowMs)
+      alarm: new NextWakeup(nowMs)
     }
-    const adopted = adopt(context, run)
-    run = adopted === run ? advance(context, run) : adopted
+    const adopted = adoptMajorityVerdict(context, run)
+    run = adopted === run ? advanceRun(context, run) : adopted
     return run
   })
 }
 
 interface StepContext {
-  readonly story: Story
-  readonly sight: Sight
+  readonly story: StagedScenario
+  readonly sight: NodeObservations
   readonly nowMs: number
   readonly pool: Pool
-  readonly network: ReturnType<typeof foundNetwork>
+  readonly network: ReturnType<typeof createSimNetwork>
 }
 
 function inputOf({ story: scenario, sight: observed, nowMs, pool, network }: StepContext): DecideInput {
@@ -115,7 +115,7 @@ function inputOf({ story: scenario, sight: observed, nowMs, pool, network }: Ste
   const fold = fakeFold(observed)
   const [before, nodes] = observed.census ?? [0, 0]
   const view: PoolView = {
-    rollout: (hex) => rolloutsOf(network.believed).get(hex) ?? null,
+    rollout: (hex) => rolloutsOf(network.trustState).get(hex) ?? null,
     fold: () => fold,
     reporters: () => fakeReporters(observed),
     verdicts: () => (observed.verdict ? { ...observed.verdict, voters: 64 } : { tag: 'none', voters: 0 }),
@@ -142,7 +142,7 @@ function inputOf({ story: scenario, sight: observed, nowMs, pool, network }: Ste
   }
   return {
     nowMs,
-    believed: network.believed,
+    trustState: network.trustState,
     pool: view,
     self: {
       nodeKey: new Uint8Array(32).fill(9),
@@ -175,10 +175,10 @@ function inputOf({ story: scenario, sight: observed, nowMs, pool, network }: Ste
   }
 }
 
-function fakeFold({ stages = {}, silent = 0 }: Sight): Fold {
+function fakeFold({ stages = {}, silent = 0 }: NodeObservations): Aggregate {
   const list = Object.entries(stages).map(([stage, counts]) => ({ stage: Number(stage), counts }))
   const sum = (at: number) => list.reduce((all, { counts }) => all + (counts[at] ?? 0), 0)
-  const byStage: Fold['stages'][number][] = []
+  const byStage: Aggregate['stages'][number][] = []
   for (const { stage, counts } of list) {
     const [treated, controls, treatedFailed, , treatedDone] = counts
     byStage[stage] = { stage, treated, controls, treatedFailed, treatedDone }
@@ -210,7 +210,7 @@ function fakeReporters({
   tries = 0,
   controlTries = 0,
   soloOk
-}: Sight): ReturnType<PoolView['reporters']> {
+}: NodeObservations): ReturnType<PoolView['reporters']> {
   const base = {
     hex: 'aa',
     key: new Uint8Array(32),
@@ -220,7 +220,7 @@ function fakeReporters({
     ownStage: 0,
     operator: 'one',
     heardMs: simEpochMs,
-    said: [],
+    reports: [],
     conflict: false
   }
   const live = {

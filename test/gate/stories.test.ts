@@ -1,13 +1,13 @@
 // Covers every rollout state transition with the scenarios in fixtures/stories.
 import test from 'brittle'
 import { readFileSync } from 'node:fs'
-import { Channel, type ChannelStory } from './channel.ts'
-import { playStory, type Story } from './stage.ts'
+import { ChannelRunner, type ChannelScenario } from './channel.ts'
+import { runStagedScenario, type StagedScenario } from './stage.ts'
 
 const read = (name: string): unknown => JSON.parse(readFileSync(`fixtures/stories/${name}`, 'utf8'))
 /** Single-rollout scenarios on one node; `channels` has multi-release scenarios on a fleet. */
-const scenarios = read('staged.json') as readonly Story[]
-const channels = read('channel.json') as readonly ChannelStory[]
+const scenarios = read('staged.json') as readonly StagedScenario[]
+const channels = read('channel.json') as readonly ChannelScenario[]
 
 /** State transitions as `from > to`. Each must occur in at least one scenario. */
 const edges = [
@@ -51,7 +51,7 @@ const covered = new Set<string>()
 
 for (const scenario of scenarios) {
   test(scenario.story, (t) => {
-    const runs = playStory(scenario)
+    const runs = runStagedScenario(scenario)
     let from: string = 'waiting'
     scenario.steps.forEach((step, i) => {
       const run = runs[i]!
@@ -71,7 +71,7 @@ for (const scenario of scenarios) {
 
 for (const scenario of channels) {
   test(scenario.story, (t) => {
-    const channel = new Channel(scenario)
+    const channel = new ChannelRunner(scenario)
     const before = new Map<string, string>()
     for (const step of scenario.steps) {
       channel.play(step)

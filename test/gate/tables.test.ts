@@ -3,9 +3,9 @@ import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import {
   metricsOf,
-  isPassed,
+  exceedsStop,
   stopsOf,
-  withExtras,
+  withGateExtensions,
   type ExtraStop
 } from '../../lib/rollout/plan/extras.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
@@ -47,22 +47,22 @@ test('hawkBit: errors / total must exceed the threshold; an empty sample never d
     [1, 1, 101, false]
   ]
   for (const [percent, bad, of, expected] of cases) {
-    t.is(isPassed(share(percent), { bad, of }), expected, `${bad} of ${of} at ${percent} %`)
+    t.is(exceedsStop(share(percent), { bad, of }), expected, `${bad} of ${of} at ${percent} %`)
   }
 })
 
 test('AWS: a threshold does not apply below the minimum sample size', (t) => {
-  t.absent(isPassed(share(20, 10), { bad: 9, of: 9 }), 'just below')
-  t.ok(isPassed(share(20, 10), { bad: 3, of: 10 }), 'at the number, above the share')
-  t.absent(isPassed(share(20, 10), { bad: 2, of: 10 }), 'at the share')
-  t.ok(isPassed(share(20, 10), { bad: 3, of: 11 }), 'just above')
+  t.absent(exceedsStop(share(20, 10), { bad: 9, of: 9 }), 'just below')
+  t.ok(exceedsStop(share(20, 10), { bad: 3, of: 10 }), 'at the number, above the share')
+  t.absent(exceedsStop(share(20, 10), { bad: 2, of: 10 }), 'at the share')
+  t.ok(exceedsStop(share(20, 10), { bad: 3, of: 11 }), 'just above')
 })
 
 test('Argo: the failure count must exceed the limit', (t) => {
   for (const limit of [0, 1, 3, 4]) {
-    t.absent(isPassed(count(limit), { bad: limit, of: 100 }), `${limit} at ${limit}`)
-    t.ok(isPassed(count(limit), { bad: limit + 1, of: 100 }), `${limit + 1} above ${limit}`)
-    if (limit > 0) t.absent(isPassed(count(limit), { bad: limit - 1, of: 100 }), 'just below')
+    t.absent(exceedsStop(count(limit), { bad: limit, of: 100 }), `${limit} at ${limit}`)
+    t.ok(exceedsStop(count(limit), { bad: limit + 1, of: 100 }), `${limit + 1} above ${limit}`)
+    if (limit > 0) t.absent(exceedsStop(count(limit), { bad: limit - 1, of: 100 }), 'just below')
   }
 })
 
@@ -134,7 +134,7 @@ test('S57 invalid metric and threshold settings are rejected with their path', (
 
 test('S57 malformed metric or threshold extensions invalidate the policy', (t) => {
   const policy = compilePlan('standard', { nodes: 20_000 })
-  const stop = withExtras(policy, { metrics: [], stops: [share(5)] }).ext[0]!
+  const stop = withGateExtensions(policy, { metrics: [], stops: [share(5)] }).ext[0]!
   const invalid = [
     { tag: 1, bytes: new Uint8Array(0) },
     { tag: 1, bytes: Uint8Array.of(1) },

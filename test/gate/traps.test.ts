@@ -3,19 +3,19 @@ import test from 'brittle'
 import { assert, property, shuffledSubarray, subarray } from 'fast-check'
 import { toHex } from '../../lib/base/bytes.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import type { Fold } from '../../lib/crowd/sets/fold.ts'
+import type { Aggregate } from '../../lib/crowd/sets/fold.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import { judge, thresholds } from '../../lib/rollout/gate/judge.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { evaluateGate, thresholds } from '../../lib/rollout/gate/judge.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import { simEpochMs } from '../../lib/sim/network.ts'
 import { Upswell } from '../bench/gate/judges.ts'
-import { patient, seedFor, worldOf } from '../sim/fleets.ts'
+import { longTimeout, seedFor, createSimulation } from '../sim/fleets.ts'
 
 /** Collects the reports of 1,000 nodes on a good release with background failures. */
 function goodRelease(seed: number, basePpm = 50_000) {
   const collected: Evidence[] = []
-  const world = worldOf({
+  const world = createSimulation({
     seed,
     nodes: 1_000,
     basePpm,
@@ -23,25 +23,25 @@ function goodRelease(seed: number, basePpm = 50_000) {
     onSaid: (evidence) => collected.push(evidence)
   })
   world.run()
-  const { believed, release, seatedMs } = world.network
+  const { trustState, release, seatedMs } = world.network
   const hex = toHex(release)
   const seat = { issuedMs: seatedMs, operator: 'fleet', lag: 0 } as const
-  const open = () => new Pool(believed, { verify: () => true, seatOf: () => seat })
+  const open = () => new Pool(trustState, { verify: () => true, seatOf: () => seat })
   const reports = collected.filter(({ body }) => body.tag === 'enrol' || body.tag === 'outcome')
   return { reports, open, hex }
 }
 
 type Recording = ReturnType<typeof goodRelease>
 
-function foldOf({ open, hex }: Recording, list: readonly Evidence[]): { pool: Pool; fold: Fold } {
+function foldOf({ open, hex }: Recording, list: readonly Evidence[]): { pool: Pool; fold: Aggregate } {
   const pool = open()
   for (const evidence of list) pool.add(evidence, simEpochMs + 12 * 3_600_000)
   return { pool, fold: pool.fold(hex) }
 }
 
-function wouldHalt(recording: Recording, { pool, fold }: { pool: Pool; fold: Fold }): boolean {
+function wouldHalt(recording: Recording, { pool, fold }: { pool: Pool; fold: Aggregate }): boolean {
   const rollout = pool.rollout(recording.hex)!
-  return judge(fold, rollout).haltLg >= thresholds(rollout).halt
+  return evaluateGate(fold, rollout).haltLg >= thresholds(rollout).halt
 }
 
 const fails = ({ body }: Evidence) => body.tag === 'outcome' && body.outcome.result === 'fail'
@@ -49,7 +49,7 @@ const isTreated = ({ body }: Evidence) =>
   (body.tag === 'enrol' && body.enrol.arm === 'treated') ||
   (body.tag === 'outcome' && body.outcome.arm === 'treated')
 
-test('cherry-picked reports cannot halt a node that has the full set', patient, (t) => {
+test('cherry-picked reports cannot halt a node that has the full set', longTimeout, (t) => {
   const recording = goodRelease(seedFor(21), 200_000)
   const bad = new Set(recording.reports.filter(fails).map(({ signer }) => toHex(signer)))
   const picked = recording.reports.filter((report) => isTreated(report) === bad.has(toHex(report.signer)))
@@ -61,14 +61,14 @@ test('cherry-picked reports cannot halt a node that has the full set', patient, 
   t.absent(wouldHalt(recording, union), 'nor does it with the bundle on top')
 })
 
-test('withheld control failures bias the gate until they arrive', patient, (t) => {
+test('withheld control failures bias the gate until they arrive', longTimeout, (t) => {
   const recording = goodRelease(seedFor(22))
   const shown = recording.reports.filter((report) => isTreated(report) || !fails(report))
   const hidden = foldOf(recording, shown)
   const whole = foldOf(recording, recording.reports)
   const share = shown.length / recording.reports.length
   t.ok(share > 0.95, `${Math.round(share * 100)} % of the statements are shown`)
-  const lg = (it: typeof whole) => judge(it.fold, it.pool.rollout(recording.hex)!).crashLg
+  const lg = (it: typeof whole) => evaluateGate(it.fold, it.pool.rollout(recording.hex)!).crashLg
   t.ok(lg(hidden) > lg(whole), 'hiding moves the evidence')
   t.absent(wouldHalt(recording, whole), 'the full set does not halt')
   for (const evidence of recording.reports) hidden.pool.add(evidence, simEpochMs + 12 * 3_600_000)
@@ -76,7 +76,7 @@ test('withheld control failures bias the gate until they arrive', patient, (t) =
   t.is(lg(healed), lg(whole), 'identical evidence')
 })
 
-test('aggregation is independent of order and duplicates', patient, (t) => {
+test('aggregation is independent of order and duplicates', longTimeout, (t) => {
   const recording = goodRelease(seedFor(23))
   const some = recording.reports.slice(0, 400)
   const expected = JSON.stringify(bits(foldOf(recording, some).fold))
@@ -91,7 +91,7 @@ test('aggregation is independent of order and duplicates', patient, (t) => {
   t.pass('forty orders')
 })
 
-function bits({ blocks, x, n, failed, done, strata, controlsEnrolled, ...rest }: Fold) {
+function bits({ blocks, x, n, failed, done, strata, controlsEnrolled, ...rest }: Aggregate) {
   return [blocks, x, n, failed, done, strata, controlsEnrolled, rest.distinctControls()]
 }
 
@@ -112,7 +112,7 @@ function haltsWithFlakyNodes(seed: number, asymmetric: boolean): boolean {
   const gate = new Upswell({ ...policy, gate: { ...policy.gate, rho0: 1_000 } }, (x) =>
     Math.min(0, x)
   )
-  const random = new SimDice(seed)
+  const random = new SeededRandom(seed)
   const bad = Array.from({ length: 2_000 }, () => random.next() < 0.03)
   const failed = bad.map(() => false)
   const hasFailed = (i: number) => random.next() < (bad[i] === true ? 0.9 : 0.002)

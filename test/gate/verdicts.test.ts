@@ -3,10 +3,10 @@ import test from 'brittle'
 import { alloc } from '../../lib/base/bytes.ts'
 import { VerdictSet } from '../../lib/crowd/sets/verdicts.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 
 /** 64 drawn voters; liars say that a halted release is completed. */
-function sampleVerdict(share: number, random: SimDice): string {
+function sampleVerdict(share: number, random: SeededRandom): string {
   const set = new VerdictSet()
   for (let i = 0; i < 64; i++) {
     const signer = random.fill(alloc(32))
@@ -21,7 +21,7 @@ function sampleVerdict(share: number, random: SimDice): string {
 
 /** Counts wrong verdicts in 1,000 samples. */
 function countWrong(share: number): number {
-  const random = new SimDice(11)
+  const random = new SeededRandom(11)
   let count = 0
   for (let run = 0; run < 1_000; run++) if (sampleVerdict(share, random) === 'completed') count++
   return count

@@ -1,9 +1,9 @@
 // Checks the gate's statistics against published values and the e-value property.
 import test from 'brittle'
 import { log2q } from '../../lib/crowd/kernel.ts'
-import { ladderLg, lnBuckets, marginBuckets, rungsOf } from '../../lib/rollout/gate/ladder.ts'
+import { metricEvidenceLg, lnBuckets, marginBuckets, countAtQuantiles } from '../../lib/rollout/gate/ladder.ts'
 import { combine } from '../../lib/rollout/gate/combine.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import { bestRho, betaBinomialMixture, mixtureBound } from './confseq.ts'
 import { maxSprt } from './maxsprt.ts'
 
@@ -65,7 +65,7 @@ test('under the null hypothesis the expected e-value of a block is at most 1', (
 test('metric thresholds and evidence match the reference values exactly', (t) => {
   const treated = Array.from({ length: 20 }, (_, i) => ((7 * i) % 11) + 2)
   const controls = Array.from({ length: 20 }, (_, i) => ((7 * i) % 11) - 3)
-  const rungs = rungsOf({ treated, controls }, 0)
+  const rungs = countAtQuantiles({ treated, controls }, 0)
   t.alike(
     rungs.map(({ threshold }) => threshold),
     [4, 7, 11, 12]
@@ -78,8 +78,8 @@ test('metric thresholds and evidence match the reference values exactly', (t) =>
     rungs.map(({ y }) => y),
     [7, 2, 0, 0]
   )
-  t.is(ladderLg([{ treated, controls }], 0), 11518769603n)
-  t.is(ladderLg([{ treated: [], controls: [] }], 100), 0n, 'no data gives no evidence')
+  t.is(metricEvidenceLg([{ treated, controls }], 0), 11518769603n)
+  t.is(metricEvidenceLg([{ treated: [], controls: [] }], 100), 0n, 'no data gives no evidence')
   t.is(marginBuckets(100), 5)
   t.is(lnBuckets(log2q(1n, 2n)), -35, 'half as much is 35 buckets better')
   const lgs = [8n, 2n, -1n].map((lg) => lg << 32n)
@@ -117,7 +117,7 @@ test('Armitage, McPherson, Rowe: repeated z-tests inflate the 5 % error rate', (
   const published = [0.05, 0.083, 0.107, 0.126, 0.142, 0.193, 0.248, 0.32, 0.374]
   const runs = 20_000
   const crossed = looks.map(() => 0)
-  const random = new SimDice(4)
+  const random = new SeededRandom(4)
   for (let run = 0; run < runs; run++) {
     let sum = 0
     let first = Infinity

@@ -3,14 +3,14 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import test from 'brittle'
 import type { Clock } from '../../lib/base/ports.ts'
 import { MINUTE, SECOND } from '../../lib/base/units.ts'
-import { Data } from '../../lib/gossip/data/data.ts'
+import { DataConnections } from '../../lib/gossip/data/data.ts'
 import type { DataStream } from '../../lib/gossip/data/secure.ts'
 import type { Peer } from '../../lib/gossip/peer.ts'
 import { HELLO_FEATURE } from '../../lib/records/frames/hello.ts'
 import { decodeData } from '../../lib/records/frames/link.ts'
 import type { KeyPair } from '../../lib/trust/keys.ts'
 import { drivenClock } from '../feed/driven.ts'
-import { patient } from '../net/clocks.ts'
+import { slowedClock } from '../net/clocks.ts'
 import { pairOf, until } from '../net/world.ts'
 
 interface Closer {
@@ -18,7 +18,7 @@ interface Closer {
 }
 
 interface Endpoint {
-  readonly data: Data
+  readonly data: DataConnections
   readonly pair: KeyPair
   /** The port most recently advertised. */
   port: number
@@ -28,7 +28,7 @@ interface Endpoint {
 
 const host = '127.0.0.1'
 
-async function createEndpoint(t: Closer, name: string, clock: Clock = patient(20)): Promise<Endpoint> {
+async function createEndpoint(t: Closer, name: string, clock: Clock = slowedClock(20)): Promise<Endpoint> {
   const pair = pairOf(name)
   const log = (_: string, facts: object = {}): void => {
     if ('open' in facts && facts.open === false) end.failed += 1
@@ -36,7 +36,7 @@ async function createEndpoint(t: Closer, name: string, clock: Clock = patient(20
   const opened = (): void => {
     end.opened += 1
   }
-  const data = new Data({ clock, log }, { host }, { pair: () => pair, opened })
+  const data = new DataConnections({ clock, log }, { host }, { pair: () => pair, opened })
   const end: Endpoint = { data, pair, port: 0, opened: 0, failed: 0 }
   await data.listen()
   t.teardown(() => data.close())
@@ -58,8 +58,8 @@ function addPeer(end: Endpoint, other: Pick<Endpoint, 'pair'>): Peer {
 /** Makes two endpoints peers and exchanges their ports. */
 function introduce(a: Endpoint, b: Endpoint): { readonly atA: Peer; readonly atB: Peer } {
   const [atA, atB] = [addPeer(a, b), addPeer(b, a)]
-  a.data.told(atA, b.port)
-  b.data.told(atB, a.port)
+  a.data.handlePort(atA, b.port)
+  b.data.handlePort(atB, a.port)
   return { atA, atB }
 }
 
@@ -68,10 +68,10 @@ const firstStream = ({ data }: Endpoint): DataStream | null => data.open[0]?.str
 test('a data connection opens on demand and closes when the peer leaves', async (t) => {
   const [a, b] = [await createEndpoint(t, 'a'), await createEndpoint(t, 'b')]
   const { atA, atB } = introduce(a, b)
-  t.is(a.data.to(atA), null, 'the caller does not wait')
+  t.is(a.data.getOrDial(atA), null, 'the caller does not wait')
   await until('open at both ends', () => firstStream(a) !== null && firstStream(b) !== null)
-  t.is(a.data.to(atA), firstStream(a))
-  t.is(b.data.to(atB), firstStream(b), 'one for both directions')
+  t.is(a.data.getOrDial(atA), firstStream(a))
+  t.is(b.data.getOrDial(atB), firstStream(b), 'one for both directions')
   a.data.left(atA)
   await until('gone at the other end', () => firstStream(b) === null)
   t.is(a.data.open.length, 0)
@@ -81,13 +81,13 @@ test('an idle connection is closed and reopened on demand', async (t) => {
   const clock = drivenClock()
   const [a, b] = [await createEndpoint(t, 'a', clock), await createEndpoint(t, 'b')]
   const { atA } = introduce(a, b)
-  a.data.to(atA)
+  a.data.getOrDial(atA)
   await until('open', () => firstStream(a) !== null)
-  await clock.pass(MINUTE)
+  await clock.advance(MINUTE)
   t.ok(firstStream(a) !== null)
-  await clock.pass(MINUTE)
+  await clock.advance(MINUTE)
   await until('closed', () => firstStream(a) === null && firstStream(b) === null)
-  a.data.to(atA)
+  a.data.getOrDial(atA)
   await until('open again', () => firstStream(a) !== null && firstStream(b) !== null)
   t.is(a.failed, 0)
 })
@@ -95,8 +95,8 @@ test('an idle connection is closed and reopened on demand', async (t) => {
 test('simultaneous dials leave one connection', async (t) => {
   const [a, b] = [await createEndpoint(t, 'a'), await createEndpoint(t, 'b')]
   const { atA, atB } = introduce(a, b)
-  a.data.to(atA)
-  b.data.to(atB)
+  a.data.getOrDial(atA)
+  b.data.getOrDial(atB)
   const portsOf = (end: Endpoint, side: 'localPort' | 'remotePort'): number =>
     (firstStream(end) as unknown as { rawStream: Socket } | null)?.rawStream[side] ?? 0
   await until('the same one at both ends', () => {
@@ -110,8 +110,8 @@ test('only current peers are accepted', async (t) => {
   const friend = { pair: pairOf('friend') }
   const atNode = addPeer(node, friend)
   const atStranger = addPeer(stranger, node)
-  stranger.data.told(atStranger, node.port)
-  stranger.data.to(atStranger)
+  stranger.data.handlePort(atStranger, node.port)
+  stranger.data.getOrDial(atStranger)
   await until('heard', () => stranger.opened === 1)
   await until('hung up', () => stranger.data.open.length === 0)
   t.is(node.opened, 0, 'its key is not that of a peer')
@@ -132,15 +132,15 @@ test('an unresponsive port is retried only after a backoff', async (t) => {
   t.teardown(() => mute.close())
   t.teardown(() => sockets.forEach((socket) => socket.destroy()))
   const peer = addPeer(node, { pair: pairOf('mute') })
-  node.data.told(peer, (mute.address() as AddressInfo).port)
-  t.is(node.data.to(peer), null)
+  node.data.handlePort(peer, (mute.address() as AddressInfo).port)
+  t.is(node.data.getOrDial(peer), null)
   await until('dialled', () => sockets.length === 1)
-  await clock.pass(2 * SECOND)
+  await clock.advance(2 * SECOND)
   await until('given up', () => node.failed === 1)
-  t.is(node.data.to(peer), null)
-  await clock.pass(5 * MINUTE)
+  t.is(node.data.getOrDial(peer), null)
+  await clock.advance(5 * MINUTE)
   t.is(sockets.length, 1, 'dialled only once')
-  node.data.to(peer)
+  node.data.getOrDial(peer)
   await until('dialled again', () => sockets.length === 2)
 })
 
@@ -157,7 +157,7 @@ test('a flood of half-open connections does not lock out peers', async (t) => {
   }
   await until('the flood is there', () => flood.open === 300)
   await until('all but a few are cut', () => flood.closed >= 300 - 32)
-  peer.data.to(atB)
+  peer.data.getOrDial(atB)
   await until('the peer has its connection', () => firstStream(node) !== null && firstStream(peer) !== null)
   t.pass()
 })

@@ -12,33 +12,33 @@ import { decodeSums } from '../../lib/records/frames/walk.ts'
 import { samples, set } from './samples.ts'
 
 test('every frame matches its test vector and round-trips', (t) => {
-  for (const { name, bytes, again, golden } of samples) {
+  for (const { name, bytes, roundTrip, golden } of samples) {
     t.is(toHex(bytes), golden, `${name} encodes`)
-    t.is(toHex(again(bytes)), golden, `${name} round-trips`)
+    t.is(toHex(roundTrip(bytes)), golden, `${name} round-trips`)
   }
 })
 
 test('truncated frames and trailing bytes are rejected', (t) => {
-  for (const { name, bytes, again } of samples) {
+  for (const { name, bytes, roundTrip } of samples) {
     let refused = 0
     for (let size = 0; size < bytes.byteLength; size++) {
-      if (refuses(() => again(bytes.subarray(0, size)))) refused++
+      if (refuses(() => roundTrip(bytes.subarray(0, size)))) refused++
     }
     t.is(refused, bytes.byteLength, `${name}: every prefix refused`)
     t.ok(
-      refuses(() => again(new Uint8Array([...bytes, 0]))),
+      refuses(() => roundTrip(new Uint8Array([...bytes, 0]))),
       `${name}: one byte more refused`
     )
   }
 })
 
 test('a flipped bit yields another valid frame or an OtaError', (t) => {
-  for (const { name, bytes, again } of samples) {
+  for (const { name, bytes, roundTrip } of samples) {
     let checked = 0
     for (let bit = 0; bit < bytes.byteLength * 8; bit++) {
       const flipped = bytes.slice()
       flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7))
-      if (!refuses(() => again(flipped)) && toHex(again(flipped)) !== toHex(flipped)) t.fail(name)
+      if (!refuses(() => roundTrip(flipped)) && toHex(roundTrip(flipped)) !== toHex(flipped)) t.fail(name)
       checked++
     }
     t.is(checked, bytes.byteLength * 8, `${name}: every bit flipped`)
@@ -48,8 +48,8 @@ test('a flipped bit yields another valid frame or an OtaError', (t) => {
 test('arbitrary bytes yield a canonical frame or an OtaError', (t) => {
   assert(
     property(uint8Array({ maxLength: 300 }), nat(samples.length - 1), (bytes, index) => {
-      const { again } = samples[index]!
-      return refuses(() => again(bytes)) || toHex(again(bytes)) === toHex(bytes)
+      const { roundTrip } = samples[index]!
+      return refuses(() => roundTrip(bytes)) || toHex(roundTrip(bytes)) === toHex(bytes)
     }),
     { numRuns: 500 }
   )

@@ -1,14 +1,14 @@
 /** Tests the schedule on which a statement search escalates. */
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
-import { begin, climb, ground, type Ladder } from '../../lib/gossip/search/ladder.ts'
+import { beginSearch, advanceSearch, idleSearch, type SearchState } from '../../lib/gossip/search/ladder.ts'
 
 /** Lists the steps taken when polling every `everyMs` until `untilMs`. */
-function collectSteps(untilMs: number, everyMs: number, from: Ladder = begin(ground, 0)): string[] {
+function collectSteps(untilMs: number, everyMs: number, from: SearchState = beginSearch(idleSearch, 0)): string[] {
   const taken: string[] = []
   let ladder = from
   for (let nowMs = 0; nowMs <= untilMs; nowMs += everyMs) {
-    const next = climb(ladder, nowMs)
+    const next = advanceSearch(ladder, nowMs)
     ladder = next.ladder
     if (next.rung !== null) taken.push(`${next.rung} at ${nowMs / MINUTE}`)
   }
@@ -34,15 +34,15 @@ test('S37 after the last step the search pauses for an hour and repeats', (t) =>
 })
 
 test('no step is skipped after a long sleep', (t) => {
-  const woken = climb({ rung: 1, dueMs: 5 * MINUTE }, 9 * HOUR)
+  const woken = advanceSearch({ rung: 1, dueMs: 5 * MINUTE }, 9 * HOUR)
   t.is(woken.rung, 2)
   t.alike(woken.ladder, { rung: 2, dueMs: 9 * HOUR + 5 * MINUTE })
-  t.is(climb(woken.ladder, 9 * HOUR).rung, null, 'not twice at one moment')
+  t.is(advanceSearch(woken.ladder, 9 * HOUR).rung, null, 'not twice at one moment')
 })
 
 test('an idle search does not escalate, and a running one is not restarted', (t) => {
-  t.alike(climb(ground, HOUR), { ladder: ground, rung: null })
-  const { ladder } = climb(begin(ground, 7), 7)
-  t.is(begin(ladder, 8), ladder)
-  t.alike(begin(ground, 9), { rung: 0, dueMs: 9 }, 'the next search starts at the bottom')
+  t.alike(advanceSearch(idleSearch, HOUR), { ladder: idleSearch, rung: null })
+  const { ladder } = advanceSearch(beginSearch(idleSearch, 7), 7)
+  t.is(beginSearch(ladder, 8), ladder)
+  t.alike(beginSearch(idleSearch, 9), { rung: 0, dueMs: 9 }, 'the next search starts at the bottom')
 })

@@ -2,9 +2,9 @@
 import test from 'brittle'
 import { alloc } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
-import { Tending } from '../../lib/gossip/door/tending.ts'
-import { leaverOf } from '../../lib/gossip/leaver.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SwarmMaintenance } from '../../lib/gossip/door/tending.ts'
+import { pickPeerToRotate } from '../../lib/gossip/leaver.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import { DrivenClock } from '../net/clocks.ts'
 
 const peer = (name: number, more: { outbound?: boolean; ready?: boolean; member?: true } = {}) => ({
@@ -22,11 +22,11 @@ const peersOf = (count: number, members: number) => [
 ]
 
 test('S37 one outbound peer is dropped hourly when all slots are in use', (t) => {
-  const random = new SimDice(3)
+  const random = new SeededRandom(3)
   const [due, notDue] = [true, false].map((isDue) => ({ isDue, hasSlot: false })) as [Due, Due]
-  t.is(leaverOf(random, peersOf(11, 0), due), null, 'a slot is still free')
-  t.is(leaverOf(random, peersOf(12, 0), notDue), null)
-  const gone = Array.from({ length: 400 }, () => leaverOf(random, peersOf(12, 6), due)?.name ?? -1)
+  t.is(pickPeerToRotate(random, peersOf(11, 0), due), null, 'a slot is still free')
+  t.is(pickPeerToRotate(random, peersOf(12, 0), notDue), null)
+  const gone = Array.from({ length: 400 }, () => pickPeerToRotate(random, peersOf(12, 6), due)?.name ?? -1)
   t.alike(
     [...new Set(gone)].toSorted((a, b) => a - b),
     Array.from({ length: 12 }, (_, name) => name),
@@ -40,21 +40,21 @@ interface Due {
 }
 
 test('S37 a member drops non-members until half its outbound peers are members', (t) => {
-  const random = new SimDice(4)
+  const random = new SeededRandom(4)
   const hasSlot = { isDue: false, hasSlot: true }
   for (let members = 0; members < 6; members++) {
-    const dropped = leaverOf(random, peersOf(12, members), hasSlot)
+    const dropped = pickPeerToRotate(random, peersOf(12, members), hasSlot)
     t.ok(dropped !== null && dropped.member === null, `${members} members`)
   }
-  t.is(leaverOf(random, peersOf(12, 6), hasSlot), null)
-  t.is(leaverOf(random, peersOf(12, 0), { isDue: false, hasSlot: false }), null, 'an open network')
+  t.is(pickPeerToRotate(random, peersOf(12, 6), hasSlot), null)
+  t.is(pickPeerToRotate(random, peersOf(12, 0), { isDue: false, hasSlot: false }), null, 'an open network')
 })
 
 test('rotation is checked every five minutes and is due hourly', async (t) => {
   const clock = new DrivenClock()
   const checks: boolean[] = []
   const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
-  const maintenance = new Tending({ clock, dice: new SimDice(5), log: noop }, swarm, {
+  const maintenance = new SwarmMaintenance({ clock, random: new SeededRandom(5), log: noop }, swarm, {
     network: alloc(32),
     fleetSize: () => 0,
     report: noop,
@@ -73,7 +73,7 @@ test('an empty census, as after an outage, leaves the shard count unchanged', as
   const clock = new DrivenClock()
   const sizes = [100_000, 0, 0, 1_000]
   const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
-  const maintenance = new Tending({ clock, dice: new SimDice(5), log: noop }, swarm, {
+  const maintenance = new SwarmMaintenance({ clock, random: new SeededRandom(5), log: noop }, swarm, {
     network: alloc(32),
     fleetSize: () => sizes.shift() ?? 0,
     report: noop,

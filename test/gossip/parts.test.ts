@@ -4,14 +4,14 @@ import { alloc, toHex } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Clock } from '../../lib/base/ports.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
-import { Bans } from '../../lib/gossip/bans.ts'
-import { Bucket } from '../../lib/gossip/bucket.ts'
-import { Claims } from '../../lib/gossip/search/claims.ts'
-import { Exchange } from '../../lib/gossip/exchange.ts'
-import type { AuthoritySource, Hub } from '../../lib/gossip/ports.ts'
+import { BanList } from '../../lib/gossip/bans.ts'
+import { TokenBucket } from '../../lib/gossip/bucket.ts'
+import { BeaconDigestTracker } from '../../lib/gossip/search/claims.ts'
+import { PeerExchange } from '../../lib/gossip/exchange.ts'
+import type { AuthoritySource, GossipContext } from '../../lib/gossip/ports.ts'
 import type { Peer } from '../../lib/gossip/peer.ts'
 import { formatPeer, parseHostPort, parsePeer } from '../../lib/gossip/door/address.ts'
-import { topicOf } from '../../lib/gossip/door/shards.ts'
+import { discoveryTopic } from '../../lib/gossip/door/shards.ts'
 import { subnetOf } from '../../lib/gossip/subnet.ts'
 import { actNetwork, beaconBy } from '../net/acts.ts'
 
@@ -62,13 +62,13 @@ test('malformed addresses are rejected', (t) => {
 
 test('each network has its own fixed topic', (t) => {
   const golden = 'f6fa63160656eb4d1d48a907fe27cc71de0e95970eefd02b6fe74832abe6f3f5'
-  t.is(toHex(topicOf(alloc(32).fill(1))), golden)
-  t.not(toHex(topicOf(alloc(32).fill(2))), golden)
+  t.is(toHex(discoveryTopic(alloc(32).fill(1))), golden)
+  t.not(toHex(discoveryTopic(alloc(32).fill(2))), golden)
 })
 
 test('a bucket gives its burst at once and then its rate', (t) => {
   const clock = new ManualClock()
-  const bucket = new Bucket(clock, { burst: 10, perSecond: () => 2 })
+  const bucket = new TokenBucket(clock, { burst: 10, perSecond: () => 2 })
   t.ok(bucket.take(10))
   t.absent(bucket.take())
   t.is(bucket.waitMs(4), 2_000)
@@ -80,7 +80,7 @@ test('a bucket gives its burst at once and then its rate', (t) => {
 
 test('three rejects within ten minutes ban for an hour, slower ones never', (t) => {
   const clock = new ManualClock()
-  const bans = new Bans(clock)
+  const bans = new BanList(clock)
   const [quick, slow] = [alloc(32).fill(1), alloc(32).fill(2)]
   t.alike(
     [1, 2, 3].map(() => bans.reject(quick)),
@@ -114,7 +114,7 @@ test('S40 a beacon digest is new only once, and never if the node already had it
   const [old, unknown, other] = [1, 2, 3].map((byte) => alloc(32).fill(byte))
   const authority = { hadDigest: (digest: Uint8Array) => digest[0] === 1 }
   // Cast: only `hadDigest` is used.
-  const claims = new Claims(network.id, authority as unknown as AuthoritySource)
+  const claims = new BeaconDigestTracker(network.id, authority as unknown as AuthoritySource)
   const named = (digest: Uint8Array, seq: number): Uint8Array =>
     beaconBy(network, 5, { trustVersion: 1, trustId: network.id, digest }, { seq })
   const ref = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
@@ -139,21 +139,21 @@ test('S37 a search dials eight new peers regardless of the peer count', (t) => {
     send: (frame: number) => asked.push(frame)
   }))
   // Casts: only these members are used.
-  const hub = { clock, dice: { next: () => 0.5 } } as unknown as Hub
+  const hub = { clock, random: { next: () => 0.5 } } as unknown as GossipContext
   const list = peers as unknown as readonly Peer[]
-  const exchange = new Exchange(hub, dials, { peers: () => list, dials: true })
+  const exchange = new PeerExchange(hub, dials, { peers: () => list, dials: true })
   exchange.joined(list[0]!)
   const named = Array.from({ length: 16 }, (_, number) => alloc(32).fill(number))
-  exchange.keys(list[0]!, named)
+  exchange.handleKeys(list[0]!, named)
   t.is(dialled.length, 0, 'sixteen peers are enough')
   exchange.reachOut(8)
   t.is(new Set(dialled).size, 8)
   t.is(asked.length, 16, 'and every peer is asked for more')
   exchange.reachOut(8)
   t.is(new Set(dialled).size, 16, 'each key is tried once')
-  const alone = new Exchange(hub, dials, { peers: () => list, dials: false })
+  const alone = new PeerExchange(hub, dials, { peers: () => list, dials: false })
   alone.joined(list[0]!)
-  alone.keys(list[0]!, named)
+  alone.handleKeys(list[0]!, named)
   alone.reachOut(8)
   t.is(dialled.length, 16, 'keys are not dialled without a DHT')
 })

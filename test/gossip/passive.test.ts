@@ -4,7 +4,7 @@ import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Clock } from '../../lib/base/ports.ts'
 import { MINUTE, SECOND } from '../../lib/base/units.ts'
 import { formatPeer } from '../../lib/gossip/door/address.ts'
-import { Passive } from '../../lib/gossip/door/passive.ts'
+import { PeerCache } from '../../lib/gossip/door/passive.ts'
 import type { Peer } from '../../lib/gossip/peer.ts'
 import { HELLO_ROLE } from '../../lib/records/frames/hello.ts'
 
@@ -47,8 +47,8 @@ function createCache(cached: readonly string[] = []) {
   let saved: readonly string[] = cached
   const dialled: string[] = []
   const forgotten: string[] = []
-  const passive = new Passive(
-    { clock, dice: { next: () => 0.5, fill: (bytes) => bytes } },
+  const passive = new PeerCache(
+    { clock, random: { next: () => 0.5, fill: (bytes) => bytes } },
     { kept: cached, keep: (list) => (saved = list) },
     {
       visit: (peer) => dialled.push(formatPeer(peer)),

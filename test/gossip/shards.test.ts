@@ -2,8 +2,8 @@
 import { assert, integer, property } from 'fast-check'
 import test from 'brittle'
 import { alloc, toHex } from '../../lib/base/bytes.ts'
-import { meetingsFor, shardBitsFor, shardOf, topicOf } from '../../lib/gossip/door/shards.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { topicsForNode, shardBitsFor, shardForKey, discoveryTopic } from '../../lib/gossip/door/shards.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import type { Graph } from '../bench/scale/graph.ts'
 import { growShards, splitting } from '../bench/scale/shards.ts'
 import { pairOf } from '../net/world.ts'
@@ -30,13 +30,13 @@ test('a node announces in its own shard and looks up the others in turn', (t) =>
   const bits = 2
   const bridges = new Set<string>()
   for (const key of keys) {
-    const own = shardOf(network, key, bits)
+    const own = shardForKey(network, key, bits)
     for (let turn = 0; turn < 4; turn++) {
-      const meetings = meetingsFor(network, key, { bits, turn })
+      const meetings = topicsForNode(network, key, { bits, turn })
       const announced = meetings
         .filter(({ announces }) => announces)
         .map(({ topic }) => toHex(topic))
-      const expected = [topicOf(network, bits, own), ...(own === 0 ? [topicOf(network)] : [])]
+      const expected = [discoveryTopic(network, bits, own), ...(own === 0 ? [discoveryTopic(network)] : [])]
       if (announced.join() !== expected.map(toHex).join()) t.fail(`turn ${turn} of shard ${own}`)
       for (const { topic, announces } of meetings) {
         if (!announces) bridges.add(`${own} ${toHex(topic).slice(0, 8)}`)
@@ -45,16 +45,16 @@ test('a node announces in its own shard and looks up the others in turn', (t) =>
   }
   t.is(bridges.size, 4 * 4 - 1, 'each shard visits each other one, and the topic of all')
   const sizes = [0, 1, 2, 3].map((shard) => {
-    return keys.filter((key) => shardOf(network, key, bits) === shard).length
+    return keys.filter((key) => shardForKey(network, key, bits) === shard).length
   })
   t.ok(Math.min(...sizes) > 60, `${sizes.join(', ')} nodes`)
-  t.is(meetingsFor(network, keys[0]!, { bits: 0, turn: 9 }).length, 1)
+  t.is(topicsForNode(network, keys[0]!, { bits: 0, turn: 9 }).length, 1)
 })
 
 test('the network stays connected while half the nodes use twice as many shards', (t) => {
   const nodes = 9_000
   for (const bits of [2, 3]) {
-    const graph = growShards(nodes, new SimDice(bits), splitting(bits))
+    const graph = growShards(nodes, new SeededRandom(bits), splitting(bits))
     const { found, steps } = reachable(graph)
     t.is(found, nodes, `all are reached, in ${steps} steps`)
     t.ok(steps <= 8)

@@ -3,13 +3,13 @@ import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { MINUTE } from '../../lib/base/units.ts'
 import type { Peer } from '../../lib/gossip/peer.ts'
-import type { Hub } from '../../lib/gossip/ports.ts'
-import type { Spread } from '../../lib/gossip/spread.ts'
-import { Walk } from '../../lib/gossip/walk/walk.ts'
+import type { GossipContext } from '../../lib/gossip/ports.ts'
+import type { Broadcast } from '../../lib/gossip/spread.ts'
+import { AntiEntropy } from '../../lib/gossip/walk/walk.ts'
 import { FRAME } from '../../lib/records/frames/index.ts'
 import type { SetRef } from '../../lib/records/frames/set-ref.ts'
 import { decodeIds } from '../../lib/records/frames/walk.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { DrivenClock } from '../net/clocks.ts'
 
@@ -30,16 +30,16 @@ test('a new peer receives every id of a large set in paced batches', async (t) =
   // Casts: anti-entropy uses only these members.
   const peer = { label: 'new', member: null, sids: () => sids, send } as unknown as Peer
   const pool = { sets: () => [view] }
-  const hub = { clock, dice: new SimDice(1), pool, scaled: (ms: number) => ms } as unknown as Hub
+  const hub = { clock, random: new SeededRandom(1), pool, scaled: (ms: number) => ms } as unknown as GossipContext
   const advertised = new Set<string>()
   const broadcast = {
     advertise: (_: Peer, sid: string) => advertised.add(sid),
     expect: () => undefined
-  } as unknown as Spread
-  const antiEntropy = new Walk(hub, broadcast)
+  } as unknown as Broadcast
+  const antiEntropy = new AntiEntropy(hub, broadcast)
   t.teardown(() => antiEntropy.close())
   antiEntropy.joined(peer)
-  antiEntropy.buckets(peer, { set: ref, fingerprints: Array.from({ length: 64 }, () => alloc(8)) })
+  antiEntropy.handleBuckets(peer, { set: ref, fingerprints: Array.from({ length: 64 }, () => alloc(8)) })
   t.is(lists.length, 1)
   await clock.drive(MINUTE)
   const decoded = lists.map(decodeIds)

@@ -8,8 +8,8 @@ import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
 import type { LaunchConfig } from '../../lib/host/launcher/config.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
 import { livingPid } from '../../lib/host/launcher/pids.ts'
-import { Conductor, releases } from './conductor.ts'
-import { ask } from './load.ts'
+import { TestDaemon, releases } from './conductor.ts'
+import { httpGet } from './load.ts'
 import { later, makeTree } from './rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
@@ -34,25 +34,25 @@ async function launch(
   return launcher
 }
 
-async function openDaemon(t: TestContext, home: string, local = plain): Promise<Conductor> {
-  const conductor = await Conductor.open(home, { local })
+async function openDaemon(t: TestContext, home: string, local = plain): Promise<TestDaemon> {
+  const conductor = await TestDaemon.open(home, { local })
   t.teardown(async () => await conductor.close(), { order: 1 })
   return conductor
 }
 
-async function install(conductor: Conductor): Promise<void> {
+async function install(conductor: TestDaemon): Promise<void> {
   await conductor.upgrade('good')
   await conductor.until(({ op, pointer }) => op === null && pointer !== null)
 }
 
 /** The app's response once it is healthy. */
-async function answer(conductor: Conductor): Promise<string> {
+async function answer(conductor: TestDaemon): Promise<string> {
   await conductor.until(({ slots, live, routed }) => {
     return routed === live && slots[live]?.status === 'healthy'
   })
-  await conductor.machine.idle()
-  const { listens } = await conductor.machine.view()
-  return await ask(Number(listens['http']?.split(':').at(-1)))
+  await conductor.deployer.idle()
+  const { listens } = await conductor.deployer.view()
+  return await httpGet(Number(listens['http']?.split(':').at(-1)))
 }
 
 test('a configuration change applies at the next app start', slow, async (t) => {
@@ -70,14 +70,14 @@ test('a configuration change applies at the next app start', slow, async (t) => 
 
   const second = { launcher: await launch(t, home), conductor: await openDaemon(t, home, custom) }
   t.is(await answer(second.conductor), 'mine')
-  t.is(second.conductor.machine.configFault, null)
+  t.is(second.conductor.deployer.configFault, null)
   await second.conductor.close()
   await second.launcher.stop()
 
   await launch(t, home)
   const wrong = await openDaemon(t, home, { ...plain, command: ['./nowhere'] })
   t.is(await answer(wrong), 'mine', 'a missing command falls back to the previous one')
-  t.is(wrong.machine.configFault, '[app] command: there is no program "./nowhere"')
+  t.is(wrong.deployer.configFault, '[app] command: there is no program "./nowhere"')
 })
 
 test('the launcher starts the app even if the daemon keeps failing', slow, async (t) => {
@@ -98,7 +98,7 @@ test('the launcher starts the app even if the daemon keeps failing', slow, async
     const pid = livingPid(pids, 'a')
     const late = await openDaemon(t, home)
     t.is(await answer(late), 'good', `daemons end with ${code}`)
-    const { slots } = await late.machine.view()
+    const { slots } = await late.deployer.view()
     t.is(slots.a?.pid, pid, 'a later daemon adopts the process')
     await late.close()
     await launcher.stop()
@@ -128,11 +128,11 @@ test('an app with open connections is signalled before the stop timeout', slow, 
   const release = 'y'.repeat(52)
   const launcher = await launch(t, home, { stopMs: 10_000 })
   const laid = new Map([[release, { folder, kind: 'code' } as const]])
-  const conductor = await Conductor.open(home, { laid })
+  const conductor = await TestDaemon.open(home, { laid })
   t.teardown(async () => await conductor.close(), { order: 1 })
   await conductor.upgradeTo(release)
   await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const { listens } = await conductor.machine.view()
+  const { listens } = await conductor.deployer.view()
   await new Promise<void>((resolve) => {
     const port = Number(listens['http']?.split(':').at(-1))
     const request = get({ port, host: '127.0.0.1' }, (response) => {

@@ -5,7 +5,7 @@ import { verifyTree } from '../../lib/artifact/verify.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Disk } from '../../lib/base/ports.ts'
 import { KIB } from '../../lib/base/units.ts'
-import { aloneDisk } from '../../lib/host/alone.ts'
+import { blockingDisk } from '../../lib/host/alone.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { noise, packFolder, writeTree } from '../artifact/trees.ts'
 
@@ -43,12 +43,12 @@ test('both disks return the same results and errors', async (t) => {
     async (disk) => await disk.clone(`${top}/B`, `${top}/a-b`, 0o444)
   ]
   for (const [i, call] of calls.entries()) {
-    t.alike(await settle(call(aloneDisk())), await settle(call(realDisk())), `case ${i}`)
+    t.alike(await settle(call(blockingDisk())), await settle(call(realDisk())), `case ${i}`)
   }
 })
 
 test('the synchronous disk yields to the event loop', async (t) => {
-  const disk = aloneDisk()
+  const disk = blockingDisk()
   const top = await t.tmp()
   const abort = new AbortController()
   setImmediate(() => abort.abort())
@@ -60,6 +60,6 @@ test('the synchronous disk yields to the event loop', async (t) => {
 test('a tree packed with one disk verifies with the other', async (t) => {
   const top = await writeTree(await t.tmp(), { 'bin/app': { exec: 'x' }, b: noise(200 * KIB, 2) })
   const { artifact } = await packFolder(top)
-  await verifyTree(aloneDisk(), top, artifact)
+  await verifyTree(blockingDisk(), top, artifact)
   t.pass()
 })

@@ -11,8 +11,8 @@ import { applyOwnership } from '../../lib/host/files/ownership.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
 import { createHome, outputAs, withHomeAccess } from '../../lib/host/rights/access.ts'
 import type { AppUser } from '../../lib/host/rights/user.ts'
-import { Conductor } from './conductor.ts'
-import { ask, local, upgraded } from './state-live.ts'
+import { TestDaemon } from './conductor.ts'
+import { requestApp, local, tryUpgrade } from './state-live.ts'
 
 const options = { skip: process.getuid?.() !== 0, timeout: 180_000 }
 const first = { name: 'first', uid: 4711, gid: 4712 }
@@ -21,18 +21,18 @@ const second = { name: 'second', uid: 4713, gid: 4714 }
 async function runAs(
   home: string,
   who: AppUser | null,
-  use: (node: Conductor) => Promise<void>
+  use: (node: TestDaemon) => Promise<void>
 ): Promise<void> {
   const user = who === null ? null : await withHomeAccess(who, home)
   const launcher = new Launcher({ home, user, daemon: ['sleep', '600'] }, () => undefined)
   await launcher.start()
-  const node = await Conductor.open(home, {
+  const node = await TestDaemon.open(home, {
     local: { ...local, shadow: 'require' },
     user: await launchedUser(home, 'edited-since-the-launch')
   })
   try {
     await node.until(({ pointer, slots, live }) => !pointer || slots[live]?.status === 'healthy')
-    await node.machine.idle()
+    await node.deployer.idle()
     await use(node)
   } finally {
     await node.close()
@@ -48,17 +48,17 @@ test('state survives a shadow, a migration and changes of user', options, async 
   const home = join(parent, 'a b', 'home')
   await createHome(home)
   await runAs(home, first, async (node) => {
-    t.is(await upgraded(node, 'stateful1'), 'stateful1')
-    t.is(await ask(node, '/a', 'one'), 'kept')
+    t.is(await tryUpgrade(node, 'stateful1'), 'stateful1')
+    t.is(await requestApp(node, '/a', 'one'), 'kept')
   })
   await runAs(home, second, async (node) => {
-    t.is(await ask(node, '/b', 'two'), 'kept')
-    t.is(await upgraded(node, 'stateful2'), 'stateful2')
-    t.is(await ask(node, '/c', 'three'), 'kept')
+    t.is(await requestApp(node, '/b', 'two'), 'kept')
+    t.is(await tryUpgrade(node, 'stateful2'), 'stateful2')
+    t.is(await requestApp(node, '/c', 'three'), 'kept')
   })
   await runAs(home, null, async (node) => {
-    t.is(await ask(node, '/ids'), 'a b c')
-    for (const gen of ['1-1', '2-2']) await t.execution(node.machine.home.gens.check(gen))
+    t.is(await requestApp(node, '/ids'), 'a b c')
+    for (const gen of ['1-1', '2-2']) await t.execution(node.deployer.home.gens.check(gen))
   })
   t.is((await fs.stat(parent)).mode & 0o777, 0o700, 'the closed parent stays closed')
 })

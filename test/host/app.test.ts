@@ -7,7 +7,7 @@ import * as net from 'node:net'
 import test, { type TestContext } from 'brittle'
 import { Door, drain, ota, sockets, track, watchdog } from '../../lib/app/index.ts'
 import { canBind, isRaw, rawOfServer } from '../../lib/host/launcher/raw.ts'
-import { Sockets } from '../../lib/host/launcher/sockets.ts'
+import { ListeningSockets } from '../../lib/host/launcher/sockets.ts'
 import { later } from './rig.ts'
 
 interface Opened {
@@ -70,7 +70,7 @@ test('Node can bind without accepting and exposes raw server handles', async (t)
 })
 
 test('a held socket queues connections, and its address cannot be bound twice', async (t) => {
-  const held = new Sockets({})
+  const held = new ListeningSockets({})
   t.teardown(() => held.close())
   const address = await held.listen('http', 'localhost:0')
   t.is(await held.listen('http', '127.0.0.1:0'), address, 'listen is idempotent')
@@ -78,7 +78,7 @@ test('a held socket queues connections, and its address cannot be bound twice', 
   const { socket } = await raw(port, plain)
   t.pass('connects without an accept')
   socket.destroy()
-  await t.exception(new Sockets({}).listen('http', address), /EADDRINUSE/)
+  await t.exception(new ListeningSockets({}).listen('http', address), /EADDRINUSE/)
   held.unlisten('http')
   const [error] = await once(net.connect(port, '127.0.0.1'), 'error')
   t.is((error as NodeJS.ErrnoException).code, 'ECONNREFUSED')

@@ -14,9 +14,9 @@ import test from 'brittle'
 import { equal, toHex } from '../../lib/base/bytes.ts'
 import { isOtaError, OtaError } from '../../lib/base/errors.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { buildSource, openSource, packBuilt, type OpenSource } from '../../lib/host/source/build.ts'
-import { makeBundle, type BundleFrom } from '../../lib/host/source/git.ts'
-import { closeWorkshop, type Workshop } from '../../lib/host/source/workshop.ts'
+import { buildSource, openSource, packBuilt, type VerifiedSource } from '../../lib/host/source/build.ts'
+import { makeBundle, type GitBundleSource } from '../../lib/host/source/git.ts'
+import { removeWorkspace, type BuildWorkspace } from '../../lib/host/source/workshop.ts'
 import { recipeFile } from '../../lib/records/recipe.ts'
 import { findTools, hasVersion } from '../../lib/host/source/toolchain.ts'
 import {
@@ -24,8 +24,8 @@ import {
   git,
   hasGit,
   jail,
-  layFiles,
-  layRepository,
+  writeSourceFiles,
+  createRepository,
   recipe,
   sourceFiles,
   type Files
@@ -38,20 +38,20 @@ const skip = jail === null || !hasGit
 let count = 0
 
 /** A fresh build workspace under `folder`. */
-function newWorkspace(folder: string): Workshop {
+function newWorkspace(folder: string): BuildWorkspace {
   if (jail === null) throw new Error('no jail')
   return { disk, jail, folder: join(folder, `shop-${count++}`) }
 }
 
-async function bundled(folder: string, from: BundleFrom): Promise<string> {
+async function bundled(folder: string, from: GitBundleSource): Promise<string> {
   const file = join(folder, `bundle-${count++}`)
   await makeBundle(from, { file, scratch: join(folder, `scratch-${count++}`) })
   return file
 }
 
-async function opened(workspace: Workshop, folder: string, files: Files): Promise<OpenSource> {
+async function opened(workspace: BuildWorkspace, folder: string, files: Files): Promise<VerifiedSource> {
   const source = join(folder, `source-${count++}`)
-  layFiles(source, files)
+  writeSourceFiles(source, files)
   return await openSource(workspace, await bundled(folder, { tag: 'folder', folder: source }), null)
 }
 
@@ -80,7 +80,7 @@ async function tryBuild(folder: string, files: Files): Promise<OtaError | string
 test('two builds in two folders give one digest', { skip }, async (t) => {
   const folder = await t.tmp()
   const repository = join(folder, 'repository')
-  const commit = layRepository(repository, sourceFiles)
+  const commit = createRepository(repository, sourceFiles)
   const digests: string[] = []
   for (const place of ['one', 'another/and deeper']) {
     mkdirSync(join(folder, place), { recursive: true })
@@ -265,9 +265,9 @@ test('filters, submodules, bad recipes and damaged bundles are rejected', { skip
   t.is((await refusal({ ...sourceFiles, [recipeFile]: '{"build":1}' })).code, 'BAD_TREE')
 
   const repository = join(folder, 'repository')
-  layRepository(repository, sourceFiles)
+  createRepository(repository, sourceFiles)
   const inner = join(repository, 'inner')
-  layRepository(inner, { x: 'x' })
+  createRepository(inner, { x: 'x' })
   git(repository, 'add', 'inner')
   git(repository, 'commit', '--quiet', '--message', 'two')
   const bundle = await bundled(folder, { tag: 'git', repository, name: null })
@@ -304,7 +304,7 @@ for (let i = 0; i < 60; i++) {
   const source = await opened(workspace, folder, { ...sourceFiles, 'build.js': deep })
   const { message } = await catchError(() => buildSource(workspace, source))
   t.ok(message.includes('it is not there'), message)
-  await closeWorkshop(workspace)
+  await removeWorkspace(workspace)
   t.absent(existsSync(workspace.folder))
 })
 
@@ -317,7 +317,7 @@ test('bundling and opening run no repository hooks or filters', { skip }, async 
     '.gitattributes': '*.js text eol=crlf ident\n',
     'id.js': '$Id$\n'
   }
-  layRepository(repository, files)
+  createRepository(repository, files)
   const hook = `#!/bin/sh\ntouch ${marker}\n`
   for (const name of [
     'post-checkout',

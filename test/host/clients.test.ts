@@ -6,19 +6,19 @@ import { join, resolve } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { encodeParams } from '../../lib/records/ota-json/params.ts'
 import { startTime } from '../../lib/host/launcher/pids.ts'
-import { ask, startLoad } from './load.ts'
-import { later, Rig } from './rig.ts'
+import { httpGet, startLoad } from './load.ts'
+import { later, LauncherRig } from './rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 const hasPython = spawnSync('python3', ['--version']).status === 0
 
-async function open(t: TestContext): Promise<Rig> {
-  const rig = await Rig.open(await t.tmp())
+async function open(t: TestContext): Promise<LauncherRig> {
+  const rig = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await rig.close())
   return rig
 }
 
-async function installClient(rig: Rig, release: string, start: readonly string[]): Promise<void> {
+async function installClient(rig: LauncherRig, release: string, start: readonly string[]): Promise<void> {
   const probe = { alive: 0.1, http: undefined, expect: undefined }
   const change = { start, health: { probe, watchdog: 0 } }
   await rig.install(release, 'steady', change)
@@ -45,15 +45,15 @@ test(
     }
     await rig.serve('a', v1)
     const port = await rig.port()
-    for (;;) if ((await ask(port).catch(String)) === '1') break
+    for (;;) if ((await httpGet(port).catch(String)) === '1') break
     const load = startLoad(port, 10)
     await rig.overlap('b', v2)
     await load.answered('2')
-    await rig.do({ tag: 'end', slot: 'a', drain: true })
-    await rig.told('ended', 'a')
+    await rig.perform({ tag: 'end', slot: 'a', drain: true })
+    await rig.waitFor('ended', 'a')
     await load.stop()
     t.is(await rig.processes.control.params('b', await paramsFile(t, [['name', 'three']])), null)
-    t.is(await ask(port), 'three', 'it takes a parameter while it runs')
+    t.is(await httpGet(port), 'three', 'it takes a parameter while it runs')
     t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
     t.is(load.lost(), 0)
     t.ok((load.answers.get('2') ?? 0) > 0)
@@ -64,17 +64,17 @@ test('the shell client is activated, released and drained', async (t) => {
   const rig = await open(t)
   await installClient(rig, v1, ['sh', 'shell.sh'])
   await rig.start('a', v1)
-  await rig.told('healthy', 'a')
-  await rig.do({ tag: 'release', slot: 'a' })
-  await rig.told('released', 'a')
-  await rig.do({ tag: 'resume', slot: 'a' })
-  await rig.told('primary', 'a')
+  await rig.waitFor('healthy', 'a')
+  await rig.perform({ tag: 'release', slot: 'a' })
+  await rig.waitFor('released', 'a')
+  await rig.perform({ tag: 'resume', slot: 'a' })
+  await rig.waitFor('primary', 'a')
   const { control } = rig.processes
   t.is(await control.params('a', '/x'), 'no pause')
   t.is(await control.params('a', await paramsFile(t, [['pause', 5]])), null)
   const pid = await rig.pid('a')
-  await rig.do({ tag: 'end', slot: 'a', drain: true })
-  await rig.told('ended', 'a')
+  await rig.perform({ tag: 'end', slot: 'a', drain: true })
+  await rig.waitFor('ended', 'a')
   t.is(startTime(pid), null)
 })
 
@@ -87,7 +87,7 @@ test('the shell and Python clients track active eras', async (t) => {
     await installClient(rig, release, start)
     await writeFile(join(rig.home.path, 'eras'), 'active mesh-1\nannounced mesh-2\n')
     await rig.start(slot, release)
-    await rig.told('healthy', slot)
+    await rig.waitFor('healthy', slot)
     await writeFile(join(rig.home.path, 'eras'), 'active mesh-1\nactive mesh-2\n')
     t.ok(await rig.processes.control.tell(slot, 'OTA=era-active:mesh-2'))
     for (;;) {
@@ -101,7 +101,7 @@ test('the shell and Python clients track active eras', async (t) => {
 
 test('a new launcher stops orphans of a killed one and binds the same port', async (t) => {
   const folder = await t.tmp()
-  const rig = await Rig.open(folder)
+  const rig = await LauncherRig.open(folder)
   await rig.install(v1, 'steady')
   await rig.serve('a', v1)
   const [port, pid] = [await rig.port(), await rig.pid('a')]
@@ -109,14 +109,14 @@ test('a new launcher stops orphans of a killed one and binds the same port', asy
   rig.launcher.kill('SIGKILL')
   await once(rig.launcher, 'exit')
   t.ok(startTime(pid) !== null, 'the app outlives the launcher')
-  const next = await Rig.open(folder)
+  const next = await LauncherRig.open(folder)
   t.teardown(async () => await next.close())
   t.is(startTime(pid), null, 'the orphan is stopped first')
   const listen = [{ name: 'http', default: `127.0.0.1:${port}`, spares: 4 }]
   await next.install(v1, 'steady', { listen })
   await next.serve('a', v1)
   t.is(await next.port(), port)
-  t.is(await ask(port), 'steady')
+  t.is(await httpGet(port), 'steady')
 })
 
 test(
@@ -134,12 +134,12 @@ print(s.getsockname()[1], file=open(sys.argv[1], "w"), flush=True)
 os.execv(sys.argv[2], sys.argv[2:])
 `
     const portFile = join(folder, 'port')
-    const rig = await Rig.open(folder, ['python3', '-c', parent, portFile])
+    const rig = await LauncherRig.open(folder, ['python3', '-c', parent, portFile])
     t.teardown(async () => await rig.close())
     await rig.install(v1, 'steady')
     await rig.serve('a', v1)
     const { stdout } = spawnSync('cat', [portFile], { encoding: 'utf8' })
     t.is(await rig.port(), Number(stdout), 'the inherited socket overrides the address')
-    t.is(await ask(Number(stdout)), 'steady')
+    t.is(await httpGet(Number(stdout)), 'steady')
   }
 )

@@ -1,19 +1,19 @@
 /** A minimal daemon for deployment tests, and the fixture releases it installs. */
 import { cp, mkdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { bytesOf, encodeManifest, treeDigest } from '../../lib/artifact/manifest.ts'
+import { totalFileBytes, encodeManifest, treeDigest } from '../../lib/artifact/manifest.ts'
 import { scanTree } from '../../lib/artifact/scan.ts'
 import type { Log } from '../../lib/base/ports.ts'
-import { dueMs } from '../../lib/cutover/edges/tick.ts'
+import { nextDeadlineMs } from '../../lib/cutover/edges/tick.ts'
 import { step } from '../../lib/cutover/step.ts'
 import type { Command, Report } from '../../lib/cutover/commands.ts'
 import type { Step } from '../../lib/cutover/edges/turn.ts'
 import type { Event } from '../../lib/cutover/events.ts'
-import type { State } from '../../lib/cutover/state.ts'
+import type { CutoverState } from '../../lib/cutover/state.ts'
 import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
 import { realClock } from '../../lib/host/clock.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { Machine } from '../../lib/host/machine.ts'
+import { Deployer } from '../../lib/host/machine.ts'
 import type { ReleaseFacts } from '../../lib/host/performer.ts'
 import type { AppUser } from '../../lib/host/rights/user.ts'
 
@@ -58,7 +58,7 @@ const folders: Readonly<Record<AppName, string>> = {
 }
 
 /** A release whose folder the test provides. */
-export interface Laid {
+export interface CustomRelease {
   readonly folder: string
   readonly kind: 'params' | 'code'
   /** Minimum trial length, so that a slow machine has time to see a failure. */
@@ -66,20 +66,20 @@ export interface Laid {
 }
 
 /** Connects the cutover state machine to a real deployer. Fetches copy from `fixtures/apps`. */
-export class Conductor {
-  readonly machine: Machine
+export class TestDaemon {
+  readonly deployer: Deployer
   readonly reports: Report[] = []
   readonly ignored: Event[] = []
-  state: State | null = null
+  state: CutoverState | null = null
   readonly #log: Log
   readonly #root: string
-  readonly #customReleases: ReadonlyMap<string, Laid>
+  readonly #customReleases: ReadonlyMap<string, CustomRelease>
   #queue: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | null = null
   #watchers = new Set<() => void>()
 
-  private constructor(machine: Machine, log: Log, root: string, laid: ReadonlyMap<string, Laid>) {
-    this.machine = machine
+  private constructor(machine: Deployer, log: Log, root: string, laid: ReadonlyMap<string, CustomRelease>) {
+    this.deployer = machine
     this.#log = log
     this.#root = root
     this.#customReleases = laid
@@ -95,17 +95,17 @@ export class Conductor {
       /** Receives the deployer's log. */
       readonly log?: Log
       /** Releases in addition to the fixtures, by name. */
-      readonly laid?: ReadonlyMap<string, Laid>
+      readonly laid?: ReadonlyMap<string, CustomRelease>
     } = {}
-  ): Promise<Conductor> {
+  ): Promise<TestDaemon> {
     const root = resolve('.')
-    const { laid = new Map<string, Laid>(), log = () => undefined } = options
+    const { laid = new Map<string, CustomRelease>(), log = () => undefined } = options
     const facts = new Map(await allFacts(root))
     for (const [name, { folder, kind, trialMs = 0 }] of laid) {
       const deadlines = { startMs: 60_000, trialMs }
       facts.set(name, { ...(await scanRelease(folder)), kind, deadlines })
     }
-    const machine = new Machine(realClock(), realDisk(), log, {
+    const machine = new Deployer(realClock(), realDisk(), log, {
       home,
       local: () => options.local ?? { ...noLocalApp, shadow: 'off', phoneHome: 'off' },
       facts: { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' },
@@ -115,13 +115,13 @@ export class Conductor {
       onLost: options.onLost ?? (() => undefined)
     })
     await machine.ready()
-    const daemon = new Conductor(machine, log, root, laid)
+    const daemon = new TestDaemon(machine, log, root, laid)
     await daemon.#applyStep(machine.recovered)
-    machine.onEvent((event) => daemon.tell(event))
+    machine.onEvent((event) => daemon.dispatch(event))
     return daemon
   }
 
-  tell(event: Event): void {
+  dispatch(event: Event): void {
     this.#queue = this.#next(this.#queue, event)
   }
 
@@ -131,19 +131,19 @@ export class Conductor {
   }
 
   async upgradeTo(release: string): Promise<void> {
-    this.tell({ tag: 'want', release, kind: 'code' })
+    this.dispatch({ tag: 'want', release, kind: 'code' })
     await this.until(({ op }) => op?.release === release && op.state === 'waiting')
     // A cutover cannot begin while an old process is still stopping.
     await this.until(({ slots, pointer }) => {
       const used = [slots.a, slots.b].filter((slot) => slot !== null).length
       return used <= (pointer === null ? 0 : 1)
     })
-    this.tell({ tag: 'go', release })
+    this.dispatch({ tag: 'go', release })
     await this.until(({ op }) => op === null || op.state !== 'waiting')
   }
 
   /** Resolves when the state satisfies `condition`. */
-  async until(condition: (state: State) => boolean): Promise<State> {
+  async until(condition: (state: CutoverState) => boolean): Promise<CutoverState> {
     return await new Promise((done) => {
       const check = (): void => {
         if (this.state === null || !condition(this.state)) return
@@ -158,12 +158,12 @@ export class Conductor {
   async close(): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#watchers.clear()
-    await this.machine.close()
+    await this.deployer.close()
   }
 
   async #next(before: Promise<void>, event: Event): Promise<void> {
     await before
-    if (this.state === null || this.machine.closing !== null) return
+    if (this.state === null || this.deployer.closing !== null) return
     const result = step(this.state, event, Date.now())
     if (result.ignored) {
       this.ignored.push(event)
@@ -173,29 +173,29 @@ export class Conductor {
   }
 
   async #applyStep({ state, lines, commands }: Step): Promise<void> {
-    await this.machine.append(lines, state)
+    await this.deployer.append(lines, state)
     this.state = state
-    for (const command of commands) if (!this.machine.perform(command)) this.#perform(command)
+    for (const command of commands) if (!this.deployer.perform(command)) this.#perform(command)
     for (const check of this.#watchers) check()
     if (this.#timer !== null) clearTimeout(this.#timer)
-    const due = dueMs(state)
+    const due = nextDeadlineMs(state)
     if (due === null) return
-    this.#timer = setTimeout(() => this.tell({ tag: 'tick' }), Math.max(1, due - Date.now()))
+    this.#timer = setTimeout(() => this.dispatch({ tag: 'tick' }), Math.max(1, due - Date.now()))
   }
 
   #perform(command: Command): void {
     if (command.tag === 'report') this.reports.push(command)
-    if (command.tag === 'confirm') this.tell({ tag: 'confirmed', op: command.op })
+    if (command.tag === 'confirm') this.dispatch({ tag: 'confirmed', op: command.op })
     if (command.tag === 'fetch') void this.#fetch(command.op, command.release)
   }
 
   async #fetch(op: number, release: string): Promise<void> {
     const name = (Object.keys(releases) as AppName[]).find((app) => releases[app] === release)
     const folder = this.#customReleases.get(release)?.folder ?? folders[name ?? 'good']
-    const work = this.machine.home.work(op)
+    const work = this.deployer.home.work(op)
     await mkdir(work, { recursive: true })
     await cp(resolve(this.#root, folder), work, { recursive: true })
-    this.tell({ tag: 'fetched', op })
+    this.dispatch({ tag: 'fetched', op })
   }
 }
 
@@ -213,6 +213,6 @@ async function scanRelease(folder: string): Promise<ReleaseFacts> {
     platform: 'linux-x64',
     treeDigest: treeDigest(encodeManifest(manifest, 'linux-x64')),
     entries: manifest.entries.length,
-    bytes: bytesOf(manifest)
+    bytes: totalFileBytes(manifest)
   }
 }

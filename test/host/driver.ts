@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { Conductor, releases } from './conductor.ts'
+import { TestDaemon, releases } from './conductor.ts'
 
 // Daemon process for tests: installs "good", upgrades to "better" and keeps running. Arguments:
 // `HOME REPO`.
@@ -9,7 +9,7 @@ process.chdir(root)
 // Crash only during the upgrade: this process exits after the first install.
 const isInstalled = existsSync(join(home, 'current'))
 const crashAfter = isInstalled ? process.env['OTA_CRASH_AFTER_EDGE'] : undefined
-const daemon = await Conductor.open(home, {
+const daemon = await TestDaemon.open(home, {
   ...(crashAfter === undefined ? {} : { crashAfter }),
   onLost: () => process.exit(0)
 })

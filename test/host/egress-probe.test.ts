@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import test from 'brittle'
 import { findJail } from '../../lib/host/jail/jail.ts'
 import { isIsolated } from '../../lib/host/netwatch/isolation.ts'
-import { canWatch } from '../../lib/host/netwatch/probe.ts'
+import { canMonitorEgress } from '../../lib/host/netwatch/probe.ts'
 import { skipTest } from '../tools/skip.ts'
 
 const probe = fileURLToPath(new URL('../../lib/host/netwatch/attempt.js', import.meta.url))
@@ -29,7 +29,7 @@ test('a namespace is isolated only if it has no interface besides the built-in o
 test('the egress probe runs in its jail', async (t) => {
   const found = await findJail()
   if (found.tag === 'none') return skipTest(t, found.why)
-  t.ok(await canWatch(found.jail, 'count'))
+  t.ok(await canMonitorEgress(found.jail, 'count'))
 })
 
 test('the egress probe refuses to run outside its jail', (t) => {

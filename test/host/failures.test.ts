@@ -6,8 +6,8 @@ import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
 import { realClock } from '../../lib/host/clock.ts'
 import { FailureStore } from '../../lib/host/diagnostics/failures.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { Conductor } from './conductor.ts'
-import { otaOf, skip } from './shadows.ts'
+import { TestDaemon } from './conductor.ts'
+import { inlineOtaJson, skip } from './shadows.ts'
 import { home } from './state-live.ts'
 
 const timeout = 90_000
@@ -28,22 +28,22 @@ const base = {
 async function failedUpgrade(t: TestContext, change: object, local: Partial<LocalApp> = {}) {
   const lay = async (release: string, ota: object) => {
     const folder = await t.tmp()
-    writeFileSync(join(folder, 'ota.json'), otaOf({ ...base, ...ota }))
+    writeFileSync(join(folder, 'ota.json'), inlineOtaJson({ ...base, ...ota }))
     return [release, { folder, kind: 'code' }] as const
   }
   const laid = new Map([await lay(old, {}), await lay(next, change)])
   const path = await home(t)
-  const conductor = await Conductor.open(path, { laid, local: { ...noLocalApp, ...local } })
+  const conductor = await TestDaemon.open(path, { laid, local: { ...noLocalApp, ...local } })
   t.teardown(async () => await conductor.close(), { order: 1 })
   for (const release of [old, next]) {
     await conductor.upgradeTo(release)
     await conductor.until(({ op }) => op === null)
   }
-  await conductor.machine.view()
+  await conductor.deployer.view()
   t.is(conductor.state?.pointer?.release, old)
   const shared = readFileSync(join(path, 'journal'), 'utf8') + JSON.stringify(conductor.reports)
   t.absent(shared.includes('MISSING_SETTING'), 'evidence is built from data without app output')
-  return failureRows(conductor.machine.failures.all)
+  return failureRows(conductor.deployer.failures.all)
     .map(([, text]) => text)
     .join('\n')
 }

@@ -11,7 +11,7 @@ import { emptyState } from '../../lib/cutover/fold.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import { noLocalApp, makeRunSpec, type LocalApp } from '../../lib/host/app/runspec.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { JournalFile } from '../../lib/host/files/journal-file.ts'
 import { probeFailure } from '../../lib/host/app/probe.ts'
@@ -58,7 +58,7 @@ test('a read-only version folder can be removed', async (t) => {
 })
 
 test('the random source stays in range and fills buffers', (t) => {
-  const random = realDice()
+  const random = realRandom()
   for (let i = 0; i < 100; i++) {
     const value = random.next()
     if (!(value >= 0 && value < 1)) t.fail(`rolled ${value}`)

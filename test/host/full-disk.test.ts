@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { Launcher } from '../../lib/host/launcher/main.ts'
 import { livingPid } from '../../lib/host/launcher/pids.ts'
-import { Conductor } from './conductor.ts'
-import { ask } from './load.ts'
+import { TestDaemon } from './conductor.ts'
+import { httpGet } from './load.ts'
 import { later } from './rig.ts'
 import { skipTest } from '../tools/skip.ts'
 
@@ -68,34 +68,34 @@ test('S75 a full disk ends neither launcher nor app', { timeout: 180_000 }, asyn
   const home = smallDisk(t, await t.tmp())
   if (home === null) return
   const launcher = await launch(t, home)
-  const first = await Conductor.open(home)
+  const first = await TestDaemon.open(home)
   t.teardown(async () => await first.close(), { order: 1 })
   await first.upgrade('good')
   await first.until(({ op, pointer }) => op === null && pointer !== null)
-  const { listens, slots, routed } = await first.machine.view()
+  const { listens, slots, routed } = await first.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   const pid = slots[routed ?? 'a']?.pid ?? 0
-  const starts = (await first.machine.view()).daemonStarts
+  const starts = (await first.deployer.view()).daemonStarts
   fillUp(t, home)
 
   process.kill(await otherPid(home, 'daemon', null), 'SIGKILL')
-  while ((await first.machine.view()).daemonStarts === starts) await later(20)
-  t.is(await ask(port), 'good', 'the daemon restarts without a pid file')
+  while ((await first.deployer.view()).daemonStarts === starts) await later(20)
+  t.is(await httpGet(port), 'good', 'the daemon restarts without a pid file')
   process.kill(pid, 'SIGKILL')
   for (;;) {
-    const now = (await first.machine.view()).slots[routed ?? 'a']
+    const now = (await first.deployer.view()).slots[routed ?? 'a']
     if (now?.status === 'up' && now.pid !== pid) break
     await later(20)
   }
-  t.is(await ask(port), 'good', 'the app restarts too')
+  t.is(await httpGet(port), 'good', 'the app restarts too')
   await first.close()
   await launcher.stop()
 
   await launch(t, home)
-  const second = await Conductor.open(home)
+  const second = await TestDaemon.open(home)
   t.teardown(async () => await second.close(), { order: 1 })
   await second.until((state) => state.slots[state.live]?.status === 'healthy')
-  await second.machine.idle()
-  const after = await second.machine.view()
-  t.is(await ask(Number(after.listens['http']?.split(':').at(-1))), 'good', 'after a restart too')
+  await second.deployer.idle()
+  const after = await second.deployer.view()
+  t.is(await httpGet(Number(after.listens['http']?.split(':').at(-1))), 'good', 'after a restart too')
 })

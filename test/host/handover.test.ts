@@ -4,19 +4,19 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { startTime } from '../../lib/host/launcher/pids.ts'
-import { ask, startLoad } from './load.ts'
-import { later, Rig, type Change } from './rig.ts'
+import { httpGet, startLoad } from './load.ts'
+import { later, LauncherRig, type OtaOverrides } from './rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 
-async function openRig(t: TestContext): Promise<Rig> {
-  const opened = await Rig.open(await t.tmp())
+async function openRig(t: TestContext): Promise<LauncherRig> {
+  const opened = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await opened.close())
   return opened
 }
 
 /** Serves `v1` of the level 2 app, with `v2` installed. */
-async function served(t: TestContext, change: Change = {}): Promise<Rig> {
+async function served(t: TestContext, change: OtaOverrides = {}): Promise<LauncherRig> {
   const opened = await openRig(t)
   for (const [release, name] of [
     [v1, 'one'],
@@ -42,8 +42,8 @@ test('a socket passes from one process to the next, and no request is lost', asy
   await load.answered('one')
   await host.overlap('b', v2)
   await load.answered('two')
-  await host.do({ tag: 'end', slot: 'a', drain: true })
-  await host.told('ended', 'a')
+  await host.perform({ tag: 'end', slot: 'a', drain: true })
+  await host.waitFor('ended', 'a')
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
@@ -66,7 +66,7 @@ test('an unfinished request gets UPGRADED with the incarnation number', async (t
   const before = (await host.view()).slots.a?.inc ?? 0
   await host.overlap('b', v2)
   const ended = new Promise((resolve) => socket.once('close', resolve))
-  await host.do({ tag: 'end', slot: 'a', drain: true })
+  await host.perform({ tag: 'end', slot: 'a', drain: true })
   await ended
   const [, status, incarnation, body] = /(503) .*ota-upgraded: (\d+)\r\n.*\r\n\r\n(.*)$/s.exec(received) ?? []
   t.alike([status, Number(incarnation)], ['503', before], received)
@@ -78,12 +78,12 @@ test('the launcher rolls back without a daemon, with a new incarnation', async (
   const host = await served(t)
   const port = await host.port()
   await host.overlap('b', v2)
-  await host.do({ tag: 'arm', on: 'b', to: 'a' })
+  await host.perform({ tag: 'arm', on: 'b', to: 'a' })
   const before = (await host.view()).slots
   const killed = before.b?.pid ?? 0
   await host.disconnect()
   process.kill(killed, 'SIGKILL')
-  for (;;) if ((await ask(port).catch(String)) === 'one') break
+  for (;;) if ((await httpGet(port).catch(String)) === 'one') break
   await host.connect()
   const { slots, armed } = await host.view()
   t.is(slots.a?.pid, before.a?.pid, 'the process that was warm')
@@ -101,12 +101,12 @@ test('a new daemon sees the status that the app reported earlier', async (t) => 
   const { word } = (await host.view()).slots.a ?? {}
   t.ok(word?.ready)
   t.is(word?.state, 'primary')
-  await host.told('healthy', 'a')
-  await host.do({ tag: 'release', slot: 'a' })
-  await host.told('released', 'a')
-  await host.do({ tag: 'resume', slot: 'a' })
-  await host.told('primary', 'a')
-  t.is(await ask(await host.port()), 'one')
+  await host.waitFor('healthy', 'a')
+  await host.perform({ tag: 'release', slot: 'a' })
+  await host.waitFor('released', 'a')
+  await host.perform({ tag: 'resume', slot: 'a' })
+  await host.waitFor('primary', 'a')
+  t.is(await httpGet(await host.port()), 'one')
   t.is(await host.pid('a'), pid)
 })
 
@@ -114,11 +114,11 @@ test('an app with no spare sockets left exits on resume', async (t) => {
   const listen = [{ name: 'http', default: '127.0.0.1:0', spares: 1 }]
   const host = await served(t, { listen })
   for (const round of [0, 1]) {
-    await host.do({ tag: 'release', slot: 'a' })
-    await host.told('released', 'a')
-    await host.do({ tag: 'resume', slot: 'a' })
-    if (round === 0) await host.told('primary', 'a')
-    else await host.told('exited', 'a')
+    await host.perform({ tag: 'release', slot: 'a' })
+    await host.waitFor('released', 'a')
+    await host.perform({ tag: 'resume', slot: 'a' })
+    if (round === 0) await host.waitFor('primary', 'a')
+    else await host.waitFor('exited', 'a')
   }
   t.pass('only a new start can serve again')
 })
@@ -134,13 +134,13 @@ test('a socket-activated program of level 1 is handed its socket, unchanged', as
   await host.serve('a', v1)
   const load = startLoad(await host.port(), 5)
   await host.start('b', v2)
-  await host.told('healthy', 'b')
-  await host.do({ tag: 'takeover', slot: 'b' })
-  await host.told('primary', 'b')
+  await host.waitFor('healthy', 'b')
+  await host.perform({ tag: 'takeover', slot: 'b' })
+  await host.waitFor('primary', 'b')
   await load.answered('one')
   await load.answered('two')
-  await host.do({ tag: 'end', slot: 'a', drain: true })
-  await host.told('ended', 'a')
+  await host.perform({ tag: 'end', slot: 'a', drain: true })
+  await host.waitFor('ended', 'a')
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
@@ -153,8 +153,8 @@ test('twenty hand-overs leave no descriptor and no process behind', async (t) =>
   const round = async (to: 'a' | 'b', release: string): Promise<void> => {
     await host.overlap(to, release)
     const from = to === 'a' ? 'b' : 'a'
-    await host.do({ tag: 'end', slot: from, drain: true })
-    await host.told('ended', from)
+    await host.perform({ tag: 'end', slot: from, drain: true })
+    await host.waitFor('ended', from)
   }
   await round('b', v2)
   const before = countFds(launcher)
@@ -167,7 +167,7 @@ test('twenty hand-overs leave no descriptor and no process behind', async (t) =>
   // A leak makes these loops time out.
   while (countFds(launcher) > before) await later(50)
   while (pids.slice(0, -1).some((pid) => startTime(pid) !== null)) await later(50)
-  t.is(await ask(await host.port()), 'two')
+  t.is(await httpGet(await host.port()), 'two')
 })
 
 test('the app keeps serving through twenty daemon reconnects', async (t) => {
@@ -192,21 +192,21 @@ test('the same socket goes from the relay to the app and back', async (t) => {
   // No keep-alive: the relay does not parse requests and would cut a busy connection.
   const load = startLoad(port, 5, false)
   await host.start('b', v2, 'wait')
-  await host.told('healthy', 'b')
-  await host.do({ tag: 'takeover', slot: 'b' })
-  await host.told('primary', 'b')
-  await host.do({ tag: 'route', slot: 'b' })
-  await host.do({ tag: 'end', slot: 'a', drain: true })
-  await host.told('ended', 'a')
-  t.is(await ask(port), 'two')
+  await host.waitFor('healthy', 'b')
+  await host.perform({ tag: 'takeover', slot: 'b' })
+  await host.waitFor('primary', 'b')
+  await host.perform({ tag: 'route', slot: 'b' })
+  await host.perform({ tag: 'end', slot: 'a', drain: true })
+  await host.waitFor('ended', 'a')
+  t.is(await httpGet(port), 'two')
   await host.start('a', v1)
-  await host.told('healthy', 'a')
-  await host.do({ tag: 'route', slot: 'a' })
-  await host.do({ tag: 'release', slot: 'b' })
-  await host.told('released', 'b')
-  await host.do({ tag: 'end', slot: 'b', drain: true })
-  await host.told('ended', 'b')
-  t.is(await ask(port), 'good')
+  await host.waitFor('healthy', 'a')
+  await host.perform({ tag: 'route', slot: 'a' })
+  await host.perform({ tag: 'release', slot: 'b' })
+  await host.waitFor('released', 'b')
+  await host.perform({ tag: 'end', slot: 'b', drain: true })
+  await host.waitFor('ended', 'b')
+  t.is(await httpGet(port), 'good')
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
@@ -223,7 +223,7 @@ for (const { app, change } of [behind, before]) {
 }
 
 /** Hands an idle connection from a version behind the relay to `app`. */
-async function passesOn(t: TestContext, app: string, change: Change): Promise<void> {
+async function passesOn(t: TestContext, app: string, change: OtaOverrides): Promise<void> {
   const host = await openRig(t)
   await host.install(v1, 'good')
   await host.install(v2, app, change)
@@ -234,8 +234,8 @@ async function passesOn(t: TestContext, app: string, change: Change): Promise<vo
   client.setEncoding('utf8').on('data', (text: string) => (received += text))
   while ((await host.view()).traffic.a.open === 0) await later(10)
   await host.serve('b', v2)
-  await host.do({ tag: 'end', slot: 'a', drain: true })
-  await host.told('ended', 'a')
+  await host.perform({ tag: 'end', slot: 'a', drain: true })
+  await host.waitFor('ended', 'a')
   for (const count of [1, 2]) {
     client.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n')
     while (received.split('\r\n\r\ntwo').length <= count) await later(10)
@@ -247,12 +247,12 @@ async function passesOn(t: TestContext, app: string, change: Change): Promise<vo
 test('connections wait while no version is serving', async (t) => {
   const host = await served(t)
   const port = await host.port()
-  await host.do({ tag: 'release', slot: 'a' })
-  await host.told('released', 'a')
-  const waiting = [1, 2, 3].map(async () => await ask(port))
+  await host.perform({ tag: 'release', slot: 'a' })
+  await host.waitFor('released', 'a')
+  const waiting = [1, 2, 3].map(async () => await httpGet(port))
   const socket = connect(port, '127.0.0.1')
   await new Promise((resolve) => socket.once('connect', resolve))
-  await host.do({ tag: 'resume', slot: 'a' })
+  await host.perform({ tag: 'resume', slot: 'a' })
   t.alike(await Promise.all(waiting), ['one', 'one', 'one'])
   socket.destroy()
 })

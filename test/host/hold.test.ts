@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import { Agent, createServer, request, type RequestListener } from 'node:http'
 import * as net from 'node:net'
 import test, { type TestContext } from 'brittle'
-import { HoldProxy, usualBounds, type HoldBounds } from '../../lib/host/launcher/hold/proxy.ts'
+import { HoldProxy, defaultHoldBounds, type HoldBounds } from '../../lib/host/launcher/hold/proxy.ts'
 import { waitOf } from '../../lib/host/launcher/asked/orders.ts'
 import { startLoad } from './load.ts'
-import { later, Rig } from './rig.ts'
+import { later, LauncherRig } from './rig.ts'
 import { reservePort } from '../tools/ports.ts'
 
 function portOf(server: net.Server): number {
@@ -26,7 +26,7 @@ async function startApp(t: TestContext, listener: RequestListener): Promise<numb
 
 async function startProxy(
   t: TestContext,
-  bounds: HoldBounds = usualBounds
+  bounds: HoldBounds = defaultHoldBounds
 ): Promise<{ proxy: HoldProxy; port: number; server: net.Server }> {
   const instance = new HoldProxy(bounds)
   const server = instance.serve('http').listen(0, '127.0.0.1')
@@ -171,7 +171,7 @@ test('a WebSocket upgrade is held, then relayed both ways', async (t) => {
 })
 
 test('an exclusive handover behind the hold proxy loses no request', async (t) => {
-  const rig = await Rig.open(await t.tmp())
+  const rig = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await rig.close())
   const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
   const handover = { class: 'exclusive', proxy: 'hold' }
@@ -184,9 +184,9 @@ test('an exclusive handover behind the hold proxy loses no request', async (t) =
   await rig.serve('a', one)
   const load = startLoad(await rig.port(), 10)
   await load.answered('1')
-  await rig.do({ tag: 'route', slot: null })
-  await rig.do({ tag: 'end', slot: 'a', drain: true })
-  await rig.told('ended', 'a')
+  await rig.perform({ tag: 'route', slot: null })
+  await rig.perform({ tag: 'end', slot: 'a', drain: true })
+  await rig.waitFor('ended', 'a')
   await rig.serve('b', two)
   await load.answered('2')
   await load.stop()

@@ -3,15 +3,15 @@ import { readFileSync } from 'node:fs'
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { codeOf } from '../../lib/cutover/reasons.ts'
+import { reasonCode } from '../../lib/cutover/reasons.ts'
 import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
-import { judgeHookExit } from '../../lib/host/state/exits.ts'
+import { interpretHookExit } from '../../lib/host/state/exits.ts'
 import { runLocalHook } from '../../lib/host/state/local-hook.ts'
 import { later } from './rig.ts'
-import { Lab, one, two } from './state-lab.ts'
-import type { HookEnd } from '../../lib/host/bounded.ts'
+import { StateFixture, release1, release2 } from './state-lab.ts'
+import type { ProcessExit } from '../../lib/host/bounded.ts'
 
-const ended: HookEnd = {
+const ended: ProcessExit = {
   exit: 0,
   signal: null,
   timedOut: false,
@@ -23,7 +23,7 @@ const ended: HookEnd = {
 function tags(dialect: LocalApp['hooks']['dialect']): ReadonlyMap<string, readonly number[]> {
   const map = new Map<string, number[]>()
   for (let exit = 0; exit < 256; exit++) {
-    const { tag } = judgeHookExit({ ...ended, exit }, dialect)
+    const { tag } = interpretHookExit({ ...ended, exit }, dialect)
     map.set(tag, [...(map.get(tag) ?? []), exit])
   }
   return map
@@ -48,31 +48,31 @@ test('exit 0 is success, 75 is retry, and all others are failures (S89)', (t) =>
 
 test('a permanent failure code is reported by number (S89)', (t) => {
   for (const exit of [64, 70, 74, 76, 77, 78]) {
-    t.alike(judgeHookExit({ ...ended, exit }), {
+    t.alike(interpretHookExit({ ...ended, exit }), {
       tag: 'failed',
       number: exit,
       text: `exited with code ${exit}`
     })
   }
   for (const exit of [1, 2, 30, 31, 63, 79, 126, 127, 255]) {
-    const verdict = judgeHookExit({ ...ended, exit })
+    const verdict = interpretHookExit({ ...ended, exit })
     t.is(verdict.tag === 'failed' ? verdict.number : 0, null, String(exit))
   }
-  t.is(codeOf('hook'), 'HOOK_FAILED')
-  t.is(codeOf('hook-retries'), 'HOOK_RETRIES_SPENT')
+  t.is(reasonCode('hook'), 'HOOK_FAILED')
+  t.is(reasonCode('hook-retries'), 'HOOK_RETRIES_SPENT')
 })
 
 test('a signal, a time-out, a flood and a 0 without a result are failures (S89)', (t) => {
-  const endings: readonly Partial<HookEnd>[] = [
+  const endings: readonly Partial<ProcessExit>[] = [
     { exit: null, signal: 'SIGSEGV' },
     { exit: null, signal: 'SIGKILL', timedOut: true },
     { exit: null, signal: 'SIGKILL', overflowed: true },
     { hasResult: false },
     { timedOut: true }
   ]
-  for (const ending of endings) t.is(judgeHookExit({ ...ended, ...ending }).tag, 'failed')
-  t.is(judgeHookExit({ ...ended, exit: 75, hasResult: false }).tag, 'retry')
-  t.is(judgeHookExit({ ...ended, hasResult: null }).tag, 'done')
+  for (const ending of endings) t.is(interpretHookExit({ ...ended, ...ending }).tag, 'failed')
+  t.is(interpretHookExit({ ...ended, exit: 75, hasResult: false }).tag, 'retry')
+  t.is(interpretHookExit({ ...ended, hasResult: null }).tag, 'done')
 })
 
 const hooks = (script: string, more: Partial<LocalApp['hooks']> = {}): LocalApp['hooks'] => ({
@@ -115,8 +115,8 @@ function isRunning(pid: number): boolean {
 }
 
 test('operator hooks run around the handover, and a failing before hook stops it', async (t) => {
-  const fixture = await Lab.open(t)
-  const from = await fixture.first({ ada: 'Ada' })
+  const fixture = await StateFixture.open(t)
+  const from = await fixture.installFirst({ ada: 'Ada' })
   const logFile = join(fixture.home.path, 'said')
   const script = join(fixture.home.path, 'hook')
   await writeFile(script, `#!/bin/sh\necho "$1 $OTA_OP $OTA_STATE_DIR" >> ${logFile}\nexit $2\n`)
@@ -126,14 +126,14 @@ test('operator hooks run around the handover, and a failing before hook stops it
     hooks: { ...hooks(''), before: [script, 'before', String(code)], after: [script, 'after', '1'] }
   })
   const prev = { ...from, back: 'code' as const }
-  const next = { op: 2, release: two, gen: from.gen, prev }
+  const next = { op: 2, release: release2, gen: from.gen, prev }
   fixture.local = withExitCode(1)
   t.alike(await fixture.flip({ ...next, phase: 'trial' }), {
     tag: 'flip-failed',
     seq: 2,
     reason: 'hook'
   })
-  t.is((await fixture.home.pointer())?.release, one, 'the pointer never left the old version')
+  t.is((await fixture.home.pointer())?.release, release1, 'the pointer never left the old version')
   fixture.local = withExitCode(0)
   t.is((await fixture.flip({ ...next, phase: 'trial' })).tag, 'flipped')
   t.is(

@@ -8,7 +8,7 @@ import { toText } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { MIB } from '../../lib/base/units.ts'
 import { findJail, runJailed, type Jail } from '../../lib/host/jail/jail.ts'
-import type { JailEnd, JailJob } from '../../lib/host/jail/job.ts'
+import type { JailExit, JailJob } from '../../lib/host/jail/job.ts'
 import { isIsolated } from '../../lib/host/netwatch/isolation.ts'
 
 const limits = {
@@ -27,7 +27,7 @@ const jails = [
 /** Containers and hardened kernels may not allow namespaces. */
 const skip = jails.length === 0
 
-async function inJail(jail: Jail, job: Partial<JailJob>): Promise<JailEnd> {
+async function inJail(jail: Jail, job: Partial<JailJob>): Promise<JailExit> {
   const base = { cwd: '/tmp', readOnly: [], writable: [], env: new Map(), limits, argv: [] }
   return await runJailed(jail, { ...base, ...job })
 }

@@ -10,8 +10,8 @@ import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
 import { startTime } from '../../lib/host/launcher/pids.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
-import { Conductor, releases } from './conductor.ts'
-import { ask, startLoad } from './load.ts'
+import { TestDaemon, releases } from './conductor.ts'
+import { httpGet, startLoad } from './load.ts'
 import { makeTree } from './rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
@@ -26,14 +26,14 @@ async function home(t: TestContext): Promise<{ path: string; launcher: Launcher 
   return { path, launcher }
 }
 
-async function open(t: TestContext, path: string): Promise<Conductor> {
-  const conductor = await Conductor.open(path)
+async function open(t: TestContext, path: string): Promise<TestDaemon> {
+  const conductor = await TestDaemon.open(path)
   t.teardown(async () => await conductor.close(), { order: 1 })
   return conductor
 }
 
-async function publicPort(conductor: Conductor): Promise<number> {
-  const { listens } = await conductor.machine.view()
+async function publicPort(conductor: TestDaemon): Promise<number> {
+  const { listens } = await conductor.deployer.view()
   return Number(listens['http']?.split(':').at(-1))
 }
 
@@ -51,7 +51,7 @@ test('a hand-over under load loses no request', async (t) => {
   t.is(load.lost(), 0)
   t.ok(load.sent() > 50)
   t.ok((load.answers.get('good') ?? 0) > 0 && (load.answers.get('slow') ?? 0) > 0)
-  const { slots, refused, traffic } = await conductor.machine.view()
+  const { slots, refused, traffic } = await conductor.deployer.view()
   t.is(refused, 0)
   t.is(traffic.a.lost + traffic.b.lost, 0)
   t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old one is gone')
@@ -62,13 +62,13 @@ test('the same tree released again is an upgrade like any other', async (t) => {
   const conductor = await open(t, path)
   await conductor.upgrade('good')
   const before = await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const pid = (await conductor.machine.view()).slots[before.live]?.pid
+  const pid = (await conductor.deployer.view()).slots[before.live]?.pid
   await conductor.upgrade('better')
   const isOver = (state: typeof before): boolean =>
     state.op === null && state.pointer?.release === releases.better
   const after = await conductor.until(isOver)
-  t.is(await ask(await publicPort(conductor)), 'good')
-  t.not((await conductor.machine.view()).slots[after.live]?.pid, pid, 'by another process')
+  t.is(await httpGet(await publicPort(conductor)), 'good')
+  t.not((await conductor.deployer.view()).slots[after.live]?.pid, pid, 'by another process')
 })
 
 test('a version that crashes soon after becoming healthy is rolled back', async (t) => {
@@ -77,15 +77,15 @@ test('a version that crashes soon after becoming healthy is rolled back', async 
   await conductor.upgrade('good')
   await conductor.until(({ op, pointer }) => op === null && pointer !== null)
   const port = await publicPort(conductor)
-  const before = (await conductor.machine.view()).slots.a?.pid
+  const before = (await conductor.deployer.view()).slots.a?.pid
   await conductor.upgrade('crashing')
   await conductor.until(({ pointer }) => pointer?.release === releases.crashing)
   const state = await conductor.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.crashing))
   t.is(conductor.reports.at(-1)?.reason, 'exit')
-  t.is(await ask(port), 'good')
-  const { slots, routed } = await conductor.machine.view()
+  t.is(await httpGet(port), 'good')
+  const { slots, routed } = await conductor.deployer.view()
   t.is(slots[routed ?? 'b']?.pid, before, 'the old process was never stopped')
 })
 
@@ -96,33 +96,33 @@ test('an armed launcher rolls back without a daemon', async (t) => {
   await makeTree(folder, 'good', { handover: { warm: 60 } })
   const again = 'y'.repeat(52)
   const laid = new Map([[again, { folder, kind: 'code' } as const]])
-  const first = await Conductor.open(path, { laid })
+  const first = await TestDaemon.open(path, { laid })
   await first.upgrade('good')
   await first.until(({ op, pointer }) => op === null && pointer !== null)
   const port = await publicPort(first)
   await first.upgradeTo(again)
   await first.until(({ op }) => op?.state === 'trial')
-  await first.machine.idle()
-  const { slots, armed } = await first.machine.view()
+  await first.deployer.idle()
+  const { slots, armed } = await first.deployer.view()
   t.alike(armed, { on: 'b', to: 'a' })
   await first.close()
   const pid = slots.b?.pid
   if (pid === null || pid === undefined) throw new Error('nothing runs in slot b')
   process.kill(pid, 'SIGKILL')
   // Requests that the killed process had accepted are lost, so retry.
-  for (;;) if ((await ask(port).catch(String)) === 'good' && !isUp(pid)) break
-  const second = await Conductor.open(path, { laid })
+  for (;;) if ((await httpGet(port).catch(String)) === 'good' && !isUp(pid)) break
+  const second = await TestDaemon.open(path, { laid })
   t.teardown(async () => await second.close(), { order: 1 })
   const state = await second.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, again))
-  t.is(await ask(port), 'good')
+  t.is(await httpGet(port), 'good')
 })
 
 test('a second launcher and a second daemon of one home are refused (LOCKED)', async (t) => {
   const { path } = await home(t)
   await open(t, path)
-  await t.exception(Conductor.open(path), /another daemon/)
+  await t.exception(TestDaemon.open(path), /another daemon/)
   const script = fileURLToPath(new URL('./launch.js', import.meta.url))
   const child = spawn(process.execPath, [script, path, ...idle], { stdio: 'ignore' })
   const [code] = await once(child, 'exit')
@@ -163,7 +163,7 @@ test('a port in use is blamed on the host', async (t) => {
   const bound = server.address()
   const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const local = { ...noLocalApp, listen: { http: `127.0.0.1:${port}` } }
-  const conductor = await Conductor.open(path, { local })
+  const conductor = await TestDaemon.open(path, { local })
   t.teardown(async () => await conductor.close(), { order: 1 })
   await conductor.upgrade('good')
   const state = await conductor.until(({ quarantine }) => quarantine.length > 0)

@@ -27,7 +27,7 @@ export function startLoad(port: number, everyMs = 10, keepAlive = true): Load {
   const timer = setInterval(() => {
     sent++
     const agent = keepAlive && sent % 2 === 0 ? keepAliveAgent : false
-    const request = ask(port, agent).then(
+    const request = httpGet(port, agent).then(
       (body) => {
         answers.set(body, (answers.get(body) ?? 0) + 1)
         awaited.get(body)?.()
@@ -54,7 +54,7 @@ export function startLoad(port: number, everyMs = 10, keepAlive = true): Load {
 }
 
 /** One request; rejects for a broken connection and any status but 200. */
-export async function ask(port: number, agent: Agent | false = false): Promise<string> {
+export async function httpGet(port: number, agent: Agent | false = false): Promise<string> {
   return await new Promise((resolve, reject) => {
     get({ port, host: '127.0.0.1', agent, path: '/' }, (response) => {
       let body = ''

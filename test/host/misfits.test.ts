@@ -2,8 +2,8 @@ import test, { type TestContext } from 'brittle'
 import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
 import { findJail } from '../../lib/host/jail/jail.ts'
 import type { Reason } from '../../lib/cutover/reasons.ts'
-import { Conductor, releases, type AppName } from './conductor.ts'
-import { ask, home, upgraded } from './state-live.ts'
+import { TestDaemon, releases, type AppName } from './conductor.ts'
+import { requestApp, home, tryUpgrade } from './state-live.ts'
 
 /**
  * Upgrades to faulty fixture apps. Each must end on the previous version with a specific reason.
@@ -48,14 +48,14 @@ const jailed: readonly FaultyApp[] = [
 async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> {
   const { app, reason, after = 'good', local = {} } = faulty
   const path = await home(t)
-  const conductor = await Conductor.open(path, { local: { ...noShadow, ...local } })
+  const conductor = await TestDaemon.open(path, { local: { ...noShadow, ...local } })
   t.teardown(async () => await conductor.close(), { order: 1 })
-  t.is(await upgraded(conductor, after), after)
+  t.is(await tryUpgrade(conductor, after), after)
   // Add data that the migration can lose.
-  if (after === 'stateful1') for (const id of ['ada', 'bob']) await ask(conductor, `/${id}`, id)
-  const before = await ask(conductor, '/healthz')
-  t.is(await upgraded(conductor, app), after, 'the previous version is active')
-  t.is(await ask(conductor, '/healthz'), before, 'and serves')
+  if (after === 'stateful1') for (const id of ['ada', 'bob']) await requestApp(conductor, `/${id}`, id)
+  const before = await requestApp(conductor, '/healthz')
+  t.is(await tryUpgrade(conductor, app), after, 'the previous version is active')
+  t.is(await requestApp(conductor, '/healthz'), before, 'and serves')
   const report = conductor.reports.at(-1)
   t.is(report?.release, releases[app])
   t.is(report?.reason, reason)
@@ -88,13 +88,13 @@ test(
   'a version that refuses to stop is killed and replaced',
   { timeout: 240_000 },
   async (t) => {
-    const conductor = await Conductor.open(await home(t), { local: noShadow })
+    const conductor = await TestDaemon.open(await home(t), { local: noShadow })
     t.teardown(async () => await conductor.close(), { order: 1 })
-    t.is(await upgraded(conductor, 'stubborn'), 'stubborn')
-    t.is(await ask(conductor, '/'), 'stubborn')
-    t.is(await upgraded(conductor, 'good'), 'good')
-    t.is(await ask(conductor, '/'), 'good')
-    const { slots } = await conductor.machine.view()
+    t.is(await tryUpgrade(conductor, 'stubborn'), 'stubborn')
+    t.is(await requestApp(conductor, '/'), 'stubborn')
+    t.is(await tryUpgrade(conductor, 'good'), 'good')
+    t.is(await requestApp(conductor, '/'), 'good')
+    const { slots } = await conductor.deployer.view()
     const left = [slots.a, slots.b].filter((slot) => slot?.release === releases.stubborn)
     t.is(left.length, 0, 'nothing of it is left')
   }

@@ -3,18 +3,18 @@ import { createServer, type Server } from 'node:net'
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { showDestination } from '../../lib/host/netwatch/destination.ts'
-import { answerTo, readQuestion } from '../../lib/host/netwatch/dns.ts'
-import { expects } from '../../lib/host/netwatch/expect.ts'
-import { noRoutes } from '../../lib/host/netwatch/count.ts'
+import { formatDestination } from '../../lib/host/netwatch/destination.ts'
+import { encodeDnsAnswer, parseDnsQuestion } from '../../lib/host/netwatch/dns.ts'
+import { destinationMatcher } from '../../lib/host/netwatch/expect.ts'
+import { countUnroutedPackets } from '../../lib/host/netwatch/count.ts'
 import { readPacket } from '../../lib/host/netwatch/packet.ts'
 import { listeningSockets } from '../../lib/host/netwatch/sockets.ts'
-import { judgeSeen } from '../../lib/host/netwatch/verdict.ts'
-import { loadNative } from '../../lib/host/netwatch/native.ts'
-import { ShadowRoom, skip } from './shadows.ts'
+import { evaluateEgress } from '../../lib/host/netwatch/verdict.ts'
+import { loadSyscalls } from '../../lib/host/netwatch/native.ts'
+import { ShadowFixture, skip } from './shadows.ts'
 
 /** Without the optional native package, packets are only counted. */
-const noFull = skip || (await loadNative()) === null
+const noFull = skip || (await loadSyscalls()) === null
 const hosts = { tcp: '192.0.2.7', udp: '192.0.2.8', ipv6: '[2001:db8::9]' }
 const hostname = 'telemetry.example.test'
 
@@ -28,10 +28,10 @@ const expected: Readonly<Record<string, readonly string[]>> = {
 }
 
 async function phone(
-  fixture: ShadowRoom,
+  fixture: ShadowFixture,
   kind: string,
   { env = {}, network = {} }: { env?: Record<string, string>; network?: object } = {}
-): Promise<ReturnType<ShadowRoom['shadow']>> {
+): Promise<ReturnType<ShadowFixture['shadow']>> {
   const release = `phoning-${kind}`
   const local = { env: { PHONE_KIND: kind, ...env } }
   // DNS resolution precedes the connection, so allow time on a busy machine.
@@ -46,9 +46,9 @@ test(
   async (t) => {
     const folder = await t.tmp()
     const cases = Object.entries(expected).map(async ([kind, names]) => {
-      const fixture = await ShadowRoom.open(join(folder, kind))
+      const fixture = await ShadowFixture.open(join(folder, kind))
       const { event, report } = await phone(fixture, kind)
-      t.alike(report?.unexpected.map(showDestination), names, kind)
+      t.alike(report?.unexpected.map(formatDestination), names, kind)
       const passed = { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'pass' }
       const failed = { tag: 'failed', op: 1, reason: 'phone-home' }
       t.alike(event, names.length === 0 ? passed : failed)
@@ -62,7 +62,7 @@ test(
   'an attempt on a host Unix socket is reported by path or abstract name',
   { skip: noFull, timeout: 180_000 },
   async (t) => {
-    const fixture = await ShadowRoom.open(await t.tmp())
+    const fixture = await ShadowFixture.open(await t.tmp())
     // Outside the temporary folder, because each jail has its own.
     const folder = mkdtempSync('/var/tmp/upswell-test-')
     chmodSync(folder, 0o755)
@@ -82,9 +82,9 @@ test(
       const path = await phone(fixture, 'unix', {
         env: { PHONE_TARGET: join(folder, 'machine.sock') }
       })
-      t.alike(path.report?.unexpected.map(showDestination), [`unix ${folder}/machine.sock`])
+      t.alike(path.report?.unexpected.map(formatDestination), [`unix ${folder}/machine.sock`])
       const abstract = await phone(fixture, 'abstract', { env: { PHONE_TARGET: 'upswell-test' } })
-      t.alike(abstract.report?.unexpected.map(showDestination), ['unix @upswell-test'])
+      t.alike(abstract.report?.unexpected.map(formatDestination), ['unix @upswell-test'])
       t.alike(reached, [], 'no host socket was reached')
     } finally {
       for (const server of servers) server.close()
@@ -97,9 +97,9 @@ test(
   'a delayed connection is reported',
   { skip: noFull, timeout: 180_000 },
   async (t) => {
-    const fixture = await ShadowRoom.open(await t.tmp())
+    const fixture = await ShadowFixture.open(await t.tmp())
     const { report } = await phone(fixture, 'tcp', { env: { PHONE_DELAY: '700' } })
-    t.alike(report?.unexpected.map(showDestination), expected['tcp'])
+    t.alike(report?.unexpected.map(formatDestination), expected['tcp'])
   }
 )
 
@@ -107,12 +107,12 @@ test(
   'destinations that are declared or used by the previous version are allowed',
   { skip: noFull, timeout: 180_000 },
   async (t) => {
-    const fixture = await ShadowRoom.open(await t.tmp())
+    const fixture = await ShadowFixture.open(await t.tmp())
     const declared = { expect: ['tcp:*.example.test:443'] }
     const { report } = await phone(fixture, 'named', { network: declared })
     t.is(report?.phoneHome, 'pass')
     t.alike(report?.unexpected, [])
-    t.alike(report?.seen?.destinations.map(showDestination), expected['named'], 'it is listed')
+    t.alike(report?.seen?.destinations.map(formatDestination), expected['named'], 'it is listed')
     const other = await phone(fixture, 'named', { network: { expect: ['tcp:*.other.test:443'] } })
     t.is(other.report?.phoneHome, 'fail', 'another name')
     const from = await fixture.live('phoning-named', {})
@@ -137,7 +137,7 @@ test(
       ['udp', { expect: ['udp:dht'] }, 'unavailable', 'shadowed']
     ]
     const done = cases.map(async ([kind, network, answer, tag]) => {
-      const fixture = await ShadowRoom.open(join(folder, kind))
+      const fixture = await ShadowFixture.open(join(folder, kind))
       const local = { env: { PHONE_KIND: kind } }
       await fixture.install(kind, { from: 'phoning', ota: { network }, local })
       const { event, report } = await fixture.shadow(kind, {}, count)
@@ -153,7 +153,7 @@ const udp = (host: string, port: number) => ({ proto: 'udp', host, port }) as co
 const dns = (host: string) => ({ proto: 'dns', host, port: 0 }) as const
 
 test('destinations match by name, address or CIDR block', (t) => {
-  const matches = expects([
+  const matches = destinationMatcher([
     'tcp:*.example.test:443',
     'udp:10.0.0.0/8:*',
     'tcp:[2001:db8::]/32:80',
@@ -178,9 +178,9 @@ test('destinations match by name, address or CIDR block', (t) => {
     dns('example.test'),
     { proto: 'unix', host: '/run/x', port: 0 } as const
   ]
-  for (const target of yes) t.ok(matches(target), showDestination(target))
-  for (const target of no) t.absent(matches(target), showDestination(target))
-  const dht = expects(['udp:dht'])
+  for (const target of yes) t.ok(matches(target), formatDestination(target))
+  for (const target of no) t.absent(matches(target), formatDestination(target))
+  const dht = destinationMatcher(['udp:dht'])
   t.ok(dht(udp('192.0.2.53', 53)))
   t.absent(dht(dns('anything.example')), 'DNS names must be declared separately')
   t.absent(dht(tcp('192.0.2.53', 53)))
@@ -191,17 +191,17 @@ test('an incomplete capture never passes, and a truncated list still fails', (t)
     return { proto: 'tcp', host: `192.0.2.${index}`, port: 443 } as const
   })
   const full = { how: 'full', destinations: [], more: 0, missed: 0 } as const
-  t.is(judgeSeen(full, [], []).answer, 'pass')
-  t.is(judgeSeen({ ...full, missed: 1 }, [], []).answer, 'unavailable')
-  t.is(judgeSeen({ ...full, more: 1 }, ['tcp:*:443'], []).answer, 'fail')
-  const long = judgeSeen({ ...full, destinations: many }, [], [])
+  t.is(evaluateEgress(full, [], []).answer, 'pass')
+  t.is(evaluateEgress({ ...full, missed: 1 }, [], []).answer, 'unavailable')
+  t.is(evaluateEgress({ ...full, more: 1 }, ['tcp:*:443'], []).answer, 'fail')
+  const long = evaluateEgress({ ...full, destinations: many }, [], [])
   t.is(long.answer, 'fail')
   t.is(long.unexpected.length, 64)
-  t.is(judgeSeen({ ...full, destinations: many }, ['tcp:192.0.2.0/24:443'], []).answer, 'pass')
+  t.is(evaluateEgress({ ...full, destinations: many }, ['tcp:192.0.2.0/24:443'], []).answer, 'pass')
   const count = { how: 'count', packets: 3, destinations: [] } as const
-  t.is(judgeSeen(count, [], []).answer, 'fail')
-  t.is(judgeSeen(count, ['udp:dht'], []).answer, 'unavailable')
-  t.is(judgeSeen({ ...count, packets: 0 }, [], []).answer, 'pass')
+  t.is(evaluateEgress(count, [], []).answer, 'fail')
+  t.is(evaluateEgress(count, ['udp:dht'], []).answer, 'unavailable')
+  t.is(evaluateEgress({ ...count, packets: 0 }, [], []).answer, 'pass')
 })
 
 test('packets are parsed, and malformed ones yield null', (t) => {
@@ -228,24 +228,24 @@ test('packets are parsed, and malformed ones yield null', (t) => {
 test('DNS queries are parsed and answered, and malformed ones rejected', (t) => {
   const name = [4, ...Buffer.from('Ab\n2'), 3, ...Buffer.from('org'), 0]
   const query = Uint8Array.from([1, 2, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, ...name, 0, 1, 0, 1])
-  const question = readQuestion(query)
+  const question = parseDnsQuestion(query)
   t.is(question?.name, 'ab?2.org', 'lower case, and no control characters')
   t.is(question?.type, 1)
   if (question === null) return
-  const answer = answerTo(query, question, [198, 18, 0, 1])
+  const answer = encodeDnsAnswer(query, question, [198, 18, 0, 1])
   t.alike([...answer.subarray(-4)], [198, 18, 0, 1])
-  t.is(readQuestion(answer), null, 'a response is not a query')
+  t.is(parseDnsQuestion(answer), null, 'a response is not a query')
   for (let length = 0; length < query.length; length++) {
-    t.is(readQuestion(query.subarray(0, length)), null)
+    t.is(parseDnsQuestion(query.subarray(0, length)), null)
   }
 })
 
 test('unroutable packets are read from the kernel counters', (t) => {
   const snmp = 'Ip: Forwarding OutNoRoutes Frags\nIp: 2 7 0\nIcmp: a\nIcmp: 1\n'
-  t.is(noRoutes(snmp, 'Ip6OutNoRoutes                  \t3\n'), 10)
-  t.is(noRoutes(snmp, ''), 7)
-  t.is(noRoutes('Ip: Forwarding\nIp: 2\n', ''), null)
-  t.is(noRoutes('', ''), null)
+  t.is(countUnroutedPackets(snmp, 'Ip6OutNoRoutes                  \t3\n'), 10)
+  t.is(countUnroutedPackets(snmp, ''), 7)
+  t.is(countUnroutedPackets('Ip: Forwarding\nIp: 2\n', ''), null)
+  t.is(countUnroutedPackets('', ''), null)
 })
 
 const line = (flags: string, type: string, path: string): string =>

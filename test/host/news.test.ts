@@ -9,7 +9,7 @@ import { noLocalApp, makeRunSpec, readOtaJson, writeRunSpec } from '../../lib/ho
 import { realClock } from '../../lib/host/clock.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { socketPath } from '../../lib/host/launcher/socket-path.ts'
-import { Machine } from '../../lib/host/machine.ts'
+import { Deployer } from '../../lib/host/machine.ts'
 import type { LauncherEvent, LauncherView } from '../../lib/host/launcher/config.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import { onLines, sendLine } from '../../lib/host/launcher/lines.ts'
@@ -73,7 +73,7 @@ test('events received during startup are handled in order', async (t) => {
     // Give the event time to arrive. If it is late, the test passes but covers less.
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve))
   }
-  const deployer = new Machine(realClock(), disk, () => undefined, {
+  const deployer = new Deployer(realClock(), disk, () => undefined, {
     home: path,
     local: () => noLocalApp,
     facts,

@@ -3,19 +3,19 @@ import { statSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { startTime } from '../../lib/host/launcher/pids.ts'
-import { ask } from './load.ts'
-import { later, Rig, type Change } from './rig.ts'
+import { httpGet } from './load.ts'
+import { later, LauncherRig, type OtaOverrides } from './rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 
-async function openRig(t: TestContext): Promise<Rig> {
-  const opened = await Rig.open(await t.tmp())
+async function openRig(t: TestContext): Promise<LauncherRig> {
+  const opened = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await opened.close())
   return opened
 }
 
 /** Serves `v1` and installs the misbehaving app as `v2`. */
-async function withFaultyApp(t: TestContext, mode: string, change: Change = {}): Promise<Rig> {
+async function withFaultyApp(t: TestContext, mode: string, change: OtaOverrides = {}): Promise<LauncherRig> {
   const opened = await openRig(t)
   await opened.install(v1, 'steady', { start: ['node', 'server.mjs', 'one'] })
   await opened.serve('a', v1)
@@ -35,11 +35,11 @@ test('an exit, a hang, bad health and a failed takeover are each reported', asyn
     const host = await withFaultyApp(t, mode)
     await host.start('b', v2, 'wait')
     if (tag === 'takeover-timeout') {
-      await host.told('healthy', 'b')
-      await host.do({ tag: 'takeover', slot: 'b' })
+      await host.waitFor('healthy', 'b')
+      await host.perform({ tag: 'takeover', slot: 'b' })
     }
-    await host.told(tag, 'b')
-    t.is(await ask(await host.port()), 'one', `${mode}: the old version serves`)
+    await host.waitFor(tag, 'b')
+    t.is(await httpGet(await host.port()), 'one', `${mode}: the old version serves`)
     await host.close()
   }
 })
@@ -48,7 +48,7 @@ test('control stream floods and huge lines do not affect the active version', as
   for (const mode of ['long-line', 'flood', 'floods-on']) {
     const host = await withFaultyApp(t, mode)
     await host.start('b', v2, 'wait')
-    if (mode !== 'floods-on') await host.told('healthy', 'b')
+    if (mode !== 'floods-on') await host.waitFor('healthy', 'b')
     while (((await host.view()).slots.b?.dropped ?? 0) === 0) await later(20)
     const { slots } = await host.view()
     t.pass(`${mode}: ${slots.b?.dropped} lines dropped`)
@@ -59,7 +59,7 @@ test('control stream floods and huge lines do not affect the active version', as
       metrics.every((name) => received.includes(name)),
       `${received.length} readings reached the daemon`
     )
-    t.is(await ask(await host.port()), 'one')
+    t.is(await httpGet(await host.port()), 'one')
     await host.close()
   }
 })
@@ -67,19 +67,19 @@ test('control stream floods and huge lines do not affect the active version', as
 test('an app that ignores stop requests is killed with its children', async (t) => {
   const deaf = await withFaultyApp(t, 'deaf')
   await deaf.start('b', v2, 'wait')
-  await deaf.told('healthy', 'b')
+  await deaf.waitFor('healthy', 'b')
   const pid = await deaf.pid('b')
-  await deaf.do({ tag: 'end', slot: 'b', drain: false })
-  await deaf.told('ended', 'b')
+  await deaf.perform({ tag: 'end', slot: 'b', drain: false })
+  await deaf.waitFor('ended', 'b')
   t.is(startTime(pid), null)
   await deaf.close()
   const strays = await withFaultyApp(t, 'strays')
   await strays.start('b', v2, 'wait')
-  await strays.told('healthy', 'b')
+  await strays.waitFor('healthy', 'b')
   const stray = Number((await strays.view()).slots.b?.word?.status)
   t.ok(startTime(stray) !== null)
   process.kill(await strays.pid('b'), 'SIGKILL')
-  await strays.told('exited', 'b')
+  await strays.waitFor('exited', 'b')
   while (startTime(stray) !== null) await later(10)
   t.is(startTime(stray), null, 'the rest of its process group is killed')
 })
@@ -88,8 +88,8 @@ test('an app that does not release its lock times out', async (t) => {
   const host = await openRig(t)
   await host.install(v1, 'odd', { start: ['node', 'server.mjs', 'keeps-the-lock'] })
   await host.serve('a', v1)
-  await host.do({ tag: 'release', slot: 'a' })
-  await host.told('release-timeout', 'a')
+  await host.perform({ tag: 'release', slot: 'a' })
+  await host.waitFor('release-timeout', 'a')
   t.pass('the timeout was reported')
 })
 
@@ -99,15 +99,15 @@ test('a missed watchdog is reported and restarts a committed app', async (t) => 
   const health = { probe, watchdog: 0.3 }
   await host.install(v1, 'odd', { start: ['node', 'server.mjs', 'silent'], health })
   await host.start('a', v1)
-  await host.told('watchdog', 'a')
+  await host.waitFor('watchdog', 'a')
   const first = await host.pid('a')
-  await host.do({ tag: 'keep', slot: 'a', restart: true })
-  await host.do({ tag: 'end', slot: 'a', drain: false })
-  await host.told('ended', 'a')
-  await host.do({ tag: 'start', slot: 'a', release: v1, gen: '0-1', restart: true, mode: 'live' })
-  await host.told('watchdog', 'a')
-  await host.told('exited', 'a')
-  await host.told('healthy', 'a')
+  await host.perform({ tag: 'keep', slot: 'a', restart: true })
+  await host.perform({ tag: 'end', slot: 'a', drain: false })
+  await host.waitFor('ended', 'a')
+  await host.perform({ tag: 'start', slot: 'a', release: v1, gen: '0-1', restart: true, mode: 'live' })
+  await host.waitFor('watchdog', 'a')
+  await host.waitFor('exited', 'a')
+  await host.waitFor('healthy', 'a')
   // The app keeps missing its watchdog, so it may be between restarts.
   const now = async (): Promise<number | null> => (await host.view()).slots.a?.pid ?? null
   while ([null, first].includes(await now())) await later(5)
@@ -117,7 +117,7 @@ test('a missed watchdog is reported and restarts a committed app', async (t) => 
 test('the app log is rotated and bounded', async (t) => {
   const host = await withFaultyApp(t, 'prints')
   await host.start('b', v2, 'wait')
-  await host.told('healthy', 'b')
+  await host.waitFor('healthy', 'b')
   const folder = join(host.home.path, 'log')
   for (;;) {
     if (readdirSync(folder).includes('app.log.2')) break

@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 import { onLines, sendLine } from '../../lib/host/launcher/lines.ts'
 import { packagedName } from '../../lib/host/launcher/own/packaged.ts'
-import { beginFrom, readPointer } from '../../lib/host/launcher/own/papers.ts'
-import { daemonIn } from '../../lib/host/launcher/own/script.ts'
-import { Succession } from '../../lib/host/launcher/own/succession.ts'
+import { resetToPackaged, readPointer } from '../../lib/host/launcher/own/papers.ts'
+import { findDaemonScript } from '../../lib/host/launcher/own/script.ts'
+import { DaemonSelector } from '../../lib/host/launcher/own/succession.ts'
 import { encodePointer, type Pointer } from '../../lib/records/pointer.ts'
-import { fromName } from '../../lib/trust/names.ts'
+import { fromZ32 } from '../../lib/trust/names.ts'
 
 const [releaseA, releaseB] = ['y', 'b'].map((letter) => letter.repeat(51) + 'y') as [string, string]
 
@@ -35,20 +35,20 @@ interface Fixture {
   readonly home: string
   readonly script: string
   readonly exchanges: () => number
-  readonly own: Succession
+  readonly own: DaemonSelector
 }
 
 async function open(t: TestContext, pointer: Partial<Pointer> | null, verdict = 0): Promise<Fixture> {
   const root = await t.tmp()
   const [script, home] = [writePackage(root, verdict), join(root, 'self')]
   mkdirSync(home)
-  beginFrom(home, await packagedName(script, '1.0.0'))
+  resetToPackaged(home, await packagedName(script, '1.0.0'))
   const whole = { v: 1, seq: 2, op: 1, release: releaseA, gen: '0-1', phase: 'committed', prev: null }
   if (pointer !== null) {
     writeFileSync(join(home, 'current'), encodePointer({ ...whole, ...pointer } as Pointer))
   }
   let exchanges = 0
-  const selector = new Succession({
+  const selector = new DaemonSelector({
     home,
     own: { script, version: '1.0.0' },
     log: () => undefined,
@@ -66,7 +66,7 @@ const argv = (script: string): string[] => ['node', script, 'daemon']
 test('the packaged daemon is identified by content and version, not mtime', async (t) => {
   const script = writePackage(await t.tmp())
   const name = await packagedName(script, '1.0.0')
-  t.is(fromName(name).byteLength, 32, 'it has the form of a release name')
+  t.is(fromZ32(name).byteLength, 32, 'it has the form of a release name')
   utimesSync(script, 1, 1)
   t.is(await packagedName(script, '1.0.0'), name)
   t.not(await packagedName(script, '1.0.1'), name)
@@ -76,20 +76,20 @@ test('the packaged daemon is identified by content and version, not mtime', asyn
 
 test('a newly installed package overrides earlier self-updates', async (t) => {
   const { home } = await open(t, {})
-  t.absent(beginFrom(home, readFileSync(join(home, 'packaged'), 'utf8').trim()), 'the same one')
+  t.absent(resetToPackaged(home, readFileSync(join(home, 'packaged'), 'utf8').trim()), 'the same one')
   t.is(readPointer(home)?.release, releaseA)
-  t.ok(beginFrom(home, releaseB), 'another one')
+  t.ok(resetToPackaged(home, releaseB), 'another one')
   t.is(readPointer(home), null, 'the pointer is reset')
 })
 
 test('a tree holds a daemon if its start line names a script of its own', async (t) => {
   const home = await t.tmp()
-  t.ok(daemonIn(writeVersion(home, releaseA))?.endsWith('d.js'))
+  t.ok(findDaemonScript(writeVersion(home, releaseA))?.endsWith('d.js'))
   const others = [['sh', 'd.js'], ['node'], ['node', '../d.js'], ['node', '/bin/sh'], 'node d.js']
   for (const start of [...others, ['node', 'd.js', 'more'], ['node', 'gone.js'], null]) {
-    t.is(daemonIn(writeVersion(home, releaseB, start)), null, JSON.stringify(start))
+    t.is(findDaemonScript(writeVersion(home, releaseB, start)), null, JSON.stringify(start))
   }
-  t.is(daemonIn(join(home, 'nowhere')), null)
+  t.is(findDaemonScript(join(home, 'nowhere')), null)
 })
 
 test('a failing daemon falls back to the previous one, then the packaged one', async (t) => {

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
-import { Conductor, type Laid } from './conductor.ts'
-import { ask } from './load.ts'
+import { TestDaemon, type CustomRelease } from './conductor.ts'
+import { httpGet } from './load.ts'
 import { later, makeTree } from './rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
@@ -24,10 +24,10 @@ type Plan = Readonly<Record<string, object | 'new code' | 'same code'>>
 /** A launcher and an offline daemon with a set of prepared releases. */
 class Fixture {
   readonly #path: string
-  readonly #laid: ReadonlyMap<string, Laid>
-  conductor: Conductor
+  readonly #laid: ReadonlyMap<string, CustomRelease>
+  conductor: TestDaemon
 
-  private constructor(path: string, laid: ReadonlyMap<string, Laid>, conductor: Conductor) {
+  private constructor(path: string, laid: ReadonlyMap<string, CustomRelease>, conductor: TestDaemon) {
     this.#path = path
     this.#laid = laid
     this.conductor = conductor
@@ -37,7 +37,7 @@ class Fixture {
     const root = await t.tmp()
     const path = join(root, 'home')
     await mkdir(path, { mode: 0o700 })
-    const laid = new Map<string, Laid>()
+    const laid = new Map<string, CustomRelease>()
     for (const [letter, params] of Object.entries(plan)) {
       const folder = join(root, letter)
       await makeTree(folder, 'tunable', { version: letter, ...change })
@@ -52,7 +52,7 @@ class Fixture {
     const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
     await launcher.start()
     t.teardown(async () => await launcher.stop(), { order: 10 })
-    const fixture = new Fixture(path, laid, await Conductor.open(path, { laid }))
+    const fixture = new Fixture(path, laid, await TestDaemon.open(path, { laid }))
     t.teardown(async () => await fixture.conductor.close(), { order: 1 })
     return fixture
   }
@@ -66,7 +66,7 @@ class Fixture {
   /** Restarts only the daemon. */
   async restart(): Promise<void> {
     await this.conductor.close()
-    this.conductor = await Conductor.open(this.#path, { laid: this.#laid })
+    this.conductor = await TestDaemon.open(this.#path, { laid: this.#laid })
   }
 
   get running(): string | undefined {
@@ -74,8 +74,8 @@ class Fixture {
   }
 
   async said(): Promise<AppStatus> {
-    const { listens } = await this.conductor.machine.view()
-    const text = await ask(Number(listens['http']?.split(':').at(-1)))
+    const { listens } = await this.conductor.deployer.view()
+    const text = await httpGet(Number(listens['http']?.split(':').at(-1)))
     return JSON.parse(text) as AppStatus
   }
 }
@@ -130,7 +130,7 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
   await fixture.take('d')
   t.is((await fixture.said()).greeting, 'good day')
   const undo = { tag: 'undo', release: 'd'.repeat(52), atMs: Date.now(), why: 'halted' } as const
-  fixture.conductor.tell(undo)
+  fixture.conductor.dispatch(undo)
   await fixture.conductor.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
   t.alike(await fixture.said(), first, 'a fleet undo restores the parameters')
 })
@@ -152,7 +152,7 @@ test('a parameter restarts only the part that needs it', async (t) => {
   t.not(third.pid, first.pid, 'the whole app')
   t.alike([third.cache, third.workers.count], ['large', 4])
   // A value that violates the schema fails before the cutover.
-  fixture.conductor.tell({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
+  fixture.conductor.dispatch({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
   const state = await fixture.conductor.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'tree-rule')
   t.alike(await fixture.said(), third)
@@ -178,16 +178,16 @@ test('an app can report its responsibility', async (t) => {
   const change = { responsibility: { from: 'app' } }
   const fixture = await Fixture.open(t, { a: {}, b: { workers: 7 } }, change)
   await fixture.take('a')
-  t.is(fixture.conductor.machine.responsibility, 10)
+  t.is(fixture.conductor.deployer.responsibility, 10)
   await fixture.take('b')
-  t.is(fixture.conductor.machine.responsibility, 70)
+  t.is(fixture.conductor.deployer.responsibility, 70)
 })
 
 test('a command of the release can report responsibility', async (t) => {
   const run = ['node', '-e', 'console.log(42)']
   const fixture = await Fixture.open(t, { a: {} }, { responsibility: { from: 'command', run } })
   await fixture.take('a')
-  const { machine } = fixture.conductor
-  while (machine.responsibility !== 42) await later(20)
+  const { deployer } = fixture.conductor
+  while (deployer.responsibility !== 42) await later(20)
   t.pass('the reported value is used')
 })

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
 import { findJail } from '../../lib/host/jail/jail.ts'
-import { Conductor, releases, type Laid } from './conductor.ts'
+import { TestDaemon, releases, type CustomRelease } from './conductor.ts'
 import { makeTree } from './rig.ts'
-import { ask, home } from './state-live.ts'
+import { requestApp, home } from './state-live.ts'
 
 const skip = (await findJail()).tag === 'none'
 
@@ -18,18 +18,18 @@ test(
     const handover = { class: 'exclusive', maxPause: 0.01 }
     await makeTree(folder, 'good', { handover, shadow: { policy: 'require' } })
     const release = 'z'.repeat(52)
-    const laid = new Map<string, Laid>([[release, { folder, kind: 'code' }]])
+    const laid = new Map<string, CustomRelease>([[release, { folder, kind: 'code' }]])
     const local = { ...noLocalApp, phoneHome: 'off' } as const
-    const conductor = await Conductor.open(await home(t), { laid, local })
+    const conductor = await TestDaemon.open(await home(t), { laid, local })
     t.teardown(async () => await conductor.close(), { order: 1 })
     await conductor.upgrade('good')
     const { live } = await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-    const pid = (await conductor.machine.view()).slots[live]?.pid
+    const pid = (await conductor.deployer.view()).slots[live]?.pid
     await conductor.upgradeTo(release)
     const { op, pointer } = await conductor.until((state) => state.op?.reason === 'pause')
     t.ok((op?.pauseMs ?? 0) > 10, `${op?.pauseMs} ms in its rehearsal`)
     t.is(pointer?.release, releases.good)
-    t.is(await ask(conductor, '/'), 'good')
-    t.is((await conductor.machine.view()).slots[live]?.pid, pid, 'never interrupted')
+    t.is(await requestApp(conductor, '/'), 'good')
+    t.is((await conductor.deployer.view()).slots[live]?.pid, pid, 'never interrupted')
   }
 )

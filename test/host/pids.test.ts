@@ -2,11 +2,11 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { livingPid, notePid } from '../../lib/host/launcher/pids.ts'
+import { livingPid, writePidFile } from '../../lib/host/launcher/pids.ts'
 
 test('a reused pid is not mistaken for the recorded process', async (t) => {
   const folder = await t.tmp()
-  notePid(folder, 'a', process.pid)
+  writePidFile(folder, 'a', process.pid)
   t.is(livingPid(folder, 'a'), process.pid)
   const recorded = JSON.parse(await readFile(join(folder, 'a'), 'utf8')) as Record<string, unknown>
   const cases = [

@@ -3,17 +3,17 @@ import { once } from 'node:events'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { graceOf, usualManners } from '../../lib/host/app/running.ts'
+import { graceOf, defaultStopSettings } from '../../lib/host/app/running.ts'
 import { startTime } from '../../lib/host/launcher/pids.ts'
 import { endStrays } from '../../lib/host/launcher/process-group.ts'
-import { Rig } from './rig.ts'
+import { LauncherRig } from './rig.ts'
 
 const release = 'a'.repeat(52)
 const options = { timeout: 120_000 }
 
 /** The server takes `saveMs` to save its data after the stop signal. */
 async function serve(t: TestContext, saveMs: number) {
-  const rig = await Rig.open(await t.tmp())
+  const rig = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await rig.close(), { order: -1 })
   await rig.install(release, 'good', { start: ['sh', 'run.sh'], stop: { signal: 'SIGHUP' } })
   const server = `
@@ -32,13 +32,13 @@ async function serve(t: TestContext, saveMs: number) {
 }
 
 test('stop.timeout also applies behind a proxy and at level 2', (t) => {
-  t.is(graceOf({ ...usualManners, stopTimeoutMs: 90_000 }), 90_000)
-  t.is(graceOf({ ...usualManners, proxy: false, level: 2 }), 30_000)
+  t.is(graceOf({ ...defaultStopSettings, stopTimeoutMs: 90_000 }), 90_000)
+  t.is(graceOf({ ...defaultStopSettings, proxy: false, level: 2 }), 30_000)
 })
 
 test('the server outlives its shell when the node stops', options, async (t) => {
   const { rig, read } = await serve(t, 700)
-  rig.client.tell('manners', { drain: null, graceMs: 0 })
+  rig.client.notify('manners', { drain: null, graceMs: 0 })
   await rig.view()
   await rig.close()
   t.is(await read('state/0-1/data'), 'saved', 'the timeout of a later release does not apply')
@@ -47,15 +47,15 @@ test('the server outlives its shell when the node stops', options, async (t) => 
 
 test('a rollback waits for a server that has served', options, async (t) => {
   const { rig, read } = await serve(t, 2_300)
-  await rig.do({ tag: 'end', slot: 'a', drain: false })
-  await rig.told('ended', 'a')
+  await rig.perform({ tag: 'end', slot: 'a', drain: false })
+  await rig.waitFor('ended', 'a')
   t.is(await read('state/0-1/data'), 'saved')
 })
 
 test('the server is killed after the timeout', options, async (t) => {
   const { rig, read } = await serve(t, 600_000)
-  rig.client.tell('end', { slot: 'a', drain: null, graceMs: 100 })
-  await rig.told('ended', 'a')
+  rig.client.notify('end', { slot: 'a', drain: null, graceMs: 100 })
+  await rig.waitFor('ended', 'a')
   t.is(startTime(Number(await read('state/0-1/pid'))), null)
 })
 

@@ -5,10 +5,10 @@ import { chmod, mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
-import { burdenIn } from '../../lib/host/app/burden.ts'
-import { AppPrograms } from '../../lib/host/app/programs.ts'
+import { parseResponsibility } from '../../lib/host/app/burden.ts'
+import { AppCommandRunner } from '../../lib/host/app/programs.ts'
 import { lacksMemory, residentBytes } from '../../lib/host/app/room.ts'
-import { runBounded, type Ran } from '../../lib/host/bounded.ts'
+import { runBounded, type CommandResult } from '../../lib/host/bounded.ts'
 import { startTime } from '../../lib/host/launcher/pids.ts'
 import { later } from './rig.ts'
 import { signalGroup } from '../../lib/host/signal-group.ts'
@@ -21,7 +21,7 @@ const app = { name: 'app', uid: 4711, gid: 4712 }
 const printIdentity = ['/bin/sh', '-c', 'id -u; id -G; grep NoNewPrivs /proc/self/status']
 
 test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
-  const { end, said } = await new AppPrograms(app).run(printIdentity, bounds)
+  const { end, said } = await new AppCommandRunner(app).run(printIdentity, bounds)
   t.is(end.exit, 0)
   const [uid, groups, noNewPrivs] = said.split('\n')
   t.alike([uid, groups], ['4711', '4712'])
@@ -29,7 +29,7 @@ test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'upswell-key-'))
   await chmod(folder, 0o700)
   await writeFile(join(folder, 'key'), 'secret')
-  const reads = await new AppPrograms(app).run(['/bin/cat', join(folder, 'key')], bounds)
+  const reads = await new AppCommandRunner(app).run(['/bin/cat', join(folder, 'key')], bounds)
   t.not(reads.end.exit, 0, 'a key of the daemon is out of its reach')
   t.absent(reads.said.includes('secret'))
 })
@@ -48,17 +48,17 @@ test('a command is killed on flood or timeout, and its children with it', async 
 
 test('responsibility must be an integer from 0 to 100 on the last line', (t) => {
   const ended = { exit: 0, signal: null, timedOut: false, overflowed: false, hasResult: null }
-  const ran = (said: string, end: Partial<Ran['end']> = {}): Ran => ({
+  const ran = (said: string, end: Partial<CommandResult['end']> = {}): CommandResult => ({
     end: { ...ended, ...end },
     said
   })
-  t.is(burdenIn(ran('0\n')), 0)
-  t.is(burdenIn(ran('(node) a warning\n100\n')), 100)
+  t.is(parseResponsibility(ran('0\n')), 0)
+  t.is(parseResponsibility(ran('(node) a warning\n100\n')), 100)
   for (const said of ['', '101', '-1', '4.5', 'much', '0x10', '5 6']) {
-    t.is(burdenIn(ran(said)), null, `"${said}"`)
+    t.is(parseResponsibility(ran(said)), null, `"${said}"`)
   }
   for (const end of [{ exit: 1 }, { exit: null, signal: 'SIGKILL' }, { timedOut: true }]) {
-    t.is(burdenIn(ran('5', end)), null)
+    t.is(parseResponsibility(ran('5', end)), null)
   }
 })
 

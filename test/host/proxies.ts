@@ -4,7 +4,7 @@ import { connect, type AddressInfo, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestContext } from 'brittle'
 import { HoldProxy, type HoldBounds } from '../../lib/host/launcher/hold/proxy.ts'
-import type { Target } from '../../lib/host/launcher/link.ts'
+import type { RelayTarget } from '../../lib/host/launcher/link.ts'
 import { Relay } from '../../lib/host/launcher/relay.ts'
 
 export async function until(condition: () => boolean): Promise<void> {
@@ -37,20 +37,20 @@ export async function holdFor(
 interface Relayed {
   readonly relay: Relay
   readonly port: number
-  readonly target: Target
-  readonly route: (to: Target | null) => void
+  readonly target: RelayTarget
+  readonly route: (to: RelayTarget | null) => void
 }
 
 /** A byte proxy that routes to `app`. */
 export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
   const ports = { tcp: await listen(t, app) }
-  const target: Target = {
+  const target: RelayTarget = {
     ports,
     links: new Set(),
     counts: { connections: 0, lost: 0 },
     served: false
   }
-  let routed: Target | null = target
+  let routed: RelayTarget | null = target
   const relay = new Relay(() => routed)
   const address = await relay.open('tcp', '127.0.0.1:0', 16)
   t.teardown(() => relay.close('tcp'))

@@ -2,7 +2,7 @@
 import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import test from 'brittle'
-import { usualBounds } from '../../lib/host/launcher/hold/proxy.ts'
+import { defaultHoldBounds } from '../../lib/host/launcher/hold/proxy.ts'
 import { drainLeftMs } from '../../lib/host/launcher/stall.ts'
 import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 import { holdFor, listen, RawClient, relayFor, until } from './proxies.ts'
@@ -75,7 +75,7 @@ test('hold: an event stream closes for a waiting client, which outlasts the drai
     t,
     createServer((_, response) => response.end('next'))
   )
-  const { proxy, port } = await holdFor(t, app, { ...usualBounds, ms: 2_500 })
+  const { proxy, port } = await holdFor(t, app, { ...defaultHoldBounds, ms: 2_500 })
   const events = new RawClient(t, port, get('/events'))
   const slow = new RawClient(t, port, get('/slow'))
   await until(() => pending.length === 1 && events.text !== '')

@@ -3,13 +3,13 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { RawClient } from './proxies.ts'
-import { Rig } from './rig.ts'
+import { LauncherRig } from './rig.ts'
 
 const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
 const get = 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'
 
 test('an app that requires the PROXY protocol passes its probe and sees the client', async (t) => {
-  const rig = await Rig.open(await t.tmp())
+  const rig = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await rig.close())
   const listen = [{ name: 'http', default: '127.0.0.1:0', proxyProtocol: 'v1' }]
   await rig.install(one, 'good', { listen })
@@ -24,7 +24,7 @@ test('an app that requires the PROXY protocol passes its probe and sees the clie
 })
 
 test('an endless response is cut at the stall limit; held clients reach a bytes release', async (t) => {
-  const rig = await Rig.open(await t.tmp())
+  const rig = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await rig.close())
   const handover = { class: 'exclusive', proxy: 'hold', drainMax: undefined, maxPause: 1 }
   await rig.install(one, 'good', { handover })
@@ -35,11 +35,11 @@ test('an endless response is cut at the stall limit; held clients reach a bytes 
   await rig.serve('a', one)
   const port = await rig.port()
   t.ok(await new RawClient(t, port, get).receives('part'))
-  await rig.do({ tag: 'route', slot: null })
+  await rig.perform({ tag: 'route', slot: null })
   const waiting = new RawClient(t, port, get)
   const startMs = performance.now()
-  await rig.do({ tag: 'end', slot: 'a', drain: true })
-  await rig.told('ended', 'a')
+  await rig.perform({ tag: 'end', slot: 'a', drain: true })
+  await rig.waitFor('ended', 'a')
   t.ok(performance.now() - startMs < 30_000, 'before the default drainMax')
   t.is((await rig.view()).hold?.lost, 1)
   await rig.serve('b', two)

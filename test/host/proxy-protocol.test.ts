@@ -1,7 +1,7 @@
 /** PROXY protocol headers and their configuration. */
 import test from 'brittle'
-import { Listening } from '../../lib/host/app/listening.ts'
-import { meetRunSpec, noLocalApp, type RunSpec } from '../../lib/host/app/runspec.ts'
+import { Listeners } from '../../lib/host/app/listening.ts'
+import { mergeRunSpec, noLocalApp, type RunSpec } from '../../lib/host/app/runspec.ts'
 import { proxyHeader } from '../../lib/host/launcher/proxy-protocol.ts'
 import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 import type { ProxyProtocol } from '../../lib/records/ota-json/types.ts'
@@ -22,14 +22,14 @@ function specOf(proxy: string, address: string, proxyProtocol?: unknown): RunSpe
     handover: { proxy }
   }
   const ota = decodeOtaJson(Buffer.from(JSON.stringify(file)))
-  return meetRunSpec({ release: 'r', ota }, noLocalApp)
+  return mergeRunSpec({ release: 'r', ota }, noLocalApp)
 }
 
 /** Whether the daemon warns, given a mock launcher with these features. */
 async function warns(spec: RunSpec, features: object = { proxyProtocol: true }): Promise<boolean> {
   const events: string[] = []
   const request = () => Promise.resolve({ ...features, addr: spec.listen[0]?.address })
-  await new Listening({ request }, (event) => void events.push(event)).open(spec)
+  await new Listeners({ request }, (event) => void events.push(event)).open(spec)
   return events.includes('client-address-hidden')
 }
 

@@ -12,7 +12,7 @@ import { realDisk } from '../../lib/host/disk.ts'
 import type { LauncherView } from '../../lib/host/launcher/config.ts'
 import { LauncherClient } from '../../lib/host/app/client.ts'
 import {
-  Processes,
+  ProcessExecutor,
   type MetricListener,
   type ProcessCommand
 } from '../../lib/host/app/processes.ts'
@@ -24,13 +24,13 @@ const idle = ['-e', 'setInterval(() => {}, 60000)']
 const launch = fileURLToPath(new URL('./launch.js', import.meta.url))
 
 /** Overrides for `ota.json`. */
-export type Change = Readonly<Record<string, unknown>>
+export type OtaOverrides = Readonly<Record<string, unknown>>
 
 /**
  * A launcher process controlled through the daemon's process layer. The test issues the commands in
  * place of the cutover state machine.
  */
-export class Rig {
+export class LauncherRig {
   readonly home: Home
   readonly launcher: ChildProcess
   readonly events: Event[] = []
@@ -38,7 +38,7 @@ export class Rig {
   /** Metrics received from apps. */
   readonly readings: Parameters<MetricListener>[0][] = []
   #client: LauncherClient | null = null
-  #processes: Processes | null = null
+  #processes: ProcessExecutor | null = null
   #watchers = new Set<() => void>()
 
   private constructor(path: string, launcher: ChildProcess) {
@@ -54,12 +54,12 @@ export class Rig {
     folder: string,
     wrapper: readonly string[] = [],
     node = process.execPath
-  ): Promise<Rig> {
+  ): Promise<LauncherRig> {
     const path = join(folder, 'home')
     await new Home(realDisk(), path).prepare()
     const [program = '', ...args] = [...wrapper, node, launch, path, await realpath(node), ...idle]
     const child = spawn(program, args, { stdio: 'ignore' })
-    const rig = new Rig(path, child)
+    const rig = new LauncherRig(path, child)
     await rig.connect()
     return rig
   }
@@ -68,14 +68,14 @@ export class Rig {
   async connect(mapView = (view: LauncherView): LauncherView => view): Promise<void> {
     for (;;) {
       try {
-        const holder: { processes: Processes | null } = { processes: null }
+        const holder: { processes: ProcessExecutor | null } = { processes: null }
         const opened = await LauncherClient.open(
           this.home.run,
-          (event) => holder.processes?.take(event),
+          (event) => holder.processes?.onLauncherEvent(event),
           noop
         )
         this.#client = opened.client
-        const processes = new Processes(realClock(), realDisk(), this.#log, {
+        const processes = new ProcessExecutor(realClock(), realDisk(), this.#log, {
           home: this.home,
           client: opened.client,
           emit: (event) => this.#emit(event),
@@ -99,7 +99,7 @@ export class Rig {
     await this.#client?.close()
   }
 
-  get processes(): Processes {
+  get processes(): ProcessExecutor {
     if (this.#processes === null) throw new Error('not connected')
     return this.#processes
   }
@@ -110,7 +110,7 @@ export class Rig {
   }
 
   /** Puts a tree of `fixtures/apps` in place as `release`, with the client library beside it. */
-  async install(release: string, app: string, change: Change = {}): Promise<void> {
+  async install(release: string, app: string, change: OtaOverrides = {}): Promise<void> {
     const tree = this.home.tree(release)
     await makeTree(tree, app, change)
     const ota = await readOtaJson(realDisk(), tree)
@@ -119,35 +119,35 @@ export class Rig {
     await mkdir(join(this.home.path, 'state', '0-1'), { recursive: true, mode: 0o700 })
   }
 
-  async do(command: ProcessCommand): Promise<void> {
+  async perform(command: ProcessCommand): Promise<void> {
     await this.processes.perform(command)
   }
 
   async start(slot: SlotName, release: string, mode: 'live' | 'wait' = 'live'): Promise<void> {
-    await this.do({ tag: 'start', slot, release, gen: '0-1', restart: false, mode })
+    await this.perform({ tag: 'start', slot, release, gen: '0-1', restart: false, mode })
   }
 
   /** Starts a release, waits until it is healthy and routes to it. */
   async serve(slot: SlotName, release: string): Promise<void> {
     await this.start(slot, release)
-    await this.told('healthy', slot)
-    await this.do({ tag: 'route', slot })
+    await this.waitFor('healthy', slot)
+    await this.perform({ tag: 'route', slot })
   }
 
   /** Performs an overlapping handover in the state machine's order. */
   async overlap(to: SlotName, release: string): Promise<void> {
     const from = to === 'a' ? 'b' : 'a'
     await this.start(to, release, 'wait')
-    await this.told('healthy', to)
-    await this.do({ tag: 'takeover', slot: to })
-    await this.told('primary', to)
-    await this.do({ tag: 'route', slot: to })
-    await this.do({ tag: 'release', slot: from })
-    await this.told('released', from)
+    await this.waitFor('healthy', to)
+    await this.perform({ tag: 'takeover', slot: to })
+    await this.waitFor('primary', to)
+    await this.perform({ tag: 'route', slot: to })
+    await this.perform({ tag: 'release', slot: from })
+    await this.waitFor('released', from)
   }
 
   /** Waits for a matching event, and consumes it along with all earlier ones. */
-  async told(tag: Event['tag'], slot?: SlotName): Promise<Event> {
+  async waitFor(tag: Event['tag'], slot?: SlotName): Promise<Event> {
     return await new Promise((done) => {
       const check = (): void => {
         const index = this.events.findIndex((event) => matches(event, tag, slot))
@@ -195,7 +195,7 @@ export class Rig {
 }
 
 /** A tree of `fixtures/apps` with changes in its `ota.json`, and the client library beside it. */
-export async function makeTree(tree: string, app: string, change: Change = {}): Promise<void> {
+export async function makeTree(tree: string, app: string, change: OtaOverrides = {}): Promise<void> {
   await rm(tree, { recursive: true, force: true })
   await cp(resolve('fixtures/apps', app), tree, { recursive: true })
   await vendor(tree)
@@ -216,11 +216,11 @@ async function vendor(tree: string): Promise<void> {
   await chmod(dirname(folder), 0o755)
 }
 
-function deepMerge(value: unknown, change: Change): unknown {
+function deepMerge(value: unknown, change: OtaOverrides): unknown {
   const all = new Map<string, unknown>(Object.entries(value ?? {}))
   for (const [key, part] of Object.entries(change)) {
     const isPart = typeof part === 'object' && part !== null && !Array.isArray(part)
-    all.set(key, isPart ? deepMerge(all.get(key), part as Change) : part)
+    all.set(key, isPart ? deepMerge(all.get(key), part as OtaOverrides) : part)
   }
   return Object.fromEntries(all)
 }

@@ -6,24 +6,24 @@ import { promisify } from 'node:util'
 import test from 'brittle'
 import { array, assert, constantFrom, property } from 'fast-check'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { judgeListen, judgeSpawn, type AskedSpawn } from '../../lib/host/rights/allowed.ts'
+import { listenViolation, spawnViolation, type SpawnRequest } from '../../lib/host/rights/allowed.ts'
 import * as cgroup from '../../lib/host/rights/cgroup.ts'
-import { dropRights, findMeans, whyNoProgram } from '../../lib/host/rights/drop.ts'
-import { checkWay, giveFolder } from '../../lib/host/rights/folders.ts'
-import { limitsOf, noLimits, stricter, type Means } from '../../lib/host/rights/limits.ts'
+import { dropPrivileges, detectConfinement, execErrno } from '../../lib/host/rights/drop.ts'
+import { checkPathIsSafe, chownFolder } from '../../lib/host/rights/folders.ts'
+import { enforcedLimits, noLimits, stricter, type ConfinementSupport } from '../../lib/host/rights/limits.ts'
 import { findUser } from '../../lib/host/rights/user.ts'
 import { skipTest } from '../tools/skip.ts'
 
 const isRoot = process.getuid?.() === 0
 const app = { name: 'app', uid: 4711, gid: 4712 }
-const capabilities: Means = {
+const capabilities: ConfinementSupport = {
   cgroup: null,
   setpriv: '/usr/bin/setpriv',
   prlimit: '/usr/bin/prlimit',
   isRoot: true,
   nofileHard: 4_096
 }
-const request: AskedSpawn = {
+const request: SpawnRequest = {
   cwd: '/home/x/versions/r1',
   argv: ['node', 'main.js'],
   env: { MODE: 'edge' },
@@ -43,14 +43,14 @@ async function refused(action: Promise<unknown>): Promise<string> {
 }
 
 test('a spawn in a version folder as the configured user is allowed', (t) => {
-  t.is(judgeSpawn(allowed, request), null)
+  t.is(spawnViolation(allowed, request), null)
   const split = { ...allowed, user: { uid: 4711, gid: 4712 } }
-  t.is(judgeSpawn(split, { ...request, uid: 4711, gid: 4712 }), null)
+  t.is(spawnViolation(split, { ...request, uid: 4711, gid: 4712 }), null)
 })
 
 test('a spawn with a wrong folder, user, environment or argv is refused', (t) => {
-  const refusal = (change: Partial<AskedSpawn>, by = allowed) =>
-    judgeSpawn(by, { ...request, ...change }) ?? 'allowed'
+  const refusal = (change: Partial<SpawnRequest>, by = allowed) =>
+    spawnViolation(by, { ...request, ...change }) ?? 'allowed'
   for (const cwd of [
     '/',
     '/home/x',
@@ -85,7 +85,7 @@ test('only working directories under versions/ are allowed', (t) => {
   assert(
     property(parts, (segments) => {
       const cwd = `/${segments.join('/')}`
-      if (judgeSpawn(allowed, { ...request, cwd }) !== null) return true
+      if (spawnViolation(allowed, { ...request, cwd }) !== null) return true
       return cwd.startsWith('/home/x/versions/') && !/(^|\/)\.\.?(\/|$)/.test(cwd)
     })
   )
@@ -93,10 +93,10 @@ test('only working directories under versions/ are allowed', (t) => {
 })
 
 test('a launcher listens only on configured addresses', (t) => {
-  t.is(judgeListen(allowed, '0.0.0.0:80'), null, 'unrestricted by default')
+  t.is(listenViolation(allowed, '0.0.0.0:80'), null, 'unrestricted by default')
   const restricted = { ...allowed, addresses: ['127.0.0.1:8080'] }
-  t.is(judgeListen(restricted, '127.0.0.1:8080'), null)
-  t.ok(judgeListen(restricted, '0.0.0.0:8080')?.includes('not an address'))
+  t.is(listenViolation(restricted, '127.0.0.1:8080'), null)
+  t.ok(listenViolation(restricted, '0.0.0.0:8080')?.includes('not an address'))
 })
 
 test('the user of an app is found by name or number, and is never root', async (t) => {
@@ -112,29 +112,29 @@ test('the user of an app is found by name or number, and is never root', async (
 
 test('each limit names its mechanism, and the stricter of two applies', (t) => {
   const want = { memory: 1_000_000, pids: 64, nofile: 9_999 }
-  t.alike(limitsOf(want, { ...capabilities, cgroup: '/g' }, null), {
+  t.alike(enforcedLimits(want, { ...capabilities, cgroup: '/g' }, null), {
     memory: { value: 1_000_000, by: 'cgroup' },
     pids: { value: 64, by: 'cgroup' },
     nofile: { value: 4_096, by: 'prlimit' }
   })
   const nothing = { value: null, by: 'nothing' }
-  const shared = limitsOf(want, capabilities, null)
+  const shared = enforcedLimits(want, capabilities, null)
   t.alike(shared.pids, nothing, 'prlimit counts per user, so it needs a dedicated user')
-  t.alike(limitsOf(want, capabilities, app).pids, { value: 64, by: 'prlimit' })
+  t.alike(enforcedLimits(want, capabilities, app).pids, { value: 64, by: 'prlimit' })
   const bare = { ...capabilities, prlimit: null }
-  t.alike(limitsOf(want, bare, app), { memory: nothing, pids: nothing, nofile: nothing })
+  t.alike(enforcedLimits(want, bare, app), { memory: nothing, pids: nothing, nofile: nothing })
   const both = stricter({ ...noLimits, memory: 5 }, { memory: 7, pids: 3, nofile: null })
   t.alike(both, { memory: 5, pids: 3, nofile: null })
 })
 
 test('privileges are dropped before limits are set and the program starts', (t) => {
   const limits = { memory: 1_000, pids: 8, nofile: 64 }
-  const { argv, noNewPrivileges } = dropRights(['node', 'x'], { user: app, limits }, capabilities)
+  const { argv, noNewPrivileges } = dropPrivileges(['node', 'x'], { user: app, limits }, capabilities)
   const drop = '/usr/bin/setpriv --reuid=4711 --regid=4712 --clear-groups --inh-caps=-all'
   const bound = '/usr/bin/prlimit --core=0:0 --nofile=64:64 --nproc=8:8 --data=1000:1000'
   t.is(argv.join(' '), `${drop} --no-new-privs -- ${bound} node x`)
   t.ok(noNewPrivileges)
-  const grouped = dropRights(
+  const grouped = dropPrivileges(
     ['node'],
     { user: app, limits, group: '/g/slot-a' },
     { ...capabilities, cgroup: '/g' }
@@ -146,19 +146,19 @@ test('privileges are dropped before limits are set and the program starts', (t) 
     '/g/slot-a'
   ])
   t.is(grouped.limits.memory.by, 'cgroup')
-  const bare = dropRights(['node'], { user: app, limits: noLimits }, { ...capabilities, setpriv: null })
+  const bare = dropPrivileges(['node'], { user: app, limits: noLimits }, { ...capabilities, setpriv: null })
   t.alike([bare.uid, bare.gid, bare.noNewPrivileges], [4711, 4712, false])
-  const nonRoot = dropRights(['node'], { user: app, limits: noLimits }, { ...capabilities, isRoot: false })
+  const nonRoot = dropPrivileges(['node'], { user: app, limits: noLimits }, { ...capabilities, isRoot: false })
   t.is(nonRoot.uid, undefined, 'only root can switch user')
   t.absent(nonRoot.argv.join(' ').includes('--reuid'))
 })
 
 test('a started program has no groups or capabilities and has its limits', async (t) => {
-  const real = await findMeans()
+  const real = await detectConfinement()
   if (!isRoot || real.setpriv === null || real.prlimit === null) return skipTest(t, 'needs root')
   const limits = { memory: 512 * 1024 * 1024, pids: null, nofile: 256 }
   const script = 'cat /proc/self/status; cat /proc/self/limits'
-  const started = dropRights(['/bin/sh', '-c', script], { user: app, limits }, real)
+  const started = dropPrivileges(['/bin/sh', '-c', script], { user: app, limits }, real)
   const [program = '', ...rest] = started.argv
   const { stdout } = await promisify(execFile)(program, rest, { env: {} })
   const row = (name: string) => new RegExp(`^${name}:?[ \\t]+(.*)$`, 'm').exec(stdout)?.[1] ?? ''
@@ -173,8 +173,8 @@ test('a started program has no groups or capabilities and has its limits', async
 })
 
 test('the privilege wrappers preserve the pid', async (t) => {
-  const real = await findMeans()
-  const { argv } = dropRights(['/bin/sh', '-c', 'echo $$'], { user: null, limits: noLimits }, real)
+  const real = await detectConfinement()
+  const { argv } = dropPrivileges(['/bin/sh', '-c', 'echo $$'], { user: null, limits: noLimits }, real)
   const child = spawn(argv[0] ?? '', argv.slice(1), { stdio: ['ignore', 'pipe', 'ignore'] })
   let text = ''
   for await (const part of child.stdout) text += String(part)
@@ -184,7 +184,7 @@ test('the privilege wrappers preserve the pid', async (t) => {
 test('a missing or non-executable program is detected before the start', async (t) => {
   const cwd = await t.tmp()
   await writeFile(join(cwd, 'plain'), '')
-  const check = async (name: string) => await whyNoProgram(name, { cwd, path: '/usr/bin:/bin' })
+  const check = async (name: string) => await execErrno(name, { cwd, path: '/usr/bin:/bin' })
   t.is(await check('sh'), null)
   t.is(await check('no-such-program'), 'ENOENT')
   t.is(await check('./nothing'), 'ENOENT')
@@ -197,18 +197,18 @@ test('paths through symlinks or group-writable folders are refused', async (t) =
   const path = join(home, 'state', '1-1')
   await mkdir(path, { recursive: true, mode: 0o700 })
   await chmod(join(home, 'state'), 0o700)
-  await checkWay(home, path, null)
+  await checkPathIsSafe(home, path, null)
   await chmod(join(home, 'state'), 0o770)
-  t.ok((await refused(checkWay(home, path, null))).includes('may be written by group'))
+  t.ok((await refused(checkPathIsSafe(home, path, null))).includes('may be written by group'))
   await chmod(join(home, 'state'), 0o700)
   await rename(path, join(home, 'elsewhere'))
   await symlink(join(home, 'elsewhere'), path)
-  t.ok((await refused(checkWay(home, path, null))).startsWith('NO_PERMISSION'))
-  t.ok((await refused(giveFolder(path, app))).includes('is a link'))
-  t.ok((await refused(checkWay(home, '/etc', null))).includes('is outside the home'))
+  t.ok((await refused(checkPathIsSafe(home, path, null))).startsWith('NO_PERMISSION'))
+  t.ok((await refused(chownFolder(path, app))).includes('is a link'))
+  t.ok((await refused(checkPathIsSafe(home, '/etc', null))).includes('is outside the home'))
   await writeFile(join(home, 'file'), '')
-  t.ok((await refused(checkWay(home, join(home, 'file'), null))).includes('is not a folder'))
-  t.ok((await refused(giveFolder(join(home, 'none'), app))).includes('ENOENT'))
+  t.ok((await refused(checkPathIsSafe(home, join(home, 'file'), null))).includes('is not a folder'))
+  t.ok((await refused(chownFolder(join(home, 'none'), app))).includes('ENOENT'))
 })
 
 test('giving a folder to the app user does not follow links inside it', async (t) => {
@@ -218,31 +218,31 @@ test('giving a folder to the app user does not follow links inside it', async (t
   await mkdir(path)
   await symlink('/etc/passwd', join(path, 'link'))
   const before = await stat('/etc/passwd')
-  await giveFolder(path, app)
+  await chownFolder(path, app)
   t.alike([(await stat(path)).uid, (await stat(path)).mode & 0o777], [4711, 0o700])
   t.is((await stat('/etc/passwd')).uid, before.uid)
-  await checkWay(home, path, app)
-  t.ok((await refused(checkWay(home, path, null))).includes('belongs to user 4711'))
+  await checkPathIsSafe(home, path, app)
+  t.ok((await refused(checkPathIsSafe(home, path, null))).includes('belongs to user 4711'))
   await chown(home, 5_000, 5_000)
-  t.ok((await refused(checkWay(home, path, app))).includes('belongs to user 5000'))
+  t.ok((await refused(checkPathIsSafe(home, path, app))).includes('belongs to user 5000'))
 })
 
 test('slot cgroups are created only under a delegated cgroup', async (t) => {
   const root = await t.tmp()
-  t.is(await cgroup.prepared(root), null, 'no controllers')
+  t.is(await cgroup.prepareCgroup(root), null, 'no controllers')
   await writeFile(join(root, 'cgroup.controllers'), 'cpu memory pids\n')
   await writeFile(join(root, 'cgroup.subtree_control'), '')
-  t.is(await cgroup.prepared(root), root)
+  t.is(await cgroup.prepareCgroup(root), root)
   t.is(await readFile(join(root, 'cgroup.subtree_control'), 'utf8'), '+memory +pids')
   t.is(await readFile(join(root, 'upswell', 'cgroup.procs'), 'utf8'), String(process.pid))
   const limits = { memory: 4_096, pids: null, nofile: null }
-  const slot = (await cgroup.slotGroup(root, 'a', limits)) ?? ''
+  const slot = (await cgroup.createSlotCgroup(root, 'a', limits)) ?? ''
   t.is(await readFile(join(slot, 'memory.max'), 'utf8'), '4096')
   t.is(await readFile(join(slot, 'pids.max'), 'utf8'), 'max')
   t.is(await cgroup.oomKills(slot), 0)
   await writeFile(join(slot, 'memory.events'), 'low 0\noom 3\noom_kill 2\n')
   t.is(await cgroup.oomKills(slot), 2)
-  t.ok(await cgroup.killGroup(slot))
-  t.absent(await cgroup.dropGroup(slot), 'not while something is in it')
-  t.is(await cgroup.prepared(join(root, 'nowhere')), null)
+  t.ok(await cgroup.killCgroup(slot))
+  t.absent(await cgroup.removeCgroup(slot), 'not while something is in it')
+  t.is(await cgroup.prepareCgroup(join(root, 'nowhere')), null)
 })

@@ -14,10 +14,10 @@ import {
   type RunSpec
 } from '../../lib/host/app/runspec.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { planOf } from '../../lib/host/state/plan.ts'
+import { planHandover } from '../../lib/host/state/plan.ts'
 import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 import type { OtaJson } from '../../lib/records/ota-json/types.ts'
-import { Lab, one, two } from './state-lab.ts'
+import { StateFixture, release1, release2 } from './state-lab.ts'
 
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.2.0' }
 const policyLevel = fc.constantFrom('off', 'prefer', 'require' as const)
@@ -176,7 +176,7 @@ test('operator settings survive every upgrade', (t) => {
       (local, upgrades, trialMs) => {
         for (const ota of upgrades) {
           const deadlines = { startMs: Infinity, trialMs }
-          const spec = makeRunSpec({ release: one, ota, deadlines }, local, facts)
+          const spec = makeRunSpec({ release: release1, ota, deadlines }, local, facts)
           const wrong = violatedRule(spec, ota, local, trialMs)
           if (wrong !== null) throw new Error(`${wrong}: ${JSON.stringify(spec)}`)
         }
@@ -191,7 +191,7 @@ test('a run spec round-trips, and an older one gets defaults', async (t) => {
   const path = join(await t.tmp(), 'spec.run')
   const disk = realDisk()
   const [ota] = fc.sample(release, 1)
-  const spec = makeRunSpec({ release: one, ota: ota! }, noLocalApp, facts)
+  const spec = makeRunSpec({ release: release1, ota: ota! }, noLocalApp, facts)
   await writeRunSpec(disk, path, spec)
   t.alike(await readRunSpec(disk, path), spec)
   const { limits, level, shadow, expect, stateClass, ...earlier } = spec
@@ -205,19 +205,19 @@ test('a run spec round-trips, and an older one gets defaults', async (t) => {
 })
 
 test("an operator's command that is not in the new tree keeps the old version", async (t) => {
-  const fixture = await Lab.open(t)
-  const from = await fixture.first({ ada: 'Ada' })
-  await fixture.place(two, 'stateful-1')
+  const fixture = await StateFixture.open(t)
+  const from = await fixture.installFirst({ ada: 'Ada' })
+  await fixture.place(release2, 'stateful-1')
   const tried = async (command: readonly string[]) => {
     fixture.local = { ...noLocalApp, command }
-    return await fixture.prepare(2, two, from)
+    return await fixture.prepare(2, release2, from)
   }
   t.alike(await tried(['bin/gone', '{state}']), { tag: 'failed', op: 2, reason: 'command' })
   t.alike(await tried(['no-such-program']), { tag: 'failed', op: 2, reason: 'command' })
   t.is((await tried(['node', 'server.js'])).tag, 'prepared')
-  await writeFile(join(fixture.home.tree(two), 'run'), '#!/bin/sh\n', { mode: 0o755 })
+  await writeFile(join(fixture.home.tree(release2), 'run'), '#!/bin/sh\n', { mode: 0o755 })
   t.is((await tried(['./run'])).tag, 'prepared')
-  const stored = await readFile(fixture.home.runSpec(two), 'utf8')
+  const stored = await readFile(fixture.home.runSpec(release2), 'utf8')
   t.ok(stored.includes('"overridden":true'))
 })
 
@@ -237,9 +237,9 @@ const rules = (change: object, more: object = {}): OtaJson =>
   )
 
 function plan(ota: OtaJson, schema: number): readonly [string, boolean] {
-  const spec = makeRunSpec({ release: one, ota }, noLocalApp, facts)
+  const spec = makeRunSpec({ release: release1, ota }, noLocalApp, facts)
   const before = { schema, rules: null }
-  const { back, transition } = planOf({ spec, rules: ota.state, before, gen: '1-1' })
+  const { back, transition } = planHandover({ spec, rules: ota.state, before, gen: '1-1' })
   return [back, transition]
 }
 
@@ -268,20 +268,20 @@ test('a schema change is exclusive; a first install is shadowed only if required
       })
     )
   )
-  const spec = makeRunSpec({ release: one, ota }, noLocalApp, facts)
+  const spec = makeRunSpec({ release: release1, ota }, noLocalApp, facts)
   const planFrom = (schema: number) =>
-    planOf({ spec, rules: ota.state, before: { schema, rules: null }, gen: '1-1' })
+    planHandover({ spec, rules: ota.state, before: { schema, rules: null }, gen: '1-1' })
   t.is(planFrom(2).handover, 'overlap')
   t.is(planFrom(1).handover, 'exclusive')
-  const first = planOf({ spec, rules: ota.state, before: null, gen: '2-1' })
+  const first = planHandover({ spec, rules: ota.state, before: null, gen: '2-1' })
   t.alike([first.shadow, first.phoneHome, first.handover], ['off', 'off', 'overlap'])
-  const strict = makeRunSpec({ release: one, ota }, { ...noLocalApp, shadow: 'require' }, facts)
-  t.is(planOf({ spec: strict, rules: ota.state, before: null, gen: '2-1' }).shadow, 'require')
+  const strict = makeRunSpec({ release: release1, ota }, { ...noLocalApp, shadow: 'require' }, facts)
+  t.is(planHandover({ spec: strict, rules: ota.state, before: null, gen: '2-1' }).shadow, 'require')
 })
 
 test('a node that refuses migrations is ineligible for a migrating release', (t) => {
   try {
-    makeRunSpec({ release: one, ota: rules({}) }, { ...noLocalApp, migrations: 'refuse' }, facts)
+    makeRunSpec({ release: release1, ota: rules({}) }, { ...noLocalApp, migrations: 'refuse' }, facts)
     t.fail('expected an error')
   } catch (error) {
     t.ok(isOtaError(error, 'NOT_ELIGIBLE'))

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { bytesOf, encodeManifest, treeDigest } from '../../lib/artifact/manifest.ts'
+import { totalFileBytes, encodeManifest, treeDigest } from '../../lib/artifact/manifest.ts'
 import { scanTree } from '../../lib/artifact/scan.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { RuntimeCaches } from '../../lib/host/files/runtime-caches.ts'
@@ -26,7 +26,7 @@ async function release(t: TestContext) {
     platform: 'linux-x64',
     treeDigest: treeDigest(encodeManifest(manifest)),
     entries: manifest.entries.length,
-    bytes: bytesOf(manifest)
+    bytes: totalFileBytes(manifest)
   }
   for (const path of added) await write(path)
   return { tree, manifest, expected, has: (path: string) => existsSync(join(tree, path)) }

@@ -3,21 +3,21 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { readShadowReport, showShadowReport } from '../../lib/host/shadow/report.ts'
-import { otaOf, serve, ShadowRoom, skip } from './shadows.ts'
+import { readShadowReport, formatShadowReport } from '../../lib/host/shadow/report.ts'
+import { inlineOtaJson, serve, ShadowFixture, skip } from './shadows.ts'
 
 const slow = { skip, timeout: 180_000 }
 const database = "require('net').connect(6390, '127.0.0.1')"
 const statePath = "process.env.OTA_STATE_DIR + '/data'"
 
 async function install(folder: string, old: string, next: string, ota: object = {}) {
-  const fixture = await ShadowRoom.open(folder)
+  const fixture = await ShadowFixture.open(folder)
   const from = await fixture.live('old', { data: 'one' })
   const live = fixture.home.places('old', from.gen).state
   if (process.getuid?.() === 0) execFileSync('chown', ['-R', '1000:1000', live])
   const local = { env: { LIVE: live } }
-  await fixture.install('old', { from: { 'app.js': old, 'ota.json': otaOf(ota) }, local })
-  await fixture.install('next', { from: { 'app.js': next, 'ota.json': otaOf(ota) }, local })
+  await fixture.install('old', { from: { 'app.js': old, 'ota.json': inlineOtaJson(ota) }, local })
+  await fixture.install('next', { from: { 'app.js': next, 'ota.json': inlineOtaJson(ota) }, local })
   return { room: fixture, from, data: () => readFileSync(join(live, 'data'), 'utf8') }
 }
 
@@ -38,7 +38,7 @@ test('a failure that the jail may have caused is inconclusive', slow, async (t) 
     const { room: fixture, from, data } = await install(await t.tmp(), old, next, ota)
     const { event, report } = await fixture.shadow('next', { from })
     t.is(event?.tag === 'shadowed' && event.shadow, 'unavailable', name)
-    t.ok(report && showShadowReport(report)[0]?.startsWith('shadow inconclusive'), name)
+    t.ok(report && formatShadowReport(report)[0]?.startsWith('shadow inconclusive'), name)
     t.is(data(), 'one')
   })
   await Promise.all(done)
@@ -71,7 +71,7 @@ test('a skipped shadow leaves a report, which is validated when read', async (t)
   await fixture.rehearsal().perform({ tag: 'snapshot', op: 1, release: 'next', from })
   const read = async () => await readShadowReport(fixture.disk, fixture.home.path, 'next')
   const report = await read()
-  t.ok(report && /^shadow skipped.*hard links/.test(showShadowReport(report).join(' ')))
+  t.ok(report && /^shadow skipped.*hard links/.test(formatShadowReport(report).join(' ')))
   const change = async (fields: object) => {
     const path = join(fixture.home.path, 'daemon/shadow/next.json')
     writeFileSync(path, JSON.stringify({ ...report, ...fields }))

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { otaOf, serve, ShadowRoom, skip, stateful } from './shadows.ts'
+import { inlineOtaJson, serve, ShadowFixture, skip, stateful } from './shadows.ts'
 
 const slow = { skip, timeout: 180_000 }
 
@@ -14,10 +14,10 @@ function hook(code: string): string {
 }
 
 test('the shadow runs on the result of the rehearsed migration', slow, async (t) => {
-  const fixture = await ShadowRoom.open(await t.tmp())
+  const fixture = await ShadowFixture.open(await t.tmp())
   const listsState = `${serve} console.log(require('fs').readdirSync(process.env.OTA_STATE_DIR).join())`
-  await fixture.install('old', { from: { 'app.js': serve, 'ota.json': otaOf(stateful) } })
-  await fixture.install('app', { from: { 'app.js': listsState, 'ota.json': otaOf(stateful) } })
+  await fixture.install('old', { from: { 'app.js': serve, 'ota.json': inlineOtaJson(stateful) } })
+  await fixture.install('app', { from: { 'app.js': listsState, 'ota.json': inlineOtaJson(stateful) } })
   const from = await fixture.live('old', { users: 'alice' })
   const plain = await fixture.shadow('app', { from, phoneHome: 'off' })
   t.is(plain.report?.output, 'users\n')
@@ -52,9 +52,9 @@ test(
       ['writes', hook("fs.writeFileSync(from + '/users', 'x')"), 'the snapshot hook failed']
     ]
     for (const [name, code, reason] of cases) {
-      const fixture = await ShadowRoom.open(join(folder, name))
+      const fixture = await ShadowFixture.open(join(folder, name))
       const more = { ...stateful, state: { ...stateful.state, snapshot: ['node', 'snap.js'] } }
-      const files = { 'app.js': serve, 'snap.js': code, 'ota.json': otaOf(more) }
+      const files = { 'app.js': serve, 'snap.js': code, 'ota.json': inlineOtaJson(more) }
       await fixture.install('old', { from: files })
       const from = await fixture.live('old', { users: 'alice' })
       const live = fixture.home.places('old', from.gen).state
@@ -72,8 +72,8 @@ test(
 )
 
 test('a cancelled snapshot is removed once it completes', async (t) => {
-  const fixture = await ShadowRoom.open(await t.tmp())
-  await fixture.install('old', { from: { 'app.js': serve, 'ota.json': otaOf(stateful) } })
+  const fixture = await ShadowFixture.open(await t.tmp())
+  await fixture.install('old', { from: { 'app.js': serve, 'ota.json': inlineOtaJson(stateful) } })
   const from = await fixture.live('old', { users: 'alice' })
   const rehearsal = fixture.rehearsal()
   const request = { release: 'old', from }

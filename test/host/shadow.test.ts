@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { probeCapabilities } from '../../lib/host/jail/capabilities.ts'
 import { findJail } from '../../lib/host/jail/jail.ts'
-import { shadowMeans } from '../../lib/host/shadow/means.ts'
-import { showShadowReport } from '../../lib/host/shadow/report.ts'
+import { shadowCapabilities } from '../../lib/host/shadow/means.ts'
+import { formatShadowReport } from '../../lib/host/shadow/report.ts'
 import { changedPaths } from '../../lib/host/shadow/bait.ts'
 import { overLimit } from '../../lib/host/shadow/meters.ts'
-import { otaOf, serve, ShadowRoom, skip, stateful } from './shadows.ts'
+import { inlineOtaJson, serve, ShadowFixture, skip, stateful } from './shadows.ts'
 
 const slow = { skip, timeout: 180_000 }
 
@@ -18,17 +18,17 @@ async function runShadow(
   folder: string,
   code: string,
   ota: object = {},
-  how: Parameters<ShadowRoom['shadow']>[2] = {}
-): Promise<{ outcome: string; why: string; room: ShadowRoom }> {
-  const fixture = await ShadowRoom.open(folder)
-  await fixture.install('app', { from: { 'app.js': code, 'ota.json': otaOf(ota) } })
+  how: Parameters<ShadowFixture['shadow']>[2] = {}
+): Promise<{ outcome: string; why: string; room: ShadowFixture }> {
+  const fixture = await ShadowFixture.open(folder)
+  await fixture.install('app', { from: { 'app.js': code, 'ota.json': inlineOtaJson(ota) } })
   const { event, report } = await fixture.shadow('app', { phoneHome: 'off' }, how)
   const outcome = event?.tag === 'failed' ? event.reason : `${event?.tag} ${report?.shadow}`
   return { outcome, why: report?.why.join('; ') ?? '', room: fixture }
 }
 
 test('a good version passes its shadow run, which is then cleaned up', slow, async (t) => {
-  const fixture = await ShadowRoom.open(await t.tmp())
+  const fixture = await ShadowFixture.open(await t.tmp())
   await fixture.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
   const { event, report } = await fixture.shadow('good')
   t.alike(event, { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'pass' })
@@ -39,7 +39,7 @@ test('a good version passes its shadow run, which is then cleaned up', slow, asy
   t.ok((report?.meters.fds ?? 0) > 3, 'open files were metered')
   t.is(report?.meters.pids, 1)
   t.alike(report?.why, [])
-  const lines = report === null ? [] : showShadowReport(report)
+  const lines = report === null ? [] : formatShadowReport(report)
   t.is(lines[0], 'shadow pass, phone-home pass')
   t.comment(lines.join(' | '))
 })
@@ -173,7 +173,7 @@ test(
 )
 
 test('without a jail the verdict is unavailable', async (t) => {
-  const fixture = await ShadowRoom.open(await t.tmp())
+  const fixture = await ShadowFixture.open(await t.tmp())
   await fixture.install('good', { from: 'good' })
   const none = await findJail({ kinds: ['unshare'], path: '/nowhere' })
   t.alike(none, { tag: 'none', why: 'unshare is not installed' })
@@ -200,7 +200,7 @@ test(
   'without egress monitoring the shadow passes and phone-home is unavailable',
   slow,
   async (t) => {
-    const fixture = await ShadowRoom.open(await t.tmp())
+    const fixture = await ShadowFixture.open(await t.tmp())
     await fixture.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
     const { event } = await fixture.shadow(
       'good',
@@ -212,7 +212,7 @@ test(
 )
 
 test('shadow capabilities are detected once and match the host', slow, async (t) => {
-  const here = shadowMeans()
+  const here = shadowCapabilities()
   const [one, two] = [await here.jail(), await here.jail()]
   t.is(one, two)
   if (one.tag === 'none') return t.fail(one.why)
@@ -220,15 +220,15 @@ test('shadow capabilities are detected once and match the host', slow, async (t)
   t.is(await here.watches(one.jail), how)
   const { has } = await probeCapabilities({ folder: await t.tmp() })
   t.is(how, has['netwatch-full'] ? 'full' : 'count')
-  const nowhere = await shadowMeans('/nowhere').jail()
+  const nowhere = await shadowCapabilities('/nowhere').jail()
   t.is(nowhere.tag, 'none')
 })
 
 test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => {
-  const fixture = await ShadowRoom.open(await t.tmp())
+  const fixture = await ShadowFixture.open(await t.tmp())
   const mark = `upswell-mark-${process.pid}`
   const ota = { shadow: { window: 60 }, start: ['node', 'app.js', mark] }
-  await fixture.install('app', { from: { 'app.js': serve, 'ota.json': otaOf(ota) } })
+  await fixture.install('app', { from: { 'app.js': serve, 'ota.json': inlineOtaJson(ota) } })
   const waiting: (() => void)[] = []
   const ready = new Promise<void>((resolve) => {
     waiting.push(resolve)
@@ -246,7 +246,7 @@ test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => 
 })
 
 test('in its shadow a version sees no live state, socket, key or process', slow, async (t) => {
-  const fixture = await ShadowRoom.open(await t.tmp())
+  const fixture = await ShadowFixture.open(await t.tmp())
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as { port: number }
@@ -267,8 +267,8 @@ test('in its shadow a version sees no live state, socket, key or process', slow,
     require('net').connect(${port}, '127.0.0.1').on('error', () => {})
     fs.writeFileSync(process.env.OTA_STATE_DIR + '/seen.json', JSON.stringify(tried))
     console.log(JSON.stringify(tried))`
-  await fixture.install('old', { from: { 'app.js': serve, 'ota.json': otaOf(stateful) } })
-  await fixture.install('app', { from: { 'app.js': code, 'ota.json': otaOf(stateful) } })
+  await fixture.install('old', { from: { 'app.js': serve, 'ota.json': inlineOtaJson(stateful) } })
+  await fixture.install('app', { from: { 'app.js': code, 'ota.json': inlineOtaJson(stateful) } })
   process.env['UPSWELL_SECRET'] = 'secret'
   const { report } = await fixture.shadow('app', { from })
   delete process.env['UPSWELL_SECRET']

@@ -11,7 +11,7 @@ import {
 } from '../../lib/host/app/runspec.ts'
 import { realClock } from '../../lib/host/clock.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { findJail, type JailFound } from '../../lib/host/jail/jail.ts'
+import { findJail, type JailLookup } from '../../lib/host/jail/jail.ts'
 import {
   Rehearsal,
   type RehearsalCommand,
@@ -19,7 +19,7 @@ import {
 } from '../../lib/host/shadow/rehearsal.ts'
 import { readShadowReport, type ShadowReport } from '../../lib/host/shadow/report.ts'
 import { Home } from '../../lib/host/files/home.ts'
-import { layParams } from '../../lib/host/app/params.ts'
+import { writeParams } from '../../lib/host/app/params.ts'
 import type { Event } from '../../lib/cutover/events.ts'
 import type { Pair } from '../../lib/records/pointer.ts'
 
@@ -28,7 +28,7 @@ export const jail = await findJail({ kinds: ['unshare'] })
 export const skip = jail.tag === 'none'
 
 /** `ota.json` of an app that is written in the test itself. */
-export const otaOf = (more: object = {}): string =>
+export const inlineOtaJson = (more: object = {}): string =>
   JSON.stringify({
     ota: 1,
     name: 'app',
@@ -64,7 +64,7 @@ interface App {
 type Options = Partial<RehearsalOptions>
 
 /** A home in which tests install releases and run shadows. */
-export class ShadowRoom {
+export class ShadowFixture {
   readonly home: Home
   readonly disk = realDisk()
   readonly events: Event[] = []
@@ -75,11 +75,11 @@ export class ShadowRoom {
     this.home = new Home(this.disk, join(folder, 'home'))
   }
 
-  static async open(folder: string): Promise<ShadowRoom> {
+  static async open(folder: string): Promise<ShadowFixture> {
     // When running as root, the jail's user must be able to reach this folder.
     await mkdir(folder, { recursive: true })
     await chmod(folder, 0o755)
-    const fixture = new ShadowRoom(folder)
+    const fixture = new ShadowFixture(folder)
     await mkdir(fixture.home.path, { mode: 0o700 })
     await fixture.home.prepare()
     return fixture
@@ -96,7 +96,7 @@ export class ShadowRoom {
     const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
     const read = await readOtaJson(this.disk, tree)
     const spec = makeRunSpec({ release, ota: read }, { ...noLocalApp, ...local }, facts)
-    await layParams(this.disk, this.home, { release, ota: read, from: null })
+    await writeParams(this.disk, this.home, { release, ota: read, from: null })
     await writeRunSpec(this.disk, this.home.runSpec(release), spec)
   }
 
@@ -118,7 +118,7 @@ export class ShadowRoom {
       verify: async () => await Promise.resolve(null),
       app: () => null,
       onEvent: (event) => void this.events.push(event),
-      jail: async () => await Promise.resolve<JailFound>(jail),
+      jail: async () => await Promise.resolve<JailLookup>(jail),
       watches: async () => await Promise.resolve('full'),
       ...options
     })

@@ -20,8 +20,8 @@ import { realClock } from '../../lib/host/clock.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { copyState, type CopyResult } from '../../lib/host/snapshot/copy.ts'
 import { takeSnapshot } from '../../lib/host/snapshot/take.ts'
-import { stayInJail } from '../../lib/host/jail/stay.ts'
-import { ownNode } from '../../lib/host/jail/own.ts'
+import { runJailSession } from '../../lib/host/jail/stay.ts'
+import { nodeMounts } from '../../lib/host/jail/own.ts'
 import { canOverlay, canReflink } from '../../lib/host/snapshot/ways.ts'
 import { jail, skip } from './shadows.ts'
 import { skipTest } from '../tools/skip.ts'
@@ -140,8 +140,8 @@ test('an overlay on stopped state captures all writes of a jail', { skip }, asyn
   t.comment(`layer over 64 MiB: ${Math.round(clock.steadyMs() - start)} ms`)
   if (result.tag !== 'copied' || result.copy.layer === null) return t.fail(reasonOf(result))
   const { path, layer } = result.copy
-  const node = await ownNode()
-  const end = await stayInJail(
+  const node = await nodeMounts()
+  const end = await runJailSession(
     jail.jail,
     {
       argv: [

@@ -65,7 +65,7 @@ export const sourceFiles: Files = {
   [recipeFile]: recipe()
 }
 
-export function layFiles(folder: string, files: Files): void {
+export function writeSourceFiles(folder: string, files: Files): void {
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     writeFileSync(join(folder, path), text)
@@ -79,8 +79,8 @@ export function git(folder: string, ...args: readonly string[]): string {
 }
 
 /** A repository with these files in one commit, and a tag at it. */
-export function layRepository(folder: string, files: Files, tag = 'v1'): string {
-  layFiles(folder, files)
+export function createRepository(folder: string, files: Files, tag = 'v1'): string {
+  writeSourceFiles(folder, files)
   git(folder, 'init', '--quiet')
   git(folder, 'add', '--all', '--force')
   git(folder, 'commit', '--quiet', '--message', 'one')

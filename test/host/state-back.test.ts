@@ -3,33 +3,33 @@ import { existsSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import type { Event } from '../../lib/cutover/events.ts'
 import type { Pair } from '../../lib/records/pointer.ts'
-import { Lab, one, skip, two } from './state-lab.ts'
+import { StateFixture, release1, skip, release2 } from './state-lab.ts'
 
 interface OnTrial {
-  readonly lab: Lab
+  readonly lab: StateFixture
   readonly from: Pair
   readonly to: Pair
 }
 
 /** Puts the second version on trial, with new data in its migrated state. */
 async function onTrial(t: TestContext, state: object, down = 'tools/down.js'): Promise<OnTrial> {
-  const lab = await Lab.open(t)
-  const from = await lab.first({ ada: 'Ada', bob: 'Bob' })
+  const lab = await StateFixture.open(t)
+  const from = await lab.installFirst({ ada: 'Ada', bob: 'Bob' })
   const migrate = { run: ['node', 'tools/migrate.js'], down: ['node', down], timeout: 20 }
   const kinds = { users: { is: 'durable' }, profiles: { is: 'durable' } }
   const all = { class: 'snapshot', schema: 2, from: [1], kinds, ...state }
-  await lab.place(two, 'stateful-2', { change: { state: all, migrate } })
-  t.is((await lab.prepare(2, two, from)).tag, 'prepared')
-  const sealed = await lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
+  await lab.place(release2, 'stateful-2', { change: { state: all, migrate } })
+  t.is((await lab.prepare(2, release2, from)).tag, 'prepared')
+  const sealed = await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
   if (sealed.tag !== 'sealed') throw new Error(JSON.stringify(sealed))
   const prev = { ...from, back: 'snapshot' as const }
-  await lab.flip({ op: 2, release: two, gen: sealed.gen, phase: 'trial', prev })
-  lab.store(two, sealed.gen).add('eve', 'Eve')
-  return { lab, from, to: { release: two, gen: sealed.gen } }
+  await lab.flip({ op: 2, release: release2, gen: sealed.gen, phase: 'trial', prev })
+  lab.store(release2, sealed.gen).add('eve', 'Eve')
+  return { lab, from, to: { release: release2, gen: sealed.gen } }
 }
 
 async function migrateDown({ lab, from, to }: OnTrial): Promise<Event> {
-  return await lab.state.perform({ tag: 'down', op: 2, release: two, from: to, to: from })
+  return await lab.state.perform({ tag: 'down', op: 2, release: release2, from: to, to: from })
 }
 
 test(
@@ -39,11 +39,11 @@ test(
     const trial = await onTrial(t, { downTo: [1] })
     const { lab, from, to } = trial
     t.alike(await migrateDown(trial), { tag: 'sealed', op: 2, gen: '1-3' })
-    const store = lab.store(one, '1-3')
+    const store = lab.store(release1, '1-3')
     t.alike([store.ids(), store.get('eve')], [['ada', 'bob', 'eve'], 'Eve'])
     t.is((await lab.home.gens.metaOf('1-3'))?.from, to.gen, 'a third generation')
-    await lab.flip({ op: 2, release: one, gen: '1-3', phase: 'committed', prev: null })
-    await lab.files.perform({ tag: 'gc', keep: [one] })
+    await lab.flip({ op: 2, release: release1, gen: '1-3', phase: 'committed', prev: null })
+    await lab.files.perform({ tag: 'gc', keep: [release1] })
     t.alike(await lab.home.gens.rejected(), [to.gen], 'the abandoned generation is kept')
     t.ok(existsSync(lab.home.gens.path(to.gen)))
     t.absent(existsSync(lab.home.gens.path(from.gen)))
@@ -56,10 +56,10 @@ test(
   async (t) => {
     const closed = await onTrial(t, {})
     t.alike(await migrateDown(closed), { tag: 'failed', op: 2, reason: 'migrate' })
-    t.alike(closed.lab.store(two, closed.to.gen).ids(), ['ada', 'bob', 'eve'], 'it is still there')
+    t.alike(closed.lab.store(release2, closed.to.gen).ids(), ['ada', 'bob', 'eve'], 'it is still there')
     const open = await onTrial(t, { lossOk: true })
     t.alike(await migrateDown(open), { tag: 'sealed', op: 2, gen: open.from.gen })
-    const before = open.lab.store(one, open.from.gen)
+    const before = open.lab.store(release1, open.from.gen)
     t.alike(before.ids(), ['ada', 'bob'], 'it was never touched')
     await open.lab.flip({ op: 2, ...open.from, phase: 'committed', prev: null })
     t.alike(await open.lab.home.gens.rejected(), [open.to.gen], 'the abandoned generation is kept')
@@ -76,12 +76,12 @@ test('a failed down migration is cleaned up and counts as missing', { skip }, as
 })
 
 test('with an unchanged generation only the code is rolled back', async (t) => {
-  const lab = await Lab.open(t)
-  const from = await lab.first({ ada: 'Ada' })
-  await lab.place(two, 'stateful-1')
-  await lab.prepare(2, two, from)
-  const to = { release: two, gen: from.gen }
-  const event = await lab.state.perform({ tag: 'down', op: 2, release: two, from: to, to: from })
+  const lab = await StateFixture.open(t)
+  const from = await lab.installFirst({ ada: 'Ada' })
+  await lab.place(release2, 'stateful-1')
+  await lab.prepare(2, release2, from)
+  const to = { release: release2, gen: from.gen }
+  const event = await lab.state.perform({ tag: 'down', op: 2, release: release2, from: to, to: from })
   t.alike(event, { tag: 'sealed', op: 2, gen: from.gen })
   const prev = { ...from, back: 'code' as const }
   await lab.flip({ op: 2, ...to, phase: 'trial', prev })

@@ -1,13 +1,13 @@
 /** Comparison of record counts and hashes per kind of state, before and after a migration. */
 import test from 'brittle'
-import { lostKind, resultFault, type Side } from '../../lib/host/state/account.ts'
+import { findDataLoss, checkResultProblem, type CheckedState } from '../../lib/host/state/account.ts'
 import type { CheckResult } from '../../lib/records/ota-json/result.ts'
 import type { Kind, StateRules } from '../../lib/records/ota-json/types.ts'
 
 type Kinds = Readonly<Record<string, Partial<Kind>>>
 type Counts = Readonly<Record<string, number | readonly [number, string]>>
 
-function side(kinds: Kinds, counts: Counts | null, schema = 1): Side {
+function side(kinds: Kinds, counts: Counts | null, schema = 1): CheckedState {
   const defaults = { is: 'durable', count: 'same' } as const
   const rules: StateRules = {
     class: 'snapshot',
@@ -35,16 +35,16 @@ const noneRetired = (): boolean => false
 const users = { users: {} }
 
 test('a check has to count every durable kind, no other, and find its own schema', (t) => {
-  t.is(resultFault(side(users, { users: 3 })), null)
-  t.is(resultFault(side(users, null)), null, 'there is no check')
-  t.is(resultFault(side({ cache: { is: 'ephemeral' } }, {})), null)
-  t.is(resultFault(side({ store: { is: 'inPlace' } }, {})), null)
-  t.is(resultFault(side(users, {})), 'the check did not count kind "users"')
+  t.is(checkResultProblem(side(users, { users: 3 })), null)
+  t.is(checkResultProblem(side(users, null)), null, 'there is no check')
+  t.is(checkResultProblem(side({ cache: { is: 'ephemeral' } }, {})), null)
+  t.is(checkResultProblem(side({ store: { is: 'inPlace' } }, {})), null)
+  t.is(checkResultProblem(side(users, {})), 'the check did not count kind "users"')
   const more = 'the check found kind "rows", which is not declared'
-  t.is(resultFault(side(users, { users: 3, rows: 1 })), more)
+  t.is(checkResultProblem(side(users, { users: 3, rows: 1 })), more)
   const { rules } = side(users, null)
   const other = { rules, found: result({ users: 3 }, 2) }
-  t.is(resultFault(other), 'the check found schema 2, the version has 1')
+  t.is(checkResultProblem(other), 'the check found schema 2, the version has 1')
 })
 
 test('counts are compared by the rule of the new version', (t) => {
@@ -59,26 +59,26 @@ test('counts are compared by the rule of the new version', (t) => {
     ['any', 0, true]
   ]
   for (const [count, now, passes] of cases) {
-    t.is(lostKind(before, after(count, now), noneRetired) === null, passes, `${count} ${now}`)
+    t.is(findDataLoss(before, after(count, now), noneRetired) === null, passes, `${count} ${now}`)
   }
-  t.is(lostKind(before, after('same', 2), noneRetired), 'kind "users" counted 3 before and 2 after')
+  t.is(findDataLoss(before, after('same', 2), noneRetired), 'kind "users" counted 3 before and 2 after')
 })
 
 test('a missing kind is lost unless it is retired', (t) => {
   const before = side({ users: {}, index: {} }, { users: 3, index: 9 })
   const after = side(users, { users: 3 }, 2)
-  t.is(lostKind(before, after, noneRetired), 'kind "index" is neither kept nor retired')
+  t.is(findDataLoss(before, after, noneRetired), 'kind "index" is neither kept nor retired')
   t.is(
-    lostKind(before, after, (name) => name === 'index'),
+    findDataLoss(before, after, (name) => name === 'index'),
     null
   )
   const empty = side(users, {}, 2)
-  t.is(lostKind(side(users, { users: 3 }), empty, noneRetired), 'kind "users" is gone')
+  t.is(findDataLoss(side(users, { users: 3 }), empty, noneRetired), 'kind "users" is gone')
   const cache = side({ cache: { is: 'ephemeral' } }, { cache: 3 })
-  t.is(lostKind(cache, side({}, {}, 2), noneRetired), null, 'ephemeral kinds may vanish')
+  t.is(findDataLoss(cache, side({}, {}, 2), noneRetired), null, 'ephemeral kinds may vanish')
   const inPlace = side({ users: { is: 'inPlace' } }, {}, 2)
   t.is(
-    lostKind(side(users, { users: 3 }), inPlace, noneRetired),
+    findDataLoss(side(users, { users: 3 }), inPlace, noneRetired),
     null,
     'in-place kinds are not counted'
   )
@@ -86,12 +86,12 @@ test('a missing kind is lost unless it is retired', (t) => {
 
 test('hashes must match for an unchanged kind when both sides have one', (t) => {
   const before = side(users, { users: [3, 'aa'] })
-  t.is(lostKind(before, side(users, { users: [3, 'aa'] }), noneRetired), null)
+  t.is(findDataLoss(before, side(users, { users: [3, 'aa'] }), noneRetired), null)
   t.is(
-    lostKind(before, side(users, { users: [3, 'bb'] }), noneRetired),
+    findDataLoss(before, side(users, { users: [3, 'bb'] }), noneRetired),
     'kind "users" has a different hash'
   )
-  t.is(lostKind(before, side(users, { users: 3 }), noneRetired), null)
+  t.is(findDataLoss(before, side(users, { users: 3 }), noneRetired), null)
   const loose = side({ users: { count: 'atLeast' } }, { users: [3, 'bb'] })
-  t.is(lostKind(before, loose, noneRetired), null)
+  t.is(findDataLoss(before, loose, noneRetired), null)
 })

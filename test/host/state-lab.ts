@@ -4,7 +4,7 @@ import { cp, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promise
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import type { TestContext } from 'brittle'
-import { bytesOf, encodeManifest, treeDigest } from '../../lib/artifact/manifest.ts'
+import { totalFileBytes, encodeManifest, treeDigest } from '../../lib/artifact/manifest.ts'
 import { scanTree } from '../../lib/artifact/scan.ts'
 import type { Facts } from '../../lib/base/errors.ts'
 import type { Event } from '../../lib/cutover/events.ts'
@@ -12,18 +12,18 @@ import { Home } from '../../lib/host/files/home.ts'
 import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
 import { realClock } from '../../lib/host/clock.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { findJail, type JailFound } from '../../lib/host/jail/jail.ts'
-import { type ReleaseFacts, FilePerformer } from '../../lib/host/performer.ts'
-import { StateWork } from '../../lib/host/state/work.ts'
+import { findJail, type JailLookup } from '../../lib/host/jail/jail.ts'
+import { type ReleaseFacts, FileExecutor } from '../../lib/host/performer.ts'
+import { Migrator } from '../../lib/host/state/work.ts'
 import type { Pair, Pointer } from '../../lib/records/pointer.ts'
 
-const jail: JailFound = await findJail()
+const jail: JailLookup = await findJail()
 /** Migrations need namespaces, which containers and hardened kernels may not allow. */
 export const skip = jail.tag === 'none'
 
-export const one = 'a'.repeat(52)
-export const two = 'b'.repeat(52)
-export const three = 'c'.repeat(52)
+export const release1 = 'a'.repeat(52)
+export const release2 = 'b'.repeat(52)
+export const release3 = 'c'.repeat(52)
 
 export interface Store {
   add(id: string, name: string): void
@@ -32,26 +32,26 @@ export interface Store {
 }
 
 /** A home with the real file and state executors. Only hooks run as processes. */
-export class Lab {
+export class StateFixture {
   readonly home: Home
-  readonly files: FilePerformer
-  readonly state: StateWork
-  readonly told: { readonly event: string; readonly facts: Facts }[] = []
+  readonly files: FileExecutor
+  readonly state: Migrator
+  readonly logged: { readonly event: string; readonly facts: Facts }[] = []
   local: LocalApp = noLocalApp
-  jail: JailFound = jail
+  jail: JailLookup = jail
   readonly #facts = new Map<string, ReleaseFacts>()
   #seq = 0
 
   private constructor(path: string) {
     const disk = realDisk()
     this.home = new Home(disk, path)
-    this.files = new FilePerformer(disk, this.home, {
+    this.files = new FileExecutor(disk, this.home, {
       local: () => this.local,
       facts: { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.2.0' },
       release: (name) => this.#facts.get(name) ?? null
     })
-    const log = (event: string, facts: Facts = {}): void => void this.told.push({ event, facts })
-    this.state = new StateWork(realClock(), disk, log, {
+    const log = (event: string, facts: Facts = {}): void => void this.logged.push({ event, facts })
+    this.state = new Migrator(realClock(), disk, log, {
       home: this.home,
       local: () => this.local,
       jail: async () => await Promise.resolve(this.jail),
@@ -59,8 +59,8 @@ export class Lab {
     })
   }
 
-  static async open(t: TestContext, path?: string): Promise<Lab> {
-    const fixture = new Lab(path ?? join(await t.tmp(), 'home'))
+  static async open(t: TestContext, path?: string): Promise<StateFixture> {
+    const fixture = new StateFixture(path ?? join(await t.tmp(), 'home'))
     await fixture.home.prepare()
     return fixture
   }
@@ -90,7 +90,7 @@ export class Lab {
       platform: 'linux-x64',
       treeDigest: treeDigest(encodeManifest(manifest, 'linux-x64')),
       entries: manifest.entries.length,
-      bytes: bytesOf(manifest)
+      bytes: totalFileBytes(manifest)
     })
   }
 
@@ -98,7 +98,7 @@ export class Lab {
     return await this.perform({ tag: 'prepare', op, release, from })
   }
 
-  async perform(command: Parameters<FilePerformer['perform']>[0]): Promise<Event> {
+  async perform(command: Parameters<FileExecutor['perform']>[0]): Promise<Event> {
     const event = await this.files.perform(command)
     if (event === null) throw new Error(`${command.tag} was not answered`)
     return event
@@ -111,15 +111,15 @@ export class Lab {
   }
 
   /** Installs the first version with these users in its state. */
-  async first(users: Readonly<Record<string, string>>): Promise<Pair> {
-    await this.place(one, 'stateful-1')
-    const prepared = await this.prepare(1, one, null)
+  async installFirst(users: Readonly<Record<string, string>>): Promise<Pair> {
+    await this.place(release1, 'stateful-1')
+    const prepared = await this.prepare(1, release1, null)
     if (prepared.tag !== 'prepared') throw new Error(`not prepared: ${JSON.stringify(prepared)}`)
     const { gen } = prepared.plan
-    const store = this.store(one, gen)
+    const store = this.store(release1, gen)
     for (const [id, name] of Object.entries(users)) store.add(id, name)
-    await this.flip({ op: 1, release: one, gen, phase: 'committed', prev: null })
-    return { release: one, gen }
+    await this.flip({ op: 1, release: release1, gen, phase: 'committed', prev: null })
+    return { release: release1, gen }
   }
 
   /** Opens a generation with the release's own store code. */

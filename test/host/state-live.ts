@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
-import { Conductor, releases, type AppName } from './conductor.ts'
+import { TestDaemon, releases, type AppName } from './conductor.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 export const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off' } as const
@@ -20,14 +20,14 @@ export async function home(t: TestContext): Promise<string> {
   return path
 }
 
-export async function daemon(t: TestContext, path: string): Promise<Conductor> {
-  const conductor = await Conductor.open(path, { local })
+export async function daemon(t: TestContext, path: string): Promise<TestDaemon> {
+  const conductor = await TestDaemon.open(path, { local })
   t.teardown(async () => await conductor.close(), { order: 1 })
   return conductor
 }
 
 /** Attempts an upgrade and returns the name of the app that runs afterwards. */
-export async function upgraded(conductor: Conductor, app: AppName): Promise<string | undefined> {
+export async function tryUpgrade(conductor: TestDaemon, app: AppName): Promise<string | undefined> {
   await conductor.upgrade(app)
   const { pointer } = await conductor.until(({ op, slots }) => {
     const running = [slots.a, slots.b].filter((slot) => slot !== null)
@@ -37,8 +37,8 @@ export async function upgraded(conductor: Conductor, app: AppName): Promise<stri
 }
 
 /** Sends a GET, or a PUT with `body`, to the app's public address. */
-export async function ask(conductor: Conductor, path: string, body?: string): Promise<string> {
-  const { listens } = await conductor.machine.view()
+export async function requestApp(conductor: TestDaemon, path: string, body?: string): Promise<string> {
+  const { listens } = await conductor.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return await new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'PUT'

@@ -4,34 +4,34 @@ import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import type { Event } from '../../lib/cutover/events.ts'
 import type { Pair } from '../../lib/records/pointer.ts'
-import { Lab, two } from './state-lab.ts'
+import { StateFixture, release2 } from './state-lab.ts'
 
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve' }
 
-export interface Ready {
-  readonly lab: Lab
+export interface PreparedMigration {
+  readonly lab: StateFixture
   readonly from: Pair
   /** Digest of the old generation. */
   readonly before: string
 }
 
 /** Installs a first version with users and prepares `app` as the second. */
-export async function ready(
+export async function prepareMigration(
   t: TestContext,
   app: string,
-  options: Parameters<Lab['place']>[2] = {}
-): Promise<Ready> {
-  const lab = await Lab.open(t)
-  const from = await lab.first(users)
-  await lab.place(two, app, options)
-  const prepared = await lab.prepare(2, two, from)
+  options: Parameters<StateFixture['place']>[2] = {}
+): Promise<PreparedMigration> {
+  const lab = await StateFixture.open(t)
+  const from = await lab.installFirst(users)
+  await lab.place(release2, app, options)
+  const prepared = await lab.prepare(2, release2, from)
   t.is(prepared.tag, 'prepared')
   return { lab, from, before: await lab.digest(lab.home.gens.path(from.gen)) }
 }
 
 /** Runs the migration and asserts that the old state is intact and no debris remains. */
-export async function migrated(t: TestContext, { lab, from, before }: Ready): Promise<Event> {
-  const event = await lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
+export async function runMigration(t: TestContext, { lab, from, before }: PreparedMigration): Promise<Event> {
+  const event = await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
   t.is(await lab.digest(lab.home.gens.path(from.gen)), before, 'the old state is byte-equal')
   if (event.tag !== 'sealed') {
     const left = readdirSync(join(lab.home.path, 'state')).toSorted()

@@ -2,24 +2,24 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { blankOp } from '../../lib/cutover/edges/op.ts'
+import { opDefaults } from '../../lib/cutover/edges/op.ts'
 import { edgeLine, emptyState } from '../../lib/cutover/fold.ts'
 import { recover } from '../../lib/cutover/recover.ts'
-import type { OpState, State } from '../../lib/cutover/state.ts'
+import type { OpState, CutoverState } from '../../lib/cutover/state.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { JournalFile } from '../../lib/host/files/journal-file.ts'
 import { restorePointer } from '../../lib/host/files/pointer.ts'
 import type { JournalDraft } from '../../lib/records/journal-line.ts'
 import { encodeJournalLine } from '../../lib/records/journal.ts'
 import { encodePointer, type Pointer } from '../../lib/records/pointer.ts'
-import { Lab, one, two } from './state-lab.ts'
+import { StateFixture, release1, release2 } from './state-lab.ts'
 
 const disk = realDisk()
 const first: Pointer = {
   v: 1,
   seq: 2,
   op: 1,
-  release: one,
+  release: release1,
   gen: '1-1',
   phase: 'committed',
   prev: null
@@ -28,9 +28,9 @@ const second: Pointer = {
   ...first,
   seq: 4,
   op: 2,
-  release: two,
+  release: release2,
   gen: '2-2',
-  prev: { release: one, gen: '1-1', back: 'snapshot' }
+  prev: { release: release1, gen: '1-1', back: 'snapshot' }
 }
 const draft = { schema: 2, class: 'snapshot', from: null, op: 3 } as const
 const history = [...upgradeLines(first), ...upgradeLines(second)]
@@ -38,7 +38,7 @@ const history = [...upgradeLines(first), ...upgradeLines(second)]
 function upgradeLines(pointer: Pointer): JournalDraft[] {
   const { op, release, gen, prev: from, seq } = pointer
   const line = (edge: number, state: OpState, next: Pointer | null): JournalDraft =>
-    edgeLine({ ...emptyState, op: { ...blankOp, op, release, gen, from, state, next } }, edge)
+    edgeLine({ ...emptyState, op: { ...opDefaults, op, release, gen, from, state, next } }, edge)
   return [
     line(13, 'cutover', null),
     line(14, 'cutover', { ...pointer, seq: seq - 1, phase: 'trial' }),
@@ -52,15 +52,15 @@ function journalOf(lines: readonly JournalDraft[]): Buffer {
   return Buffer.concat(lines.map((line, index) => encodeJournalLine(line, index + 1, 0)))
 }
 
-function replace(fixture: Lab, name: string, content: Uint8Array | string | null): void {
+function replace(fixture: StateFixture, name: string, content: Uint8Array | string | null): void {
   if (content === null) rmSync(join(fixture.home.path, name), { force: true, recursive: true })
   else writeFileSync(join(fixture.home.path, name), content)
 }
 
 /** A home that migrated from 1-1 to 2-2 and has written to 2-2 since. */
-async function migrated(t: TestContext): Promise<Lab> {
-  const fixture = await Lab.open(t)
-  await fixture.first({ ada: 'Ada' })
+async function migrated(t: TestContext): Promise<StateFixture> {
+  const fixture = await StateFixture.open(t)
+  await fixture.installFirst({ ada: 'Ada' })
   await fixture.home.gens.seal(await fixture.home.gens.make({ ...draft, from: '1-1', op: 2 }))
   await fixture.perform({ tag: 'flip', pointer: second })
   replace(fixture, 'state/2-2/data', 'acknowledged')
@@ -68,7 +68,7 @@ async function migrated(t: TestContext): Promise<Lab> {
 }
 
 /** Recovers as the daemon does, then runs every kind of clean-up. */
-async function restart({ home }: Lab): Promise<State> {
+async function restart({ home }: StateFixture): Promise<CutoverState> {
   const journal = await JournalFile.open(disk, home.path, () => 0)
   const restored = await restorePointer(disk, () => undefined, home, journal)
   const { state, lines } = recover(
@@ -78,7 +78,7 @@ async function restart({ home }: Lab): Promise<State> {
   await journal.append(lines)
   await home.sweep(null)
   for (const op of [1, 2]) await home.discard(op)
-  await home.gc([one, two])
+  await home.gc([release1, release2])
   return state
 }
 
@@ -115,8 +115,8 @@ test(
 )
 
 test('a pointer that was proposed and abandoned is not restored', async (t) => {
-  const fixture = await Lab.open(t)
-  await fixture.first({})
+  const fixture = await StateFixture.open(t)
+  await fixture.installFirst({})
   replace(fixture, 'current', null)
   replace(fixture, 'journal', journalOf([...history.slice(0, 7), edgeLine(emptyState, 30)]))
   t.alike((await restart(fixture)).pointer, first)
@@ -125,7 +125,7 @@ test('a pointer that was proposed and abandoned is not restored', async (t) => {
 test('a rebuilt pointer does not name a predecessor that was removed', async (t) => {
   const fixture = await migrated(t)
   replace(fixture, 'current', null)
-  replace(fixture, 'journal', journalOf([...history, { tag: 'gc', release: one }]))
+  replace(fixture, 'journal', journalOf([...history, { tag: 'gc', release: release1 }]))
   t.alike((await restart(fixture)).pointer, { ...second, seq: 5, prev: null })
 })
 
@@ -134,7 +134,7 @@ test('with every record lost, data is reused and another schema is refused', asy
   for (const name of ['current', 'state/live', 'state/2-2.meta']) replace(fixture, name, null)
   await restart(fixture)
   t.is(await fixture.home.gens.forFirstInstall(draft), '2-2')
-  t.alike(await fixture.prepare(3, one, null), { tag: 'failed', op: 3, reason: 'not-eligible' })
+  t.alike(await fixture.prepare(3, release1, null), { tag: 'failed', op: 3, reason: 'not-eligible' })
 })
 
 test('gc keeps a generation unless its recorded replacement exists', async (t) => {
@@ -143,6 +143,6 @@ test('gc keeps a generation unless its recorded replacement exists', async (t) =
   await gens.gc([await gens.fresh(draft)])
   t.ok(existsSync(gens.path('1-1')), 'an unrelated generation replaces nothing')
   replace(fixture, 'state/2-2', null)
-  await fixture.home.gc([two])
+  await fixture.home.gc([release2])
   t.ok(existsSync(gens.path('1-1')), 'the replacement is missing')
 })

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { isSendable } from '../../lib/host/launcher/channel.ts'
-import { heard, silence, understand, type Word } from '../../lib/host/launcher/said.ts'
+import { applyAppMessage, emptyAppReport, parseAppMessage, type AppReport } from '../../lib/host/launcher/said.ts'
 import {
   ControlLines,
   lineBytesMax,
@@ -18,12 +18,12 @@ function parseAll(text: string, nowMs = 0): readonly string[] {
   return new ControlLines().push(bytes(text), nowMs).map(({ key, value }) => `${key}=${value}`)
 }
 
-function statusAfter(...lines: readonly string[]): Word {
-  let appStatus = silence
+function statusAfter(...lines: readonly string[]): AppReport {
+  let appStatus = emptyAppReport
   for (const line of lines) {
     const parsed = parseLine(bytes(line))
-    const message = parsed === null ? null : understand(parsed)
-    if (message !== null) appStatus = heard(appStatus, message)
+    const message = parsed === null ? null : parseAppMessage(parsed)
+    if (message !== null) appStatus = applyAppMessage(appStatus, message)
   }
   return appStatus
 }
@@ -117,13 +117,13 @@ test('arbitrary bytes yield only valid values (fuzz)', (t) => {
   fc.assert(
     fc.property(fc.array(chunk, { maxLength: 20 }), fc.nat(), (chunks, stepMs) => {
       const lines = new ControlLines()
-      let appStatus = silence
+      let appStatus = emptyAppReport
       for (const [index, part] of chunks.entries()) {
         for (const parsed of lines.push(part, index * (stepMs % 2_000))) {
           read++
           if (!/^[A-Z0-9_]+$/.test(parsed.key) || /\p{Cc}/u.test(parsed.value)) return false
-          const message = understand(parsed)
-          if (message !== null) appStatus = heard(appStatus, message)
+          const message = parseAppMessage(parsed)
+          if (message !== null) appStatus = applyAppMessage(appStatus, message)
         }
       }
       const { priority, metrics, status } = appStatus
@@ -155,7 +155,7 @@ test('messages must match exactly, and unknown values are ignored', (t) => {
   t.alike(statusAfter('OTA_SUPPORTS=mesh-2,mesh-3,mesh-2').supports, ['mesh-2', 'mesh-3'])
   t.alike(statusAfter('OTA_SUPPORTS=a b').supports, [])
   t.alike(statusAfter('OTA_PARAMS=bad:range').params, { bad: 'range' })
-  t.alike(statusAfter('MAINPID=1', 'OTHER=2'), silence)
+  t.alike(statusAfter('MAINPID=1', 'OTHER=2'), emptyAppReport)
 })
 
 test('the number of metric names is bounded', (t) => {

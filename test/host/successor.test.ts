@@ -2,9 +2,9 @@
 import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import type { LauncherNews, SpawnOrder } from '../../lib/host/launcher/config.ts'
+import type { LauncherEventDraft, SpawnOrder } from '../../lib/host/launcher/config.ts'
 import { AppSlot, type SlotOptions } from '../../lib/host/launcher/slot.ts'
-import { Rig } from './rig.ts'
+import { LauncherRig } from './rig.ts'
 
 const idleScript = 'setInterval(() => {}, 60000)'
 
@@ -25,16 +25,16 @@ function latch(): { readonly opened: Promise<void>; readonly open: () => void } 
 async function createSlot(
   t: TestContext,
   overrides: Partial<SlotOptions>
-): Promise<{ slot: AppSlot; news: LauncherNews[] }> {
-  const news: LauncherNews[] = []
+): Promise<{ slot: AppSlot; news: LauncherEventDraft[] }> {
+  const news: LauncherEventDraft[] = []
   const slot = new AppSlot({
     name: 'a',
     pids: join(await t.tmp(), 'pids'),
     output: () => undefined,
-    news: (event) => void news.push(event),
+    emit: (event) => void news.push(event),
     incarnation: { raise: () => 1, last: () => 0 },
     socket: () => undefined,
-    dress: async () => await Promise.resolve((argv: readonly string[]) => ({ argv })),
+    confine: async () => await Promise.resolve((argv: readonly string[]) => ({ argv })),
     drain: async () => await Promise.resolve(0),
     sweep: async () => await Promise.resolve(),
     oom: async () => await Promise.resolve(null),
@@ -48,7 +48,7 @@ async function createSlot(
 test('a slot is occupied as soon as a start begins', async (t) => {
   const prepared = latch()
   const { slot } = await createSlot(t, {
-    dress: async () => {
+    confine: async () => {
       await prepared.opened
       return (argv) => ({ argv })
     }
@@ -61,7 +61,7 @@ test('a slot is occupied as soon as a start begins', async (t) => {
 })
 
 test('a failed start leaves the slot free', async (t) => {
-  const { slot } = await createSlot(t, { dress: async () => await Promise.reject(new Error('no')) })
+  const { slot } = await createSlot(t, { confine: async () => await Promise.reject(new Error('no')) })
   await t.exception(slot.start(orderOf('r', idleScript), false), /no/)
   t.alike([slot.view()?.status, slot.isFree], ['down', true])
 })
@@ -116,7 +116,7 @@ test('an interrupted drain does not stop the next process', async (t) => {
 })
 
 test('a start adopts the process that an earlier daemon started', async (t) => {
-  const rig = await Rig.open(await t.tmp())
+  const rig = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await rig.close())
   await rig.install('r', 'good')
   await rig.serve('a', 'r')
@@ -126,6 +126,6 @@ test('a start adopts the process that an earlier daemon started', async (t) => {
   // Simulate a view taken just before the process started, with the start event missed.
   await rig.connect((view) => ({ ...view, slots: { a: null, b: null } }))
   await rig.start('a', 'r')
-  await rig.told('healthy', 'a')
+  await rig.waitFor('healthy', 'a')
   t.is(await rig.pid('a'), pid, 'same process')
 })

@@ -7,10 +7,10 @@ import { promisify } from 'node:util'
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { numericAddress } from '../../lib/host/unit/address.ts'
-import { isOutdatedUnit, isUnitOf, unitFiles, type UnitOf } from '../../lib/host/unit/unit.ts'
+import { isOutdatedUnit, isUnitOf, unitFiles, type UnitOptions } from '../../lib/host/unit/unit.ts'
 import { skipTest } from '../tools/skip.ts'
 
-const demo: UnitOf = {
+const demo: UnitOptions = {
   name: 'demo',
   home: '/var/lib/upswell/demo',
   config: '/etc/upswell/demo.toml',
@@ -47,7 +47,7 @@ UMask=0077
 WantedBy=multi-user.target
 `
 
-function refused(unit: Partial<UnitOf>): string {
+function refused(unit: Partial<UnitOptions>): string {
   try {
     unitFiles({ ...demo, ...unit })
     return 'accepted'

@@ -7,8 +7,8 @@ import { stop } from '../demo/proc.ts'
 import {
   installFirst,
   isSettled,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   phaseOf,
   plan,
   runs,
@@ -20,9 +20,9 @@ test(
   'a node that was offline for the whole rollout upgrades when it returns',
   { timeout: 240_000 },
   async (t) => {
-    const world = await openWorld(t, 4)
+    const world = await createTestFleet(t, 4)
     const { ceremony, fleet } = world
-    const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
+    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
     const [offline, late, ...rest] = fleet.members
     // This node installs and goes offline before the others join.
     await installFirst(world, first, [offline!])

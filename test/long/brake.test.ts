@@ -4,16 +4,16 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import type { Member } from '../demo/fleet.ts'
-import { environment, publish, tryPublish, type Person } from '../demo/proc.ts'
+import { environment, publish, tryPublish, type DemoSigner } from '../demo/proc.ts'
 import {
   installFirst,
   isSettled,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   plan,
   runs,
   until,
-  sayTo as say
+  runNodeCommand as say
 } from '../e2e/world.ts'
 import { binPath } from '../tools/paths.ts'
 
@@ -21,9 +21,9 @@ test(
   'a single-key brake stops nodes until a quorum lifts it',
   { timeout: 300_000 },
   async (t) => {
-    const world = await openWorld(t, 3)
+    const world = await createTestFleet(t, 3)
     const { ceremony, fleet } = world
-    const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
+    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
     await installFirst(world, first)
     // One node seeds the release; the others are held until the brake arrives.
     const others = fleet.members.slice(1)
@@ -75,9 +75,9 @@ test(
   'a beacon process makes a node fresh and exits on SIGINT',
   { timeout: 300_000 },
   async (t) => {
-    const world = await openWorld(t, 1)
+    const world = await createTestFleet(t, 1)
     const { ceremony, fleet } = world
-    await installFirst(world, await layApp(world, '1.0.0'))
+    await installFirst(world, await writeAppRelease(world, '1.0.0'))
     const [node] = fleet.members as [Member]
     t.is(await freshnessOf(node), 'none', 'the trust lists no beacon')
 
@@ -127,7 +127,7 @@ async function freshnessOf(node: Member): Promise<unknown> {
 }
 
 /** Spawns a long-running command, passing the passphrase on descriptor 3. */
-function start(person: Person, args: readonly string[]) {
+function start(person: DemoSigner, args: readonly string[]) {
   const bin = binPath('ota-publish')
   const child = spawn(process.execPath, [bin, ...args, '--json'], {
     cwd: person.home,

@@ -1,9 +1,9 @@
 // Runs the `npm run demo:eras` scenario on five real nodes.
 import test from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
-import { EraStory } from '../demo/eras/story.ts'
+import { EraScenario } from '../demo/eras/story.ts'
 import { stopAll } from '../demo/proc.ts'
-import { Show } from '../demo/show.ts'
+import { DemoReporter } from '../demo/show.ts'
 
 test(
   'five nodes switch era at the same block after two of them upgrade',
@@ -15,7 +15,7 @@ test(
       await testnet.destroy()
     })
     const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
-    const outcome = await new EraStory(await t.tmp(), bootstrap, new Show(true)).run()
+    const outcome = await new EraScenario(await t.tmp(), bootstrap, new DemoReporter(true)).run()
     t.alike([outcome.warned, outcome.shareBefore, outcome.shareAfter], [2, 60, 100])
     t.alike([outcome.switched, outcome.heights], [5, [outcome.height]])
   }

@@ -6,13 +6,13 @@ import { run, type Ended } from '../demo/proc.ts'
 import {
   installFirst,
   isSettled,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   phaseOf,
   plan,
   runs,
   until,
-  sayTo as say
+  runNodeCommand as say
 } from '../e2e/world.ts'
 
 const pickReason = ({ release, why }: { release: string; why: string }) => ({ release, why })
@@ -21,9 +21,9 @@ test(
   'hold, why, unhold and rollback work, and a rollback survives a restart',
   { timeout: 240_000 },
   async (t) => {
-    const world = await openWorld(t, 3)
+    const world = await createTestFleet(t, 3)
     const { ceremony, fleet } = world
-    const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
+    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
     await installFirst(world, first)
     const node = fleet.members[0]!
     t.is((await say(node, 'hold')).exit, 0)

@@ -1,14 +1,14 @@
 // A parameter reaches running apps; a bad one is stopped by the gate and undone, without a restart.
 import test from 'brittle'
-import { ParamsStory } from '../demo/params/story.ts'
-import { openWorld } from '../e2e/world.ts'
+import { ParamsScenario } from '../demo/params/story.ts'
+import { createTestFleet } from '../e2e/world.ts'
 
 test(
   'new parameters reach a running fleet, bad ones are halted and undone',
   { timeout: 900_000 },
   async (t) => {
-    const world = await openWorld(t, 5)
-    const outcome = await new ParamsStory(world, (text) => t.comment(text)).run()
+    const world = await createTestFleet(t, 5)
+    const outcome = await new ParamsScenario(world, (text) => t.comment(text)).run()
     t.comment(JSON.stringify(outcome))
     t.alike(
       [outcome.good.inForce, outcome.good.restarted],

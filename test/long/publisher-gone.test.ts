@@ -8,25 +8,25 @@ import { once } from 'node:events'
 import { publish } from '../demo/proc.ts'
 import type { Shipped } from '../demo/releases.ts'
 import {
-  events,
+  loggedEvents,
   installFirst,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   phaseOf,
   plan,
   runs,
   seed,
   until,
-  type World
+  type TestFleet
 } from '../e2e/world.ts'
 
 test(
   'a rollout completes although the publisher is lost and its feed is forked',
   { timeout: 240_000 },
   async (t) => {
-    const world = await openWorld(t, 4)
+    const world = await createTestFleet(t, 4)
     const { ceremony, fleet } = world
-    const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
+    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
     await installFirst(world, first)
     const clone = await forkPublisher(world, first)
 
@@ -48,7 +48,7 @@ test(
     t.pass('every node upgraded and saw the rollout end')
     const forked = async (): Promise<number> => {
       const found = await Promise.all(
-        fleet.members.map(async (member) => await events(member, 'alarm'))
+        fleet.members.map(async (member) => await loggedEvents(member, 'alarm'))
       )
       return found.filter((alarms) => alarms.some(({ code }) => code === 'FEED_FORK')).length
     }
@@ -61,7 +61,7 @@ test(
 )
 
 /** Copies the publisher without its store and commits offline, which forks the feed. */
-async function forkPublisher({ root, ceremony }: World, shipped: Shipped): Promise<string> {
+async function forkPublisher({ root, ceremony }: TestFleet, shipped: Shipped): Promise<string> {
   const home = join(root, 'twin')
   await cp(ceremony.publisher.home, home, { recursive: true })
   await rm(join(home, 'state', 'upswell', 'publish', 'store'), { recursive: true })

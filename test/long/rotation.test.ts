@@ -2,16 +2,16 @@
 import test from 'brittle'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { publish, tryPublish, type Person } from '../demo/proc.ts'
+import { publish, tryPublish, type DemoSigner } from '../demo/proc.ts'
 import {
   installFirst,
-  layApp,
-  openWorld,
+  writeAppRelease,
+  createTestFleet,
   phaseOf,
   plan,
   runs,
   until,
-  type World
+  type TestFleet
 } from '../e2e/world.ts'
 
 const passphraseFlags = ['--passphrase-fd', '3']
@@ -20,9 +20,9 @@ test(
   'a rollout completes when a new trust replaces a signer midway',
   { timeout: 240_000 },
   async (t) => {
-    const world = await openWorld(t, 4)
+    const world = await createTestFleet(t, 4)
     const { ceremony, fleet } = world
-    const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
+    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
     await installFirst(world, first)
     const d = await newSigner(world)
     const [a, c] = [ceremony.person(0), ceremony.person(2)]
@@ -84,7 +84,7 @@ test(
 )
 
 /** Creates a fourth signer and exports the public card. */
-async function newSigner({ root, ceremony }: World): Promise<Person> {
+async function newSigner({ root, ceremony }: TestFleet): Promise<DemoSigner> {
   const person = { home: join(root, 'signer-d'), passphrase: 'pass phrase of signer-d' }
   await mkdir(person.home)
   const card = ceremony.file('signer-d.card')

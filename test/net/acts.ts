@@ -2,8 +2,8 @@
 import type { TestContext } from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import type { Offer } from '../../lib/crowd/ports.ts'
-import type { AuthorityRoom } from '../../lib/gossip/source.ts'
+import type { OfferResult } from '../../lib/crowd/ports.ts'
+import type { GossipAuthority } from '../../lib/gossip/source.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import type { KeyPair } from '../../lib/trust/keys.ts'
 import { signEvidence, verifyEvidence } from '../../lib/trust/sign.ts'
@@ -63,11 +63,11 @@ class CountingPool extends Pool {
       verified.count += 1
       return verifyEvidence(evidence)
     }
-    super(authority.believed, { verify })
+    super(authority.trustState, { verify })
     this.verified = verified
   }
 
-  override offer(item: Bytes, nowMs: number): Offer {
+  override offer(item: Bytes, nowMs: number): OfferResult {
     this.offers += 1
     return super.offer(item, nowMs)
   }
@@ -79,8 +79,8 @@ export type ActNode = Node<CountingPool>
 function follow(authority: Authority): CountingPool {
   const pool = new CountingPool(authority)
   const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
-  pool.setContext({ believed: authority.believed, hadDigest })
-  authority.onChange((believed) => pool.setContext({ believed }))
+  pool.setContext({ trustState: authority.trustState, hadDigest })
+  authority.onChange((believed) => pool.setContext({ trustState: believed }))
   return pool
 }
 
@@ -88,7 +88,7 @@ function follow(authority: Authority): CountingPool {
 export async function actNode(
   t: TestContext,
   network: ActNetwork,
-  options: NodeOptions & { readonly shows?: (authority: Authority) => AuthorityRoom } = {}
+  options: NodeOptions & { readonly shows?: (authority: Authority) => GossipAuthority } = {}
 ): Promise<ActNode> {
   const { shows, ...rest } = options
   const deps = { network, makePool: follow, ...(shows === undefined ? {} : { shows }) }
@@ -165,12 +165,12 @@ export function beaconBy(
 }
 
 /** The beacon body for an authority's current trust state. */
-export function namedBy({ believed }: Authority): BeaconBody {
-  const { trust } = believed
+export function beaconBodyFor({ trustState }: Authority): BeaconBody {
+  const { trust } = trustState
   return {
     trustVersion: trust!.body.version,
     trustId: trust!.id,
-    digest: authorityDigest(believed)
+    digest: authorityDigest(trustState)
   }
 }
 

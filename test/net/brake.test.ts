@@ -4,7 +4,7 @@ import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { encodePush } from '../../lib/records/frames/evidence.ts'
 import { FRAME } from '../../lib/records/frames/index.ts'
 import { BYE } from '../../lib/records/frames/link.ts'
-import { pairOf, sameBelief, until } from './world.ts'
+import { pairOf, sameTrustState, until } from './world.ts'
 import {
   actNetwork,
   actNode,
@@ -12,7 +12,7 @@ import {
   beaconBy,
   brakeBy,
   liveBrakes,
-  namedBy,
+  beaconBodyFor,
   type ActNode
 } from './acts.ts'
 import { byes, dialAsRogue, greeted, rejects } from './rogue.ts'
@@ -53,7 +53,7 @@ test('brakes, beacons and an attestation of several keys cross a mesh of eight',
   const isMeshed = (): boolean => nodes.every(({ wire }) => wire.peers().length >= 3)
   await until('a mesh', isMeshed)
   for (const n of [1, 2, 3]) nodes[n]!.wire.publish(brakeBy(network, person(n)))
-  const named = namedBy(nodes[0]!.authority)
+  const named = beaconBodyFor(nodes[0]!.authority)
   for (const n of [5, 6, 7]) nodes[n]!.wire.publish(beaconBy(network, n, named))
   nodes[4]!.wire.publish(attestBy(network, person(8)))
   await until('three brakes, three beacons and one attestation everywhere', () =>
@@ -83,7 +83,7 @@ test('S104 anti-entropy delivers evidence published while a node was offline', a
   one.wire.publish(brakeBy(network, person(1)))
   const two = await actNode(t, network, { knows })
   two.wire.publish(brakeBy(network, person(2)))
-  two.wire.publish(beaconBy(network, 5, namedBy(two.authority)))
+  two.wire.publish(beaconBy(network, 5, beaconBodyFor(two.authority)))
   const peers = [one, two].map(({ wire }) => wire.address()!)
   const three = await actNode(t, network, { knows, peers })
   await until('both brakes and the beacon on all sides', () =>
@@ -146,7 +146,7 @@ test('S114 a bad signature, a wrong network and a truncated item lead to a ban',
 test('S48 a future-dated beacon is logged once and its sender is not penalized', async (t) => {
   const { network, node, behind, push } = await setupWithRogue(t)
   const ahead = testNowMs / 1_000 + 10 * 365 * 86_400
-  const named = namedBy(node.authority)
+  const named = beaconBodyFor(node.authority)
   push([beaconBy(network, 5, named, { tsS: ahead }), brakeBy(network, person(1))])
   await until('the brake arrives', () => liveBrakes(behind, network) === 1)
   const skewed = node.events.filter(
@@ -166,7 +166,7 @@ test('S79 S114 a flood of 10,000 unauthorized items does not block other peers',
     push(Array.from({ length: 50 }, (_, seq) => brakeBy(network, stranger, { seq })))
   }
   const fresh = await actNode(t, network, { peers: [address] })
-  await until('a newcomer is greeted and served', () => sameBelief(fresh, node))
+  await until('a newcomer is greeted and served', () => sameTrustState(fresh, node))
   behind.wire.publish(brakeBy(network, person(1)))
   await until('a brake gets through', () => liveBrakes(fresh, network) === 1)
   t.is(node.pool.verified.count, 1, 'one signature was checked: that of the brake')

@@ -6,7 +6,7 @@ import { realClock } from '../../lib/host/clock.ts'
 const momentMs = 300
 
 /** Fires timers of at least `fromMs` after `momentMs` and advances steady time to match. */
-export function impatient(fromMs: number): Pick<Clock, 'steadyMs' | 'after'> {
+export function fastForwardTimers(fromMs: number): Pick<Clock, 'steadyMs' | 'after'> {
   const clock = realClock()
   let aheadMs = 0
   return {
@@ -22,7 +22,7 @@ export function impatient(fromMs: number): Pick<Clock, 'steadyMs' | 'after'> {
 }
 
 /** A clock slowed by a factor of `times`, so timeouts do not fire on a loaded machine. */
-export function patient(times: number): Clock {
+export function slowedClock(times: number): Clock {
   const clock = realClock()
   return {
     wallMs: () => clock.wallMs(),

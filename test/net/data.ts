@@ -4,7 +4,7 @@ import { MIB } from '../../lib/base/units.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 import { artifactOf, disk, noise, writeTree } from '../artifact/trees.ts'
 import { openStore, type TestStore } from '../feed/stores.ts'
-import { patient } from './clocks.ts'
+import { slowedClock } from './clocks.ts'
 import { makeNode, until, type Node, type NodeOptions, type TestNetwork } from './world.ts'
 
 /** The stream members that data connection tests use. */
@@ -14,7 +14,7 @@ export interface DataStream {
 }
 
 /** A gossip node with a store replicating over its streams. */
-export interface Carrier extends Node, TestStore {
+export interface StoreNode extends Node, TestStore {
   /** All data connections so far, oldest first. */
   readonly data: DataStream[]
   /** Opens a data connection to the first peer. Until then the store gets none. */
@@ -23,14 +23,14 @@ export interface Carrier extends Node, TestStore {
   readonly swarm: DataStream[]
 }
 
-export async function makeCarrier(
+export async function createStoreNode(
   t: TestContext,
   network: TestNetwork,
   options: NodeOptions = {},
   storeOptions: Parameters<typeof openStore>[2] = {}
-): Promise<Carrier> {
+): Promise<StoreNode> {
   const { store, log, folder } = await openStore(t, await t.tmp(), storeOptions)
-  const node = await makeNode(t, network, { timers: patient(5), ...options })
+  const node = await makeNode(t, network, { timers: slowedClock(5), ...options })
   const [data, swarm]: [DataStream[], DataStream[]] = [[], []]
   const dials: (() => object | null)[] = []
   let mayDial = false
@@ -52,7 +52,7 @@ export async function makeCarrier(
 /** Publishes an incompressible tree to the node's store. */
 export async function publishNoise(
   t: TestContext,
-  { store }: Carrier,
+  { store }: StoreNode,
   bytes = 4 * MIB
 ): Promise<Artifact> {
   const from = await writeTree(`${await t.tmp()}/from`, { app: noise(bytes, 5) })

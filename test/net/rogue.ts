@@ -1,6 +1,6 @@
 import HyperDHT from 'hyperdht'
 import { alloc, copy, type Bytes } from '../../lib/base/bytes.ts'
-import { Channel } from '../../lib/gossip/channel.ts'
+import { GossipChannel } from '../../lib/gossip/channel.ts'
 import { parsePeer } from '../../lib/gossip/door/address.ts'
 import { decodeHello, encodeHello, type Hello } from '../../lib/records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../../lib/records/frames/index.ts'
@@ -16,7 +16,7 @@ interface Stream {
 
 /** A test-controlled peer that can send arbitrary gossip frames. */
 export interface Rogue {
-  readonly channel: Channel
+  readonly channel: GossipChannel
   readonly stream: Stream
   readonly frames: { readonly number: FrameNumber; readonly bytes: Bytes }[]
   hellos: number
@@ -61,7 +61,7 @@ export async function dialAsRogue(
     hellos: 0,
     greeting: null,
     gone: false,
-    channel: Channel.open(stream, network.id, {
+    channel: GossipChannel.open(stream, network.id, {
       opened: (bytes) => {
         rogue.hellos += 1
         rogue.greeting = decodeHello(bytes)
@@ -72,7 +72,7 @@ export async function dialAsRogue(
     })
   }
   stream.on('close', () => (rogue.gone = true))
-  rogue.channel.greet(greeting)
+  rogue.channel.sendHello(greeting)
   return rogue
 }
 

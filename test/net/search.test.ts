@@ -2,17 +2,17 @@
 import test from 'brittle'
 import { alloc, equal, toHex } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
-import { actNetwork, actNode, beaconBy, namedBy } from './acts.ts'
+import { actNetwork, actNode, beaconBy, beaconBodyFor } from './acts.ts'
 import { byes, dialAsRogue, greeted, hello, type Rogue } from './rogue.ts'
-import { DrivenClock, impatient } from './clocks.ts'
-import { makeNetwork, makeNode, pairOf, sameBelief, until, type Node } from './world.ts'
+import { DrivenClock, fastForwardTimers } from './clocks.ts'
+import { makeNetwork, makeNode, pairOf, sameTrustState, until, type Node } from './world.ts'
 import { encodeHello, HELLO_ROLE } from '../../lib/records/frames/hello.ts'
 import { FRAME } from '../../lib/records/frames/index.ts'
 import { BYE } from '../../lib/records/frames/link.ts'
 import { decodeBuckets } from '../../lib/records/frames/walk.ts'
 
 /** Shortens each five-minute step to 300 ms. */
-const fastTimers = () => impatient(5 * MINUTE)
+const fastTimers = () => fastForwardTimers(5 * MINUTE)
 
 const loggedSteps = ({ events }: Pick<Node, 'events'>): unknown[] =>
   events.flatMap(({ event, facts }) => (event === 'search' && 'rung' in facts ? [facts.rung] : []))
@@ -44,9 +44,9 @@ test('S40 a search runs every step and reconnects to its peers under a new key',
   t.alike(loggedSteps(node).slice(0, 6), [1, 2, 3, 4, 5, 6], 'each once, in order')
   node.wire.search(false)
   t.is(node.wire.rung, 0)
-  await until('statements pass as before', () => sameBelief(node, fixed))
+  await until('statements pass as before', () => sameTrustState(node, fixed))
   await fixed.authority.intake(network.second, 'test')
-  await until('second trust', () => sameBelief(node, fixed))
+  await until('second trust', () => sameTrustState(node, fixed))
 })
 
 test('S37 a search drops half the inbound peers and keeps a configured key', async (t) => {
@@ -135,7 +135,7 @@ test('S37 HELLO advertises the newest beacon, and a newer one is requested at on
     servesBytes: false
   })
   const nowS = hello.clockS
-  const beacon = beaconBy(network, 5, namedBy(node.authority), { seq: 7 })
+  const beacon = beaconBy(network, 5, beaconBodyFor(node.authority), { seq: 7 })
   t.is(node.wire.publish(beacon).answer, 'accepted')
   const address = node.wire.address()!
   const connect = async (beaconTsS: number): Promise<Rogue> => {

@@ -2,8 +2,8 @@
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
-import { DrivenClock, impatient } from './clocks.ts'
-import { makeNetwork, makeNode, sameBelief, until, type Node } from './world.ts'
+import { DrivenClock, fastForwardTimers } from './clocks.ts'
+import { makeNetwork, makeNode, sameTrustState, until, type Node } from './world.ts'
 
 const hasLogged = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
   events.some(({ event }) => event === name)
@@ -12,13 +12,13 @@ test('a suspended node disconnects and catches up on resume', async (t) => {
   const network = makeNetwork()
   const fixed = await makeNode(t, network, { knows: [network.first] })
   const node = await makeNode(t, network, { peers: [fixed.wire.address()!] })
-  await until('a peer', () => sameBelief(node, fixed))
+  await until('a peer', () => sameTrustState(node, fixed))
   await node.wire.suspend()
   await until('gone', () => fixed.wire.peers().length === 0)
   await fixed.authority.intake(network.second, 'test')
-  t.absent(sameBelief(node, fixed))
+  t.absent(sameTrustState(node, fixed))
   await node.wire.resume()
-  await until('the second trust', () => sameBelief(node, fixed))
+  await until('the second trust', () => sameTrustState(node, fixed))
   t.is(node.wire.peers().length, 1)
 })
 
@@ -43,11 +43,11 @@ test('statements reach all nodes after the fleet moves into shards', async (t) =
   const nodes: Node[] = []
   for (let number = 0; number < 6; number++) {
     const knows = number === 0 ? [network.first] : []
-    const options = { knows, bootstrap, fleetSize: () => 5_000, timers: impatient(2 * MINUTE) }
+    const options = { knows, bootstrap, fleetSize: () => 5_000, timers: fastForwardTimers(2 * MINUTE) }
     nodes.push(await makeNode(t, network, options))
   }
   await until('all have moved', () => nodes.every((node) => hasLogged(node, 'gossip-shards')))
   await nodes[0]!.authority.intake(network.second, 'test')
-  await until('all nodes sync', () => nodes.every((node) => sameBelief(node, nodes[0]!)))
-  t.ok(nodes.every(({ authority }) => authority.believed.trust?.body.version === 2))
+  await until('all nodes sync', () => nodes.every((node) => sameTrustState(node, nodes[0]!)))
+  t.ok(nodes.every(({ authority }) => authority.trustState.trust?.body.version === 2))
 })

@@ -1,12 +1,12 @@
 /** Tests gossip between different protocol versions and releases. */
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
-import type { Newest } from '../../lib/gossip/versions/advice.ts'
+import type { NewestRelease } from '../../lib/gossip/versions/advice.ts'
 import type { Running } from '../../lib/records/frames/hello.ts'
 import { idOfStatement, makeRelease, person, signRelease, wire as wireOf } from '../tools/people.ts'
 import { actNetwork, actNode, brakeBy, liveBrakes, type ActNode } from './acts.ts'
 import { rejects } from './rogue.ts'
-import { sameBelief, until } from './world.ts'
+import { sameTrustState, until } from './world.ts'
 
 const network = actNetwork()
 const { first, release, pause } = network.statements
@@ -14,7 +14,7 @@ const second = signRelease(network.id, makeRelease(network.id, { seq: 2, label: 
 const old: Running = { channel: 'stable', epoch: 1, seq: 1 }
 const fresh: Running = { channel: 'stable', epoch: 1, seq: 2 }
 const unknownRelease = (): Running => ({ channel: 'stable', epoch: 1, seq: 9 })
-const newest: Newest = { release: idOfStatement(second), epoch: 1, seq: 2 }
+const newest: NewestRelease = { release: idOfStatement(second), epoch: 1, seq: 2 }
 
 const addressOf = ({ wire }: ActNode): string => wire.address()!
 const seenBy = ({ wire }: ActNode, other: ActNode) =>
@@ -33,7 +33,7 @@ test('S79 a node with both protocol versions bridges versions 1 and 2', async (t
   const streams: string[] = []
   const two = await actNode(t, network, { peers, versions: { low: 2, high: 2 } })
   two.wire.onStream((_, { key }) => streams.push(toHex(key)))
-  await until('the oldest and newest nodes sync', () => sameBelief(two, one))
+  await until('the oldest and newest nodes sync', () => sameTrustState(two, one))
   t.alike(
     [seenBy(both, one), seenBy(both, two)].map((peer) => [peer?.protoLow, peer?.protoHigh]),
     [
@@ -44,7 +44,7 @@ test('S79 a node with both protocol versions bridges versions 1 and 2', async (t
   one.wire.publish(brakeBy(network, person(1)))
   await until('a brake of the oldest reaches the newest', () => liveBrakes(two, network) === 1)
   await two.authority.intake(pause, 'test')
-  await until('a pause of the newest reaches the oldest', () => sameBelief(one, two))
+  await until('a pause of the newest reaches the oldest', () => sameTrustState(one, two))
   t.is(seenBy(two, one)?.ready, false, 'they have no version in common')
   t.ok(loggedRangeError(one) && loggedRangeError(two), 'both log PROTOCOL_RANGE')
   t.ok(streams.includes(toHex(one.wire.key)), 'the connection stays open for replication')
@@ -72,7 +72,7 @@ test('S79 an outdated peer is notified, stays connected and is re-evaluated', as
   await until('told of the newest', () => advisedRelease(late) !== null)
   t.is(toHex(advisedRelease(late)!), toHex(newest.release))
   await until('statements come all the same', () =>
-    [late, legacy].every((node) => sameBelief(node, ahead))
+    [late, legacy].every((node) => sameTrustState(node, ahead))
   )
   t.is(advisedRelease(legacy), null, 'version 1 has no BEHIND frame')
   late.wire.publish(brakeBy(network, person(1)))
@@ -98,6 +98,6 @@ test('S79 evidence from a peer is ignored unless its release is admitted', async
   await until('its release came along', () => verdictOf(node, upgraded) === 'current')
   t.is(liveBrakes(node, network), 1, 'the unadmitted peer is still ignored')
   await unadmitted.authority.intake(pause, 'test')
-  await until('its statements pass', () => sameBelief(node, unadmitted))
+  await until('its statements pass', () => sameTrustState(node, unadmitted))
   t.is(rejects([...node.events, ...unadmitted.events, ...upgraded.events]), 0)
 })

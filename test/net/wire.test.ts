@@ -16,7 +16,7 @@ import {
   membershipOf,
   nowMs,
   pairOf,
-  sameBelief,
+  sameTrustState,
   until,
   type Node
 } from './world.ts'
@@ -30,10 +30,10 @@ test('a node with only the network id syncs statements and evidence from a peer'
   const old = await makeNode(t, network, { knows: [first, second, era] })
   for (let number = 0; number < 100; number++) old.pool.offer(item(2, number))
   const fresh = await makeNode(t, network, { peers: [old.wire.address()!] })
-  await until('equal trust state', () => sameBelief(old, fresh))
+  await until('equal trust state', () => sameTrustState(old, fresh))
   await until('all evidence', () => fresh.pool.items.size === 100)
-  t.is(fresh.authority.believed.trust?.body.version, 2)
-  t.is(fresh.authority.believed.eras.length, 1)
+  t.is(fresh.authority.trustState.trust?.body.version, 2)
+  t.is(fresh.authority.trustState.eras.length, 1)
   t.ok(fresh.wire.peers().every(({ outbound, ready }) => outbound && ready))
 })
 
@@ -43,15 +43,15 @@ test('three nodes that know one address find each other without any other DHT no
   const byName = middle.wire.address()!.replace('127.0.0.1', 'localhost')
   const left = await makeNode(t, network, { peers: [byName] })
   const right = await makeNode(t, network, { peers: [middle.wire.address()!] })
-  await until('trust everywhere', () => sameBelief(middle, left) && sameBelief(middle, right))
+  await until('trust everywhere', () => sameTrustState(middle, left) && sameTrustState(middle, right))
   left.wire.publish(item(1, 1))
   right.wire.publish(item(2, 2))
   await until('both items everywhere', () =>
     [left, middle, right].every(({ pool }) => pool.items.size === 2)
   )
   await right.authority.intake(network.second, 'test')
-  await until('second trust at the far end', () => sameBelief(left, right))
-  t.is(left.authority.believed.trust?.body.version, 2)
+  await until('second trust at the far end', () => sameTrustState(left, right))
+  t.is(left.authority.trustState.trust?.body.version, 2)
 })
 
 test('S37 a cached peer is reached without static peers or a DHT', async (t) => {
@@ -60,7 +60,7 @@ test('S37 a cached peer is reached without static peers or a DHT', async (t) => 
   const kept = [known.wire.address()!, `127.0.0.1:9#${'y'.repeat(52)}`]
   const passive = { kept, keep: () => undefined }
   const back = await makeNode(t, network, { passive })
-  await until('trust', () => sameBelief(known, back))
+  await until('trust', () => sameTrustState(known, back))
   t.is(back.wire.peers().length, 1)
 })
 
@@ -72,7 +72,7 @@ test('a static peer that comes late is reached', async (t) => {
     peers: [`127.0.0.1:${port}#${Buffer.from(keyPair.key).toString('hex')}`]
   })
   const late = await makeNode(t, network, { knows: [network.first], port, keyPair })
-  await until('trust', () => sameBelief(early, late))
+  await until('trust', () => sameTrustState(early, late))
   t.is(late.wire.address()?.startsWith(`127.0.0.1:${port}#`), true)
 })
 
@@ -84,12 +84,12 @@ test('statements and evidence reach all eight nodes of a DHT', async (t) => {
   const nodes: Node[] = [await makeNode(t, network, { ...options, knows: [network.first] })]
   while (nodes.length < 8) nodes.push(await makeNode(t, network, options))
   const [head, ...rest] = nodes
-  await until('trust everywhere', () => rest.every((node) => sameBelief(head!, node)))
+  await until('trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
   nodes.forEach(({ wire }, number) => wire.publish(item(1 + (number % 2), number)))
   await until('every statement everywhere', () => nodes.every(({ pool }) => pool.items.size === 8))
   await nodes[5]!.authority.intake(network.second, 'test')
-  await until('second trust everywhere', () => rest.every((node) => sameBelief(head!, node)))
-  t.is(head!.authority.believed.trust?.body.version, 2)
+  await until('second trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
+  t.is(head!.authority.trustState.trust?.body.version, 2)
 })
 
 test('anti-entropy reconciles in both directions and then settles', async (t) => {
@@ -144,7 +144,7 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
     const nodePair = pairOf(`node ${slot}`)
     const deps = {
       network,
-      makePool: ({ believed }: Authority) => new Pool(believed, places && { places })
+      makePool: ({ trustState }: Authority) => new Pool(trustState, places && { places })
     }
     const before = nodes.at(-1)?.wire.address()
     const node = await makeNodeWith(t, deps, {
@@ -153,7 +153,7 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
       membership: membershipOf(network, slot, nodePair),
       nodePair
     })
-    node.authority.onChange((believed) => node.pool.setContext({ believed }))
+    node.authority.onChange((believed) => node.pool.setContext({ trustState: believed }))
     nodes.push(node)
   }
   await until('all nodes are enrolled', () => nodes.every(isEnrolled))

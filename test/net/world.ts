@@ -3,12 +3,12 @@ import { Authority } from '../../lib/authority/authority.ts'
 import { alloc, concat, copy, equal, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Clock, Log } from '../../lib/base/ports.ts'
 import { DAY } from '../../lib/base/units.ts'
-import type { EvidencePool, Offer, SetRef, SetView } from '../../lib/crowd/ports.ts'
-import type { WireOptions } from '../../lib/gossip/options.ts'
-import { Wire } from '../../lib/gossip/wire.ts'
-import type { AuthorityRoom } from '../../lib/gossip/source.ts'
+import type { EvidencePool, OfferResult, SetRef, SetView } from '../../lib/crowd/ports.ts'
+import type { GossipOptions } from '../../lib/gossip/options.ts'
+import { GossipNetwork } from '../../lib/gossip/wire.ts'
+import type { GossipAuthority } from '../../lib/gossip/source.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { encodeBody, type KnownBody } from '../../lib/records/authority/body.ts'
 import {
   encodeCertificate,
@@ -24,7 +24,7 @@ import {
 import type { Trust } from '../../lib/records/authority/trust.ts'
 import { setKey } from '../../lib/records/frames/set-ref.ts'
 import { hash } from '../../lib/trust/hash.ts'
-import { networkIdOf, networkOfFirst } from '../../lib/trust/ids.ts'
+import { networkIdOf, zeroNetworkId } from '../../lib/trust/ids.ts'
 import { keyPairFromSeed, sign, type KeyPair } from '../../lib/trust/keys.ts'
 import { signStatement } from '../../lib/trust/sign.ts'
 
@@ -72,7 +72,7 @@ export function makeNetwork(access: Trust['access'] = 'any'): TestNetwork {
     protoHigh: 1,
     ext: []
   }
-  const first = seal(networkOfFirst, { tag: 'trust', trust }, [signer, enrol])
+  const first = seal(zeroNetworkId, { tag: 'trust', trust }, [signer, enrol])
   const id = networkIdOf(decodeStatement(first))
   const second = seal(id, { tag: 'trust', trust: { ...trust, version: 2 } }, [signer])
   const head = { trustVersion: 1, trustId: id, issuedMs: nowMs }
@@ -138,7 +138,7 @@ class OpenPool implements EvidencePool {
   readonly items = new Map<string, { readonly id: Bytes; readonly wire: Bytes; ref: SetRef }>()
   offers = 0
 
-  offer(item: Bytes): Offer {
+  offer(item: Bytes): OfferResult {
     this.offers += 1
     const id = hash([item])
     if (item[0] === 0xff) return { answer: 'rejected', id: null, spread: 'none', ref: null }
@@ -168,7 +168,7 @@ export const item = (kind: number, number: number): Bytes =>
   concat([Uint8Array.of(kind, number >> 8, number & 0xff), alloc(130).fill(7)])
 
 export interface Node<P extends EvidencePool = OpenPool> {
-  readonly wire: Wire
+  readonly wire: GossipNetwork
   readonly authority: Authority
   readonly pool: P
   readonly events: { readonly event: string; readonly facts: object }[]
@@ -178,7 +178,7 @@ interface Closer {
   teardown(fn: () => unknown, options?: { order?: number }): void
 }
 
-export type NodeOptions = Partial<WireOptions> & {
+export type NodeOptions = Partial<GossipOptions> & {
   readonly knows?: readonly Bytes[]
   /** Defaults to the fixed test date. */
   readonly wallMs?: () => number
@@ -186,11 +186,11 @@ export type NodeOptions = Partial<WireOptions> & {
   readonly timers?: Pick<Clock, 'steadyMs' | 'after'>
 }
 
-export interface NodeParts<P extends EvidencePool> {
+export interface TestNodeDeps<P extends EvidencePool> {
   readonly network: Pick<TestNetwork, 'id'>
   readonly makePool: (authority: Authority) => P
   /** Replaces the authority that peers see. */
-  readonly shows?: (authority: Authority) => AuthorityRoom
+  readonly shows?: (authority: Authority) => GossipAuthority
 }
 
 /** Starts a loopback node with a fake pool and closes it on teardown. */
@@ -205,7 +205,7 @@ export function makeNode(
 /** Like `makeNode`, with a custom pool. */
 export async function makeNodeWith<P extends EvidencePool>(
   t: Closer,
-  deps: NodeParts<P>,
+  deps: TestNodeDeps<P>,
   options: NodeOptions = {}
 ): Promise<Node<P>> {
   const { network, makePool } = deps
@@ -225,7 +225,7 @@ export async function makeNodeWith<P extends EvidencePool>(
     steadyMs: () => timers.steadyMs(),
     after: (delayMs, fn) => timers.after(delayMs, fn)
   }
-  const wire = new Wire(clock, realDice(), log, {
+  const wire = new GossipNetwork(clock, realRandom(), log, {
     authority: visible,
     pool,
     options: {
@@ -257,7 +257,7 @@ export async function until(label: string, condition: () => boolean, limitMs = 4
   }
 }
 
-export const sameBelief = (x: Pick<Node, 'authority'>, y: Pick<Node, 'authority'>): boolean => {
-  const [a, b] = [x.authority.believed, y.authority.believed]
+export const sameTrustState = (x: Pick<Node, 'authority'>, y: Pick<Node, 'authority'>): boolean => {
+  const [a, b] = [x.authority.trustState, y.authority.trustState]
   return a.held.size === b.held.size && equal(a.trust?.id ?? alloc(1), b.trust?.id ?? alloc(2))
 }

@@ -4,12 +4,12 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { HOUR, SECOND } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
-import { draftVote, parseChoice, type Ballot, type Voter } from '../../lib/rollout/assent/ballot.ts'
+import { draftVote, parseChoice, type VoteRequest, type Voter } from '../../lib/rollout/assent/ballot.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
-import { believing } from '../tools/acts.ts'
+import { trustStateWith } from '../tools/acts.ts'
 import { codeOf } from '../cli/desks.ts'
 import {
   foundNetwork,
@@ -34,11 +34,11 @@ function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, may
     makeRelease(network.id, { policy: policy({ need: 50, within: '1d' }) })
   )
   const other = signRelease(network.id, makeRelease(network.id, { seq: 2, policy: policy({}) }))
-  const believed = believing(network, asked, other)
+  const believed = trustStateWith(network, asked, other)
   const pool = new Pool(believed, { seatOf: () => seat })
   const said: Evidence[] = []
-  const voter: Voter = { believed, pool, nodeKey: node.key, said, nowMs: testNowMs + SECOND }
-  const vote = (ballot: Partial<Ballot> = {}, nowMs = voter.nowMs) => {
+  const voter: Voter = { trustState: believed, pool, nodeKey: node.key, said, nowMs: testNowMs + SECOND }
+  const vote = (ballot: Partial<VoteRequest> = {}, nowMs = voter.nowMs) => {
     const whole = { release: idOfStatement(asked), choice: 'yes', reason: '', ...ballot } as const
     const draft = draftVote({ ...voter, nowMs }, whole)
     if (draft === null) return null
@@ -69,7 +69,7 @@ test('a vote is signed once and replaced by a higher sequence number', (t) => {
 
 test('each kind of invalid vote has its error code', async (t) => {
   const { vote, other } = setUp()
-  const code = async (ballot: Partial<Ballot>, nowMs?: number) =>
+  const code = async (ballot: Partial<VoteRequest>, nowMs?: number) =>
     await codeOf(() => vote(ballot, nowMs))
   t.is(await code({ release: idOf(99) }), 'THRESHOLD_NOT_MET')
   t.is(await code({ release: other }), 'NOTHING_TO_DO')

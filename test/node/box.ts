@@ -8,27 +8,27 @@ import type { Command } from '../../lib/cutover/commands.ts'
 import type { Step } from '../../lib/cutover/edges/turn.ts'
 import type { Event } from '../../lib/cutover/events.ts'
 import { applyLine, emptyState } from '../../lib/cutover/fold.ts'
-import { recover, type Found } from '../../lib/cutover/recover.ts'
-import { type SlotName, type State, plainPlan, type HandoverPlan } from '../../lib/cutover/state.ts'
+import { recover, type RecoveryInput } from '../../lib/cutover/recover.ts'
+import { type SlotName, type CutoverState, defaultHandoverPlan, type HandoverPlan } from '../../lib/cutover/state.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import type { LauncherView } from '../../lib/host/launcher/config.ts'
 import type { PeerView } from '../../lib/gossip/options.ts'
-import { Said } from '../../lib/authority/said.ts'
+import { OwnEvidenceLog } from '../../lib/authority/said.ts'
 import type { EraPorts } from '../../lib/node/eras/ports.ts'
 import { Node } from '../../lib/node/node.ts'
-import type { NodeOptions, NodeParts } from '../../lib/node/ports.ts'
+import type { NodeOptions, NodeDeps } from '../../lib/node/ports.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import type { JournalDraft } from '../../lib/records/journal-line.ts'
 import type { Pointer } from '../../lib/records/pointer.ts'
 import { SimClock } from '../../lib/sim/clock.ts'
-import type { Verdict } from '../../lib/trust/intake/admit.ts'
+import type { AdmissionVerdict } from '../../lib/trust/intake/admit.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
 import { FakeStore } from './fake-store.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { nodePair, testNowMs, wire, type TestNetwork } from '../tools/people.ts'
 
-type Machine = NodeParts['machine']
-type Wire = NodeParts['wire']
+type Machine = NodeDeps['machine']
+type Wire = NodeDeps['wire']
 
 const noTraffic = { connections: 0, open: 0, lost: 0 }
 
@@ -36,13 +36,13 @@ const noTraffic = { connections: 0, open: 0, lost: 0 }
  * A fake deployer whose journal, pointer and processes outlive node restarts. It records every call
  * in `actions`, in order.
  */
-export class FakeMachine implements Machine {
+export class FakeDeployer implements Machine {
   readonly home: Home
-  readonly deeds: string[]
+  readonly actions: string[]
   notes = new Map<string, string>()
   lines: JournalDraft[] = []
   pointer: Pointer | null = null
-  slots: Record<SlotName, State['slots']['a']> = { a: null, b: null }
+  slots: Record<SlotName, CutoverState['slots']['a']> = { a: null, b: null }
   routed: SlotName | null = null
   recovered: Step
   /** Called before lines are appended; may throw to simulate a disk error. */
@@ -63,7 +63,7 @@ export class FakeMachine implements Machine {
 
   constructor(disk: MemoryDisk, actions: string[]) {
     this.home = new Home(disk, 'home')
-    this.deeds = actions
+    this.actions = actions
     this.recovered = this.recover(true)
   }
 
@@ -76,13 +76,13 @@ export class FakeMachine implements Machine {
     this.#listener = null
     this.#buffered = []
     const { lines, pointer, slots, routed } = this
-    const found: Found = { lines, fault: null, pointer, slots, routed, alive }
+    const found: RecoveryInput = { lines, fault: null, pointer, slots, routed, alive }
     this.recovered = recover(found, testNowMs)
     return this.recovered
   }
 
   /** The state that a replay of the journal gives. */
-  get state(): State {
+  get state(): CutoverState {
     return this.lines.reduce(applyLine, emptyState)
   }
 
@@ -99,7 +99,7 @@ export class FakeMachine implements Machine {
 
   async append(
     lines: readonly JournalDraft[],
-    _state: State,
+    _state: CutoverState,
     notes: readonly (readonly [string, string])[] = []
   ): Promise<void> {
     if (lines.length === 0 && notes.length === 0) return
@@ -107,7 +107,7 @@ export class FakeMachine implements Machine {
     this.lines.push(...lines)
     for (const [key, text] of notes) this.notes.set(key, text)
     const edges = lines.map((line) => (line.tag === 'edge' ? String(line.edge) : line.tag))
-    this.deeds.push(`journal ${[...edges, ...notes.map(([key]) => key)].join(' ')}`)
+    this.actions.push(`journal ${[...edges, ...notes.map(([key]) => key)].join(' ')}`)
   }
 
   async note(key: string, text: string): Promise<void> {
@@ -115,7 +115,7 @@ export class FakeMachine implements Machine {
   }
 
   perform(command: Command): boolean {
-    this.deeds.push(`do ${command.tag}`)
+    this.actions.push(`do ${command.tag}`)
     for (const event of this.#respond(command)) this.tell(event)
     return !['fetch', 'confirm', 'report', 'alarm'].includes(command.tag)
   }
@@ -138,7 +138,7 @@ export class FakeMachine implements Machine {
         const { op, release } = command
         if (this.unfit.has(release)) return [{ tag: 'failed', op, reason: 'not-eligible' }]
         const times = { warmMs: 60_000, observeMs: 600_000 }
-        const defaults = { ...plainPlan, gen: '0-1', handover: 'overlap' as const, ...times }
+        const defaults = { ...defaultHandoverPlan, gen: '0-1', handover: 'overlap' as const, ...times }
         const plan = { ...defaults, ...this.plan }
         return [{ tag: 'prepared', op: command.op, plan }]
       }
@@ -189,8 +189,8 @@ export class FakeMachine implements Machine {
 }
 
 /** A fake gossip network, without peers by default. */
-export class FakeWire implements Wire {
-  readonly deeds: string[]
+export class FakeGossipNetwork implements Wire {
+  readonly actions: string[]
   readonly published: Bytes[] = []
   views: readonly PeerView[] = []
   skewMs: number | null = null
@@ -201,7 +201,7 @@ export class FakeWire implements Wire {
   readonly #clock: SimClock
 
   constructor(actions: string[], pool: Pool, clock: SimClock) {
-    this.deeds = actions
+    this.actions = actions
     this.#pool = pool
     this.#clock = clock
   }
@@ -209,7 +209,7 @@ export class FakeWire implements Wire {
   /** Published evidence also enters the node's own pool. */
   publish(bytes: Bytes): ReturnType<Wire['publish']> {
     this.published.push(bytes)
-    this.deeds.push('publish')
+    this.actions.push('publish')
     return this.#pool.offer(bytes, this.#clock.wallMs())
   }
 
@@ -246,11 +246,11 @@ export class FakeWire implements Wire {
 
   search(on: boolean): void {
     this.searching = on
-    this.deeds.push(on ? 'search' : 'search off')
+    this.actions.push(on ? 'search' : 'search off')
   }
 }
 
-export interface Told {
+export interface LoggedEvent {
   readonly event: string
   readonly facts: Facts
 }
@@ -260,8 +260,8 @@ export async function settle(): Promise<void> {
   await new Promise<void>((resolve) => setImmediate(resolve))
 }
 
-export interface BoxOptions {
-  readonly before?: Box | null
+export interface NodeHarnessOptions {
+  readonly before?: NodeHarness | null
   readonly level?: NodeOptions['level']
   /** Other node options. */
   readonly wants?: Partial<NodeOptions>
@@ -272,15 +272,15 @@ export interface BoxOptions {
 }
 
 /** A real node, authority and evidence pool, with fake I/O and a simulated clock. */
-export class Box {
+export class NodeHarness {
   readonly network: TestNetwork
   readonly disk: MemoryDisk
-  readonly deeds: string[]
-  readonly machine: FakeMachine
+  readonly actions: string[]
+  readonly machine: FakeDeployer
   readonly store = new FakeStore()
-  readonly wire: FakeWire
+  readonly wire: FakeGossipNetwork
   readonly clock: SimClock
-  readonly told: Told[] = []
+  readonly logged: LoggedEvent[] = []
   readonly failures: unknown[] = []
   readonly authority: Authority
   readonly pool: Pool
@@ -288,10 +288,10 @@ export class Box {
 
   private constructor(
     network: TestNetwork,
-    durable: { readonly disk: MemoryDisk; readonly machine: FakeMachine },
+    durable: { readonly disk: MemoryDisk; readonly machine: FakeDeployer },
     deps: {
       readonly authority: Authority
-      readonly said: Said
+      readonly said: OwnEvidenceLog
       readonly options: NodeOptions
       readonly eras: EraPorts | undefined
       readonly startMs: number
@@ -301,13 +301,13 @@ export class Box {
     this.network = network
     this.disk = durable.disk
     this.machine = durable.machine
-    this.deeds = durable.machine.deeds
+    this.actions = durable.machine.actions
     this.authority = deps.authority
-    const pool = (this.pool = new Pool(deps.authority.believed))
-    this.wire = new FakeWire(this.deeds, pool, this.clock)
+    const pool = (this.pool = new Pool(deps.authority.trustState))
+    this.wire = new FakeGossipNetwork(this.actions, pool, this.clock)
     const { clock, disk, machine, store, authority } = this
     this.node = new Node(
-      { clock, disk, log: (event, facts = {}) => this.told.push({ event, facts }) },
+      { clock, disk, log: (event, facts = {}) => this.logged.push({ event, facts }) },
       {
         authority,
         pool,
@@ -329,13 +329,13 @@ export class Box {
    */
   static async open(
     network: TestNetwork,
-    { before = null, level = 'auto', wants = {}, eras, startMs = testNowMs }: BoxOptions = {}
-  ): Promise<Box> {
+    { before = null, level = 'auto', wants = {}, eras, startMs = testNowMs }: NodeHarnessOptions = {}
+  ): Promise<NodeHarness> {
     const disk = before?.disk ?? new MemoryDisk()
-    const machine = before?.machine ?? new FakeMachine(disk, [])
-    machine.deeds.length = 0
+    const machine = before?.machine ?? new FakeDeployer(disk, [])
+    machine.actions.length = 0
     disk.beforeWrite = (verb, path) => {
-      if (path === 'home/said') machine.deeds.push(`${verb} said`)
+      if (path === 'home/said') machine.actions.push(`${verb} said`)
     }
     const pair = wants.pair ?? nodePair(1)
     const authority = await Authority.open(disk, () => {}, {
@@ -343,7 +343,7 @@ export class Box {
       join: formatJoin(network.id, { version: 1, id: network.id }),
       nowMs: () => testNowMs
     })
-    const said = await Said.open(disk, 'home/said', { network: network.id, pair })
+    const said = await OwnEvidenceLog.open(disk, 'home/said', { network: network.id, pair })
     const options: NodeOptions = {
       network: network.id,
       pair,
@@ -356,14 +356,14 @@ export class Box {
       pids: { daemon: 2, launcher: 1 },
       ...wants
     }
-    const harness = new Box(network, { disk, machine }, { authority, said, options, eras, startMs })
+    const harness = new NodeHarness(network, { disk, machine }, { authority, said, options, eras, startMs })
     await harness.node.ready()
     return harness
   }
 
   /** Delivers statements in order and returns the last verdict. */
-  async take(...statements: readonly Statement[]): Promise<Verdict | null> {
-    let verdict: Verdict | null = null
+  async deliver(...statements: readonly Statement[]): Promise<AdmissionVerdict | null> {
+    let verdict: AdmissionVerdict | null = null
     for (const statement of statements) verdict = await this.authority.intake(wire(statement), 'test')
     return verdict
   }

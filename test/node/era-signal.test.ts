@@ -6,7 +6,7 @@ import type { EraPorts } from '../../lib/node/eras/ports.ts'
 import type { Era } from '../../lib/records/authority/era.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   headUnder,
@@ -18,7 +18,7 @@ import {
   signRelease,
   testNowMs
 } from '../tools/people.ts'
-import { Box } from './box.ts'
+import { NodeHarness } from './box.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -41,25 +41,25 @@ function apps(supported: boolean): EraPorts {
 }
 
 /** Starts nodes shortly before the lock-in decision. */
-async function fleet(t: TestContext, supported: readonly boolean[]): Promise<readonly Box[]> {
-  const nodes: Box[] = []
+async function fleet(t: TestContext, supported: readonly boolean[]): Promise<readonly NodeHarness[]> {
+  const nodes: NodeHarness[] = []
   for (const [n, isAble] of supported.entries()) {
     const wants = { pair: nodePair(n + 1) }
     const startMs = atMs - DAY - 6 * HOUR
-    const harness = await Box.open(network, { eras: apps(isAble), wants, startMs })
+    const harness = await NodeHarness.open(network, { eras: apps(isAble), wants, startMs })
     t.teardown(() => harness.close())
-    await harness.take(network.first, first)
+    await harness.deliver(network.first, first)
     await harness.node.attach()
     await harness.run(20 * MINUTE)
-    t.is(harness.node.runs(), toName(idOfStatement(first)))
-    await harness.take(eraStatement({}), eraStatement({ action: 'date', seq: 2, at: atMs, onShort: 'postpone' }))
+    t.is(harness.node.runs(), toZ32(idOfStatement(first)))
+    await harness.deliver(eraStatement({}), eraStatement({ action: 'date', seq: 2, at: atMs, onShort: 'postpone' }))
     nodes.push(harness)
   }
   return nodes
 }
 
 /** Runs for some hours, exchanging evidence only within each side. */
-async function runPartitioned(sides: readonly (readonly Box[])[], hours: number): Promise<void> {
+async function runPartitioned(sides: readonly (readonly NodeHarness[])[], hours: number): Promise<void> {
   for (let hour = 0; hour < hours; hour++) {
     for (const side of sides) {
       const offsets = side.map(({ wire }) => wire.published.length)
@@ -70,7 +70,7 @@ async function runPartitioned(sides: readonly (readonly Box[])[], hours: number)
   }
 }
 
-async function phases(nodes: readonly Box[]): Promise<readonly (string | undefined)[]> {
+async function phases(nodes: readonly NodeHarness[]): Promise<readonly (string | undefined)[]> {
   const views = nodes.map(async ({ node }) => (await node.status()).eras[0]?.phase)
   return await Promise.all(views)
 }
@@ -78,14 +78,14 @@ async function phases(nodes: readonly Box[]): Promise<readonly (string | undefin
 /** Restarts the nodes at the era's date. */
 async function atDate(
   t: TestContext,
-  nodes: readonly Box[],
+  nodes: readonly NodeHarness[],
   eras: EraPorts
-): Promise<readonly Box[]> {
-  const restarted: Box[] = []
+): Promise<readonly NodeHarness[]> {
+  const restarted: NodeHarness[] = []
   for (const before of nodes) {
     await before.close()
     before.machine.recover(false)
-    const after = await Box.open(network, { before, eras, startMs: atMs })
+    const after = await NodeHarness.open(network, { before, eras, startMs: atMs })
     t.teardown(() => after.close())
     await after.run(MINUTE)
     restarted.push(after)

@@ -7,7 +7,7 @@ import type { Era } from '../../lib/records/authority/era.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   headUnder,
@@ -19,7 +19,7 @@ import {
   signRelease,
   testNowMs
 } from '../tools/people.ts'
-import { Box, type BoxOptions } from './box.ts'
+import { NodeHarness, type NodeHarnessOptions } from './box.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -31,7 +31,7 @@ function release(seq: number, fields: Partial<Release> = {}): Statement {
 
 const first = release(1)
 const second = release(2)
-const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 const atMs = testNowMs + 73 * HOUR
 
 function era(fields: Partial<Era>, signers?: readonly number[]): Statement {
@@ -70,10 +70,10 @@ class FakeEraPorts implements EraPorts {
   }
 }
 
-async function running(t: TestContext, eras: FakeEraPorts, options: BoxOptions = {}): Promise<Box> {
-  const harness = await Box.open(network, { eras, ...options })
+async function running(t: TestContext, eras: FakeEraPorts, options: NodeHarnessOptions = {}): Promise<NodeHarness> {
+  const harness = await NodeHarness.open(network, { eras, ...options })
   t.teardown(() => harness.close())
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
   t.is(harness.node.runs(), nameOf(first))
@@ -81,24 +81,24 @@ async function running(t: TestContext, eras: FakeEraPorts, options: BoxOptions =
 }
 
 /** Advances to `ms` in several runs, because one run has a bounded number of timer steps. */
-async function runTo(harness: Box, ms: number): Promise<void> {
+async function runTo(harness: NodeHarness, ms: number): Promise<void> {
   for (let guard = 0; guard < 20 && harness.clock.wallMs() < ms; guard++) {
     await harness.run(ms - harness.clock.wallMs())
   }
 }
 
-const phaseOf = async (harness: Box): Promise<string | undefined> =>
+const phaseOf = async (harness: NodeHarness): Promise<string | undefined> =>
   (await harness.node.status()).eras.find(({ name }) => name === 'mesh-2')?.phase
 
-const serves = (harness: Box): boolean => Object.values(harness.machine.slots).some((slot) => slot !== null)
+const serves = (harness: NodeHarness): boolean => Object.values(harness.machine.slots).some((slot) => slot !== null)
 
 test('a node that supports the era switches at its date, and tells its app', async (t) => {
   const apps = new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] })
   const harness = await running(t, apps)
-  await harness.take(announced)
+  await harness.deliver(announced)
   await harness.run(MINUTE)
   t.is(await phaseOf(harness), 'announced')
-  await harness.take(dated)
+  await harness.deliver(dated)
   await runTo(harness, atMs - SECOND)
   t.is(await phaseOf(harness), 'dated')
   await runTo(harness, atMs)
@@ -112,9 +112,9 @@ test('a node that supports the era switches at its date, and tells its app', asy
 test('S80: an unsupported node is warned, stops at the date and catches up', async (t) => {
   const apps = new FakeEraPorts({ [nameOf(first)]: [], [nameOf(second)]: ['mesh-2'] })
   const harness = await running(t, apps)
-  await harness.take(announced, dated)
+  await harness.deliver(announced, dated)
   await harness.run(5 * HOUR)
-  const warnings = harness.told.filter(({ event }) => event === 'era-unsupported')
+  const warnings = harness.logged.filter(({ event }) => event === 'era-unsupported')
   t.ok(warnings.length >= 5 && warnings.length <= 7, `${warnings.length} warnings in five hours`)
   t.is((await harness.node.status()).worst, null, 'a warning is no failure')
   await runTo(harness, atMs - SECOND)
@@ -122,12 +122,12 @@ test('S80: an unsupported node is warned, stops at the date and catches up', asy
   await runTo(harness, atMs + 2 * SECOND)
   t.absent(serves(harness), 'its app ended at the date')
   t.is((await harness.node.status()).worst, 'ERA_UNSUPPORTED')
-  const starts = (): number => harness.deeds.filter((action) => action === 'do start').length
+  const starts = (): number => harness.actions.filter((action) => action === 'do start').length
   const before = starts()
   await harness.run(DAY)
   t.is(starts(), before, 'no restart loop')
 
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(second))
   t.ok(serves(harness))
@@ -139,11 +139,11 @@ test('an era activates at its date after a restart, without a network', async (t
   for (const supported of [true, false]) {
     const apps = new FakeEraPorts({ [nameOf(first)]: supported ? ['mesh-2'] : [] })
     const before = await running(t, apps)
-    await before.take(announced, dated)
+    await before.deliver(announced, dated)
     await before.run(MINUTE)
     await before.close()
     before.machine.recover(false)
-    const after = await Box.open(network, { before, eras: apps })
+    const after = await NodeHarness.open(network, { before, eras: apps })
     t.teardown(() => after.close())
     await runTo(after, atMs)
     t.is(await phaseOf(after), 'active', 'no network was needed')
@@ -164,13 +164,13 @@ test('a release runs only if it supports the active era', async (t) => {
   for (const { supports, says, runs } of cases) {
     const apps = new FakeEraPorts(supports === null ? {} : { [nameOf(first)]: supports })
     const harness = await running(t, apps)
-    await harness.take(...says)
+    await harness.deliver(...says)
     await harness.close()
     harness.machine.recover(true)
-    const after = await Box.open(network, { before: harness, eras: apps, startMs: atMs })
+    const after = await NodeHarness.open(network, { before: harness, eras: apps, startMs: atMs })
     t.teardown(() => after.close())
     t.is(serves(after), runs, `${supports?.join() ?? 'unknown'} at ${says.length} words`)
-    const alarm = after.told.find(({ event }) => event === 'alarm')
+    const alarm = after.logged.find(({ event }) => event === 'alarm')
     t.is(alarm?.facts['code'], runs ? undefined : 'ERA_UNSUPPORTED')
     if (!runs) t.ok(String(alarm?.facts['text']).includes('support the era mesh-2'))
   }
@@ -186,7 +186,7 @@ test('a release that requires an era waits until it is active', async (t) => {
     t,
     new FakeEraPorts({ [nameOf(first)]: ['mesh-2'], [nameOf(third)]: ['mesh-2'] })
   )
-  await harness.take(announced, dated, third)
+  await harness.deliver(announced, dated, third)
   await harness.run(2 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
   const why = await harness.node.why(nameOf(third))
@@ -196,11 +196,11 @@ test('a release that requires an era waits until it is active', async (t) => {
 })
 
 test('every node can tell which share supports an era, without a server', async (t) => {
-  const nodes: Box[] = []
+  const nodes: NodeHarness[] = []
   for (const [n, supports] of [['mesh-2'], ['mesh-2'], ['mesh-2'], []].entries()) {
     const apps = new FakeEraPorts({ [nameOf(first)]: supports })
     const harness = await running(t, apps, { wants: { pair: nodePair(n + 1) } })
-    await harness.take(announced)
+    await harness.deliver(announced)
     await harness.run(MINUTE)
     nodes.push(harness)
   }
@@ -216,7 +216,7 @@ test('an era dated by an app counter activates at that value', async (t) => {
   const apps = new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] })
   const harness = await running(t, apps)
   const height = { source: 'counter', counter: 'height', at: 180 } as const
-  await harness.take(announced, era({ action: 'date', seq: 2, onShort: 'force', ...height }))
+  await harness.deliver(announced, era({ action: 'date', seq: 2, onShort: 'force', ...height }))
   apps.height = 179
   await harness.run(DAY / 24)
   t.is(await phaseOf(harness), 'dated')
@@ -230,7 +230,7 @@ test('an era dated by an app counter activates at that value', async (t) => {
 
 test('a skewed clock delays the switch until it is corrected', async (t) => {
   const harness = await running(t, new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] }))
-  await harness.take(announced, dated)
+  await harness.deliver(announced, dated)
   harness.wire.skewMs = 10 * DAY
   await runTo(harness, atMs + HOUR)
   const [view] = (await harness.node.status()).eras

@@ -1,13 +1,13 @@
 import type { Bytes } from '../../lib/base/bytes.ts'
-import type { NodeParts } from '../../lib/node/ports.ts'
+import type { NodeDeps } from '../../lib/node/ports.ts'
 
-type Store = NodeParts['store']
+type Store = NodeDeps['store']
 
 /** A fake release store in which every fetch succeeds by default. */
 export class FakeStore implements Store {
   feeds: readonly Bytes[] = []
-  onBlockOf: Parameters<Store['onBlock']>[0] | null = null
-  onAlarmOf: Parameters<Store['onAlarm']>[0] | null = null
+  blockListener: Parameters<Store['onBlock']>[0] | null = null
+  alarmListener: Parameters<Store['onAlarm']>[0] | null = null
 
   /** Number of tree fetches. */
   fetched = 0
@@ -37,13 +37,13 @@ export class FakeStore implements Store {
   }
 
   onBlock(fn: Parameters<Store['onBlock']>[0]): () => void {
-    this.onBlockOf = fn
-    return () => (this.onBlockOf = null)
+    this.blockListener = fn
+    return () => (this.blockListener = null)
   }
 
   onAlarm(fn: Parameters<Store['onAlarm']>[0]): () => void {
-    this.onAlarmOf = fn
-    return () => (this.onAlarmOf = null)
+    this.alarmListener = fn
+    return () => (this.alarmListener = null)
   }
 
   replicate(): void {}

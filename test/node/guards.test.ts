@@ -3,15 +3,15 @@ import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import { judgeNow } from '../../lib/node/guards.ts'
-import { withAssent } from '../../lib/records/authority/assent.ts'
+import { evaluateGuards } from '../../lib/node/guards.ts'
+import { withApprovalExtensions } from '../../lib/records/authority/assent.ts'
 import type { Control } from '../../lib/records/authority/control.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { Moment } from '../../lib/rollout/decide/against.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { AuthorityCheckInput } from '../../lib/rollout/decide/against.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
 import type { KnownRelease } from '../../lib/trust/belief/known.ts'
-import { believeNothing, releaseOf } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState, findHeldRelease } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
@@ -32,12 +32,12 @@ const first = signRelease(network.id, makeRelease(network.id))
 const next = signRelease(network.id, makeRelease(network.id, { seq: 2, label: '2.0.0' }), [1, 2])
 const nextId = idOfStatement(next)
 
-function trustStateOf(...statements: readonly Statement[]): Believed {
+function trustStateOf(...statements: readonly Statement[]): TrustState {
   return statements.reduce((trustState, statement) => {
     const result = admit(trustState, statement, testNowMs)
-    if ('believed' in result && result.believed) return result.believed
+    if ('trustState' in result && result.trustState) return result.trustState
     throw new Error(`not admitted: ${JSON.stringify(result)}`)
-  }, believeNothing(network.id))
+  }, emptyTrustState(network.id))
 }
 
 interface Overrides {
@@ -46,17 +46,17 @@ interface Overrides {
   readonly halted?: boolean
 }
 
-function verdict(trustState: Believed, now: Overrides = {}, id: Bytes = nextId): string {
-  const known: KnownRelease = releaseOf(trustState, id)!
-  const moment: Moment = {
-    believed: trustState,
+function verdict(trustState: TrustState, now: Overrides = {}, id: Bytes = nextId): string {
+  const known: KnownRelease = findHeldRelease(trustState, id)!
+  const moment: AuthorityCheckInput = {
+    trustState,
     pool: new Pool(trustState),
     nowMs: now.ms ?? testNowMs,
     clockSkewMs: now.skewMs ?? null,
     platform: 'linux-x64',
     attest: 0
   }
-  const result = judgeNow(moment, known, { first: false, halted: now.halted ?? false })
+  const result = evaluateGuards(moment, known, { first: false, halted: now.halted ?? false })
   return 'why' in result ? `${result.tag}: ${result.why}` : result.tag
 }
 
@@ -70,7 +70,7 @@ test('votes and endorsements are checked again before activation', (t) => {
   const { policy } = makeRelease(network.id)
   const endorser = { key: person(9).key, name: 'auditor' }
   const verdictWith = (terms: Partial<Policy['others']>, named: typeof endorser | null) => {
-    const ext = withAssent([], { ballot: null, endorser: named })
+    const ext = withApprovalExtensions([], { ballot: null, endorser: named })
     const required = { ...policy, others: { ...policy.others, ...terms }, ext }
     const release = makeRelease(network.id, { seq: 3, policy: required })
     const statement = signRelease(network.id, release, [1, 2])

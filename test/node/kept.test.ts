@@ -5,7 +5,7 @@ import { OtaError } from '../../lib/base/errors.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { EvidenceStore } from '../../lib/replica/evidence-store.ts'
-import { attest, beacon, believing, brake } from '../tools/acts.ts'
+import { attest, beacon, trustStateWith, brake } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {
   foundNetwork,
@@ -23,7 +23,7 @@ const artifacts = [makeArtifact(1)]
 const released = signRelease(network.id, makeRelease(network.id, { artifacts }))
 const release = idOfStatement(released)
 const hex = toHex(release)
-const trustState = believing(network, released)
+const trustState = trustStateWith(network, released)
 const path = 'home/evidence'
 const base = { network: network.id, atMs: testNowMs }
 
@@ -60,8 +60,8 @@ test('S104 a restart does not extend a brake', async (t) => {
 test('S38 an old beacon is not accepted again after a restart', async (t) => {
   const home = newHome()
   const before = await start(home, testNowMs)
-  const old = beacon({ ...base, believed: trustState, by: 21, seq: 4 })
-  const newer = beacon({ ...base, believed: trustState, by: 21, seq: 5, atMs: testNowMs + 10 * MINUTE })
+  const old = beacon({ ...base, trustState, by: 21, seq: 4 })
+  const newer = beacon({ ...base, trustState, by: 21, seq: 5, atMs: testNowMs + 10 * MINUTE })
   for (const evidence of [old, newer]) before.pool.offer(evidence.wire, testNowMs + 10 * MINUTE)
   await before.store.write()
   const { pool } = await start(home, testNowMs + 20 * MINUTE)

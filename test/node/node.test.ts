@@ -5,7 +5,7 @@ import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   idOf,
@@ -18,7 +18,7 @@ import {
   signTrust,
   wire
 } from '../tools/people.ts'
-import { Box, settle } from './box.ts'
+import { NodeHarness, settle } from './box.ts'
 import { codeOf } from '../tools/refusal.ts'
 
 const network = foundNetwork({ membership: 'open' })
@@ -31,31 +31,31 @@ function release(seq: number, fields: Partial<Release> = {}): Statement {
 
 const first = release(1)
 const second = release(2)
-const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function openNode(t: TestContext, options: Parameters<typeof Box.open>[1] = {}): Promise<Box> {
-  const opened = await Box.open(network, options)
+async function openNode(t: TestContext, options: Parameters<typeof NodeHarness.open>[1] = {}): Promise<NodeHarness> {
+  const opened = await NodeHarness.open(network, options)
   t.teardown(() => opened.close())
   return opened
 }
 
 /** A node that runs the first release. */
-async function running(t: TestContext): Promise<Box> {
+async function running(t: TestContext): Promise<NodeHarness> {
   const harness = await openNode(t)
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
   t.is(harness.node.runs(), nameOf(first))
-  harness.deeds.length = 0
+  harness.actions.length = 0
   return harness
 }
 
 test('a first install journals each step before performing it', async (t) => {
   const harness = await openNode(t)
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(SECOND)
-  const steps = harness.deeds.filter((action) => /^journal \d|^do (?!route|keep|report)/.test(action))
+  const steps = harness.actions.filter((action) => /^journal \d|^do (?!route|keep|report)/.test(action))
   t.alike(steps.slice(0, 12), [
     'journal 1',
     'do preflight',
@@ -82,13 +82,13 @@ test('a first install journals each step before performing it', async (t) => {
 
 test('no command runs when the journal cannot be written', async (t) => {
   const harness = await openNode(t)
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   harness.machine.beforeAppend = () => {
     throw new OtaError('NO_SPACE', 'the journal cannot be written')
   }
   await harness.node.attach()
   await harness.run(HOUR)
-  t.alike(harness.deeds, [], 'no command without its line')
+  t.alike(harness.actions, [], 'no command without its line')
   t.is(harness.failures.length, 1)
   t.ok(isOtaError(harness.failures[0], 'NO_SPACE'))
 })
@@ -100,13 +100,13 @@ test('a journal failure stops the upgrade and leaves the app running', async (t)
       const isTarget = lines.some((line) => line.tag === 'edge' && line.edge === edge)
       if (isTarget) throw new OtaError('NO_PERMISSION', 'read-only')
     }
-    await harness.take(second)
+    await harness.deliver(second)
     await harness.run(20 * MINUTE)
     const edges = harness.machine.lines.filter((line) => line.tag === 'edge').map((line) => line.edge)
     if (harness.failures.length !== 1) t.fail(`${harness.failures.length} failures at edge ${edge}`)
     if (edges.lastIndexOf(edge) > edges.lastIndexOf(18)) t.fail(`edge ${edge} was passed`)
     if (harness.machine.slots.a?.release !== nameOf(first)) t.fail(`the app ended at edge ${edge}`)
-    const flips = harness.deeds.filter((action) => action === 'do flip').length
+    const flips = harness.actions.filter((action) => action === 'do flip').length
     if (flips !== (edge === 15 ? 1 : 0)) t.fail(`${flips} flips at edge ${edge}`)
     await harness.close()
   }
@@ -120,7 +120,7 @@ test('after a crash at any edge the next start completes the upgrade', async (t)
       const isTarget = lines.some((line) => line.tag === 'edge' && line.edge === edge)
       if (isTarget) throw new OtaError('NO_SPACE', 'full')
     }
-    await before.take(second)
+    await before.deliver(second)
     await before.run(MINUTE)
     await before.close()
     before.machine.beforeAppend = () => {}
@@ -138,9 +138,9 @@ test('evidence is stored before publishing and republished after a restart', asy
   const harness = await running(t)
   const { published } = harness.wire
   t.ok(published.length > 0, 'a member reports its release')
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
-  const publishSteps = harness.deeds.filter((action) => action === 'publish' || action === 'append said')
+  const publishSteps = harness.actions.filter((action) => action === 'publish' || action === 'append said')
   t.is(publishSteps[0], 'append said')
   const before = published.map((bytes) => bytes.join())
   const originals = new Set(before)
@@ -158,7 +158,7 @@ test('evidence that cannot be stored is not published', async (t) => {
   harness.disk.beforeWrite = (_, path) => {
     if (path === 'home/said') throw new OtaError('NO_SPACE', 'full')
   }
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(4 * HOUR)
   t.is(harness.wire.published.length, count)
   t.is(harness.failures.length, 1)
@@ -173,14 +173,14 @@ test('S19 removing a signer just before the cutover prevents it', async (t) => {
   })
   harness.machine.beforeAppend = async (lines) => {
     const isTurn = lines.some((line) => line.tag === 'edge' && line.edge === 7)
-    if (isTurn) await harness.take(signTrust(network.id, without, [1, 2]))
+    if (isTurn) await harness.deliver(signTrust(network.id, without, [1, 2]))
   }
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
-  t.ok(harness.deeds.includes('do confirm'), 'it had its turn')
-  const guards = harness.told.findLast(({ event }) => event === 'guards')
+  t.ok(harness.actions.includes('do confirm'), 'it had its turn')
+  const guards = harness.logged.findLast(({ event }) => event === 'guards')
   t.is(guards?.facts['why'], '1 of 2 signatures (p1) under trust 2')
-  t.absent(harness.deeds.includes('do start'))
+  t.absent(harness.actions.includes('do start'))
   t.is(harness.node.runs(), nameOf(first), 'the installed release stays without its quorum')
   t.is(harness.machine.state.op?.state ?? 'idle', 'waiting')
   t.is((await harness.node.why(nameOf(second))).first, 'signatures')
@@ -191,11 +191,11 @@ test('an abort just before the cutover prevents it', async (t) => {
   const abort = makeControl(network.id, idOfStatement(second), { action: 'abort' })
   harness.machine.beforeAppend = async (lines) => {
     const isTurn = lines.some((line) => line.tag === 'edge' && line.edge === 7)
-    if (isTurn) await harness.take(signControl(network.id, abort))
+    if (isTurn) await harness.deliver(signControl(network.id, abort))
   }
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
-  t.absent(harness.deeds.includes('do start'))
+  t.absent(harness.actions.includes('do start'))
   t.is(harness.machine.state.op, null)
   const status = await harness.node.status()
   t.alike(status.quarantine, [
@@ -206,7 +206,7 @@ test('an abort just before the cutover prevents it', async (t) => {
 test('S47 clock skew raises an alarm and blocks upgrades until corrected', async (t) => {
   const harness = await running(t)
   harness.wire.skewMs = 2 * HOUR
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(10 * MINUTE)
   t.is(harness.node.runs(), nameOf(first))
   t.ok((await harness.node.status()).alarms.includes('CLOCK_SKEW'))
@@ -219,10 +219,10 @@ test('S47 clock skew raises an alarm and blocks upgrades until corrected', async
 test('a crashing version is rolled back, reported and quarantined', async (t) => {
   const harness = await running(t)
   harness.machine.broken.add(nameOf(second))
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
-  const report = harness.told.findLast(({ event }) => event === 'report')
+  const report = harness.logged.findLast(({ event }) => event === 'report')
   t.alike([report?.facts['result'], report?.facts['why']], ['failed', 'own'])
   t.ok((await harness.node.status()).quarantine.some(({ why }) => why === 'own'))
 })
@@ -231,7 +231,7 @@ test('an operator’s hold is journaled, kept over a restart, and lifted', async
   const harness = await running(t)
   t.is(await harness.node.hold(), true)
   t.is(await harness.node.hold(), false, 'already held')
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
   const { next, state } = await harness.node.status()
@@ -257,7 +257,7 @@ test('invalid operator commands are refused with a code', async (t) => {
   t.is((await harness.node.why(nameOf(first).slice(0, 6))).state, 'running')
   const emitted: string[] = []
   const unsubscribe = harness.node.onEvent((event) => emitted.push(event))
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.ok(emitted.includes('edge') && emitted.includes('rollout'))
   unsubscribe()
@@ -275,7 +275,7 @@ test('at level stage a release waits for operator approval', async (t) => {
   before.machine.recover(true)
   const harness = await openNode(t, { before, level: 'stage' })
   await harness.node.attach()
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
   t.is(harness.machine.state.op?.state, 'waiting', 'fetched and staged')
@@ -286,10 +286,10 @@ test('at level stage a release waits for operator approval', async (t) => {
 
 test('feed blocks are validated as statements, and junk is rejected', async (t) => {
   const harness = await running(t)
-  const onBlock = harness.store.onBlockOf!
+  const onBlock = harness.store.blockListener!
   t.is(await onBlock(idOf(9), 0, wire(second)), true)
   t.is(await onBlock(idOf(9), 1, Uint8Array.of(1, 2, 3)), false)
-  harness.store.onAlarmOf!({ code: 'FEED_FORK', text: 'one index, two blocks', feed: idOf(9) } as never)
+  harness.store.alarmListener!({ code: 'FEED_FORK', text: 'one index, two blocks', feed: idOf(9) } as never)
   t.ok((await harness.node.status()).alarms.includes('FEED_FORK'))
 })
 
@@ -297,16 +297,16 @@ test('a closed node ignores all input', async (t) => {
   const harness = await running(t)
   await harness.close()
   await harness.close()
-  await harness.take(second)
+  await harness.deliver(second)
   harness.machine.tell({ tag: 'exited', slot: 'a', restarting: false })
   await harness.run(HOUR)
-  t.alike(harness.deeds, [])
+  t.alike(harness.actions, [])
   t.is(harness.clock.step(Infinity), false, 'no timer is left')
 })
 
 test('modified release files raise an alarm after the next start', async (t) => {
   const harness = await openNode(t)
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
   t.is(harness.node.runs(), nameOf(first))

@@ -7,7 +7,7 @@ import type { Window } from '../../lib/records/authority/policy.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -15,7 +15,7 @@ import {
   signRelease,
   testNowMs
 } from '../tools/people.ts'
-import { Box, type BoxOptions } from './box.ts'
+import { NodeHarness, type NodeHarnessOptions } from './box.ts'
 import { codeOf } from '../tools/refusal.ts'
 
 const network = foundNetwork({ membership: 'open' })
@@ -29,26 +29,26 @@ function release(seq: number, fields: Partial<Release> = {}): Statement {
 const [first, second] = [release(1), release(2)]
 /** Supersedes `second`, so it does not queue behind it. */
 const third = release(3, { supersedes: idOfStatement(second) })
-const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function openNode(t: TestContext, options: BoxOptions = {}): Promise<Box> {
-  const opened = await Box.open(network, options)
+async function openNode(t: TestContext, options: NodeHarnessOptions = {}): Promise<NodeHarness> {
+  const opened = await NodeHarness.open(network, options)
   t.teardown(() => opened.close())
   return opened
 }
 
 /** A node running the first release with these options. */
-async function running(t: TestContext, wants: Partial<NodeOptions> = {}): Promise<Box> {
+async function running(t: TestContext, wants: Partial<NodeOptions> = {}): Promise<NodeHarness> {
   const harness = await openNode(t, { wants })
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
   t.is(harness.node.runs(), nameOf(first))
-  harness.deeds.length = 0
+  harness.actions.length = 0
   return harness
 }
 
-async function restartNode(t: TestContext, harness: Box, wants: Partial<NodeOptions> = {}): Promise<Box> {
+async function restartNode(t: TestContext, harness: NodeHarness, wants: Partial<NodeOptions> = {}): Promise<NodeHarness> {
   await harness.close()
   harness.machine.recover(true)
   const after = await openNode(t, { before: harness, wants })
@@ -56,7 +56,7 @@ async function restartNode(t: TestContext, harness: Box, wants: Partial<NodeOpti
   return after
 }
 
-async function unmet(harness: Box): Promise<string | undefined> {
+async function unmet(harness: NodeHarness): Promise<string | undefined> {
   const { conditions, first: id } = await harness.node.why(null)
   return conditions.find((condition) => condition.id === id)?.text
 }
@@ -68,7 +68,7 @@ test('a timed hold shows its reason and expires', async (t) => {
   t.ok(await harness.node.hold({ untilMs, reason: 'fair' }))
   t.absent(await harness.node.hold({ untilMs, reason: 'fair' }), 'hold is idempotent')
   t.alike((await harness.node.status()).hold, { untilMs, reason: 'fair' })
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(4 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
   t.is(await unmet(harness), 'held here: fair')
@@ -80,7 +80,7 @@ test('a timed hold shows its reason and expires', async (t) => {
 test('a hold that ended while the daemon was off ends at its next start', async (t) => {
   const harness = await running(t)
   await harness.node.hold({ untilMs: testNowMs + 30 * MINUTE, reason: 'x' })
-  await harness.take(second)
+  await harness.deliver(second)
   const after = await restartNode(t, harness)
   t.ok((await after.node.status()).held, 'the simulated clock restarts')
   await after.run(2 * HOUR)
@@ -90,7 +90,7 @@ test('a hold that ended while the daemon was off ends at its next start', async 
 test('a pin blocks every other release, also after a restart', async (t) => {
   const harness = await running(t)
   t.alike(await harness.node.pin(nameOf(first).slice(0, 8)), { release: nameOf(first), changed: true })
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
   t.is(await codeOf(harness.node.apply('')), 'HELD')
@@ -106,13 +106,13 @@ test('a pin blocks every other release, also after a restart', async (t) => {
 
 test('a skipped release is ignored and the next one installed', async (t) => {
   const harness = await running(t)
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.node.skip(nameOf(second), true)
   await harness.run(DAY)
   t.is(harness.node.runs(), nameOf(first))
   t.is(await unmet(harness), 'skipped')
   t.is((await harness.node.status()).next, null, 'it is not fetched')
-  await harness.take(third)
+  await harness.deliver(third)
   await harness.run(DAY)
   t.is(harness.node.runs(), nameOf(third))
   t.is(await codeOf(harness.node.skip('nothing', true)), 'USAGE')
@@ -120,7 +120,7 @@ test('a skipped release is ignored and the next one installed', async (t) => {
 
 test('a skip can be undone', async (t) => {
   const harness = await running(t)
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.node.skip(nameOf(second), true)
   await harness.run(HOUR)
   t.alike(await harness.node.skip(nameOf(second), false), { release: nameOf(second), changed: true })
@@ -135,7 +135,7 @@ const windowed = { windows: [night], zone: zoneOffset }
 
 test('a node fetches outside its window and upgrades inside it', async (t) => {
   const harness = await running(t, windowed)
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(10 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
   t.is(harness.machine.state.op?.state, 'waiting', 'fetched and staged')
@@ -153,7 +153,7 @@ test('a first install ignores the window', async (t) => {
 
 test('--skip-window bypasses the window for one release only', async (t) => {
   const harness = await running(t, windowed)
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
   const plain = await harness.node.apply('')
@@ -162,7 +162,7 @@ test('--skip-window bypasses the window for one release only', async (t) => {
   t.alike(await harness.node.apply('', flags), { release: nameOf(second), waits: null })
   await harness.run(20 * MINUTE)
   t.is(harness.node.runs(), nameOf(second))
-  await harness.take(third)
+  await harness.deliver(third)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(second))
 })
@@ -170,7 +170,7 @@ test('--skip-window bypasses the window for one release only', async (t) => {
 test('a window in an unknown time zone stays closed and is reported', async (t) => {
   const windows = [{ ...night, tz: 'Europe/Atlantis' }]
   const harness = await running(t, { windows, zone: zoneOffset })
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(2 * DAY)
   t.is(harness.node.runs(), nameOf(first))
   t.is(await unmet(harness), 'window in the time zone "Europe/Atlantis", unknown here')
@@ -178,7 +178,7 @@ test('a window in an unknown time zone stays closed and is reported', async (t) 
 
 test('consent "ask" makes a release wait for apply', async (t) => {
   const harness = await restartNode(t, await running(t), { consent: 'ask' })
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(DAY)
   t.is(harness.node.runs(), nameOf(first))
   t.is(await unmet(harness), 'asks first: waits for `ota-node apply`')
@@ -191,7 +191,7 @@ test('local jitter is unchanged by a restart', async (t) => {
   const wants = { jitterMs: 10 * DAY }
   const scheduledAt = async (restart: boolean): Promise<number> => {
     let harness = await running(t, wants)
-    await harness.take(second)
+    await harness.deliver(second)
     await harness.run(10 * MINUTE)
     t.is(await unmet(harness), 'own drawn delay')
     const { nextAtMs } = await harness.node.why(null)
@@ -207,7 +207,7 @@ test('local jitter is unchanged by a restart', async (t) => {
 test('apply works immediately after a hold is lifted', async (t) => {
   const harness = await running(t)
   await harness.node.hold()
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(await codeOf(harness.node.apply('')), 'HELD')
   await harness.node.unhold()
@@ -216,7 +216,7 @@ test('apply works immediately after a hold is lifted', async (t) => {
 
 test('--now bypasses local jitter', async (t) => {
   const harness = await running(t, { jitterMs: 10 * DAY })
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
   const { waits } = await harness.node.apply('', { now: true, skipWindow: false })
@@ -228,13 +228,13 @@ test('--now bypasses local jitter', async (t) => {
 test('S50 a release with unmet requirements is tried once and explained', async (t) => {
   const harness = await running(t)
   harness.machine.unfit.add(nameOf(second))
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(DAY)
   t.is(harness.node.runs(), nameOf(first))
-  t.is(harness.deeds.filter((action) => action === 'do preflight').length, 1, 'fetched once')
+  t.is(harness.actions.filter((action) => action === 'do preflight').length, 1, 'fetched once')
   t.is(await unmet(harness), 'this machine does not meet the requirements in its ota.json')
   t.is(await codeOf(harness.node.apply('')), 'NOT_ELIGIBLE')
-  await harness.take(third)
+  await harness.deliver(third)
   await harness.run(DAY)
   t.is(harness.node.runs(), nameOf(third), 'a later release installs')
 })
@@ -256,7 +256,7 @@ test('an inapplicable rollback, keep or clear is refused with a code', async (t)
   t.is(await codeOf(harness.node.rollback()), 'ROLLBACK_REFUSED')
   t.is(await codeOf(harness.node.keep()), 'NOTHING_TO_DO')
   t.is(await codeOf(harness.node.clear(nameOf(first))), 'NOTHING_TO_DO')
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(second))
   t.is(await codeOf(harness.node.rollback({ to: nameOf(third) })), 'ROLLBACK_REFUSED')
@@ -273,10 +273,10 @@ test('an inapplicable rollback, keep or clear is refused with a code', async (t)
 test('a release can be selected by unique label or by id', async (t) => {
   const harness = await running(t)
   const twin = release(4, { label: '2.0.0', supersedes: idOfStatement(second) })
-  await harness.take(second)
+  await harness.deliver(second)
   t.alike(await harness.node.skip('2.0.0', true), { release: nameOf(second), changed: true })
   t.is((await harness.node.why('1.0.0')).release, nameOf(first))
-  await harness.take(twin)
+  await harness.deliver(twin)
   t.is(await codeOf(harness.node.skip('2.0.0', true)), 'USAGE', 'ambiguous label')
   t.is((await harness.node.skip(nameOf(twin).slice(0, 8), true)).release, nameOf(twin))
   for (const text of ['', '9.9.9', nameOf(first).slice(0, 5)]) {
@@ -296,7 +296,7 @@ test('why reports the running release as running', async (t) => {
 test('forget removes the previous version early', async (t) => {
   const harness = await running(t)
   t.is(await codeOf(harness.node.forget()), 'NOTHING_TO_DO', 'nothing ran before')
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(HOUR)
   t.is((await harness.node.status()).previous?.release, nameOf(first))
   t.is(await harness.node.forget(), nameOf(first))
@@ -307,11 +307,11 @@ test('forget removes the previous version early', async (t) => {
 })
 
 test('a release that exceeds maxPause waits for a window or approval', async (t) => {
-  const slow = async (wants: Partial<NodeOptions>): Promise<Box> => {
+  const slow = async (wants: Partial<NodeOptions>): Promise<NodeHarness> => {
     const harness = await running(t, wants)
     harness.machine.plan = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 1_000 }
     harness.machine.startMs = 5_000
-    await harness.take(second)
+    await harness.deliver(second)
     await harness.run(HOUR)
     return harness
   }

@@ -6,16 +6,16 @@ import type { Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Event } from '../../lib/cutover/events.ts'
 import { emptyState } from '../../lib/cutover/fold.ts'
-import type { State } from '../../lib/cutover/state.ts'
+import type { CutoverState } from '../../lib/cutover/state.ts'
 import { step } from '../../lib/cutover/step.ts'
-import { ordersOf } from '../../lib/node/orders.ts'
+import { cutoverEvents } from '../../lib/node/orders.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { Act, Decision } from '../../lib/rollout/decide/decision.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { RolloutAction, Decision } from '../../lib/rollout/decide/decision.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -26,7 +26,7 @@ import {
   testNowMs
 } from '../tools/people.ts'
 import { installed, upgrade } from '../cutover/upgrades.ts'
-import { World } from '../cutover/world.ts'
+import { SimulatedHost } from '../cutover/world.ts'
 
 const network = foundNetwork()
 
@@ -36,56 +36,56 @@ function release(seq: number, fields: Partial<Release> = {}): Statement {
 
 const statements = [release(2), release(3), release(4)] as const
 const ids = statements.map(idOfStatement) as unknown as readonly [Bytes, Bytes, Bytes]
-const names = ids.map((id) => toName(id)) as unknown as readonly [string, string, string]
+const names = ids.map((id) => toZ32(id)) as unknown as readonly [string, string, string]
 const [idA, idB, idC] = ids
 const [nameA, nameB, nameC] = names
 
-function trustStateOf(...more: readonly Statement[]): Believed {
+function trustStateOf(...more: readonly Statement[]): TrustState {
   return [network.first, ...statements, ...more].reduce((trustState, statement) => {
     const verdict = admit(trustState, statement, testNowMs)
-    if ('believed' in verdict && verdict.believed) return verdict.believed
+    if ('trustState' in verdict && verdict.trustState) return verdict.trustState
     throw new Error(`not admitted: ${JSON.stringify(verdict)}`)
-  }, believeNothing(network.id))
+  }, emptyTrustState(network.id))
 }
 
 const plain = trustStateOf()
 
 interface DecisionFields {
-  readonly act?: Act
+  readonly act?: RolloutAction
   readonly halted?: readonly Bytes[]
   readonly completed?: readonly Bytes[]
 }
 
 function decision({ act, halted = [], completed = [] }: DecisionFields): Decision {
-  const wait: Act = { tag: 'wait', untilMs: null }
+  const wait: RolloutAction = { tag: 'wait', untilMs: null }
   // Only these three fields of a decision are read.
   return { act: act ?? wait, halted, completed } as unknown as Decision
 }
 
-function eventsFor(fields: DecisionFields, state: State, trustState = plain): readonly Event[] {
-  return ordersOf(decision(fields), state, trustState)
+function eventsFor(fields: DecisionFields, state: CutoverState, trustState = plain): readonly Event[] {
+  return cutoverEvents(decision(fields), state, trustState)
 }
 
 /** Applies a decision's events and returns their tags. Throws if any is ignored. */
-function apply(sim: World, fields: DecisionFields, trustState = plain): readonly string[] {
+function apply(sim: SimulatedHost, fields: DecisionFields, trustState = plain): readonly string[] {
   const events = eventsFor(fields, sim.state, trustState)
-  for (const event of events) sim.tell(event)
+  for (const event of events) sim.dispatch(event)
   if (sim.ignored.length > 0) throw new Error(`ignored: ${JSON.stringify(sim.ignored)}`)
   return events.map(({ tag }) => tag)
 }
 
 /** A machine on release A, with B fetched beside it and waiting for its turn. */
-function waiting(): World {
+function waiting(): SimulatedHost {
   const sim = installed(nameA)
-  sim.tell({ tag: 'want', release: nameB, kind: 'code' })
+  sim.dispatch({ tag: 'want', release: nameB, kind: 'code' })
   return sim
 }
 
 /** A machine that went from A to B, and committed. */
-function upgraded(): World {
+function upgraded(): SimulatedHost {
   const sim = installed(nameA)
   upgrade(sim, nameB)
-  sim.pass(HOUR)
+  sim.advance(HOUR)
   return sim
 }
 
@@ -98,7 +98,7 @@ test('waiting, fetching the running release or undoing another emits nothing', (
 
 test('fetch asks for the release once', (t) => {
   const sim = installed(nameA)
-  const act: Act = { tag: 'fetch', release: idB }
+  const act: RolloutAction = { tag: 'fetch', release: idB }
   t.alike(eventsFor({ act }, sim.state), [{ tag: 'want', release: nameB, kind: 'code' }])
   t.alike(apply(sim, { act }), ['want'])
   t.alike(apply(sim, { act }), [])
@@ -106,7 +106,7 @@ test('fetch asks for the release once', (t) => {
 
 test('fetching another release supersedes the waiting one', (t) => {
   const sim = waiting()
-  const act: Act = { tag: 'fetch', release: idC }
+  const act: RolloutAction = { tag: 'fetch', release: idC }
   t.alike(apply(sim, { act }), ['superseded', 'want'])
   t.is(sim.state.op?.release, nameC)
 })
@@ -120,7 +120,7 @@ test('no other release is requested during a handover', (t) => {
 
 test('upgrade fetches a missing release, then starts its cutover', (t) => {
   const sim = installed(nameA)
-  const act: Act = { tag: 'upgrade', release: idB, first: false }
+  const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
   t.alike(apply(sim, { act }), ['want'])
   t.alike(apply(sim, { act }), ['go'])
   t.alike(apply(sim, { act }), [])
@@ -130,7 +130,7 @@ test('upgrade fetches a missing release, then starts its cutover', (t) => {
 test('a retry first lifts the local quarantine', (t) => {
   const sim = installed(nameA, { start: { [nameB]: 'exit' } })
   upgrade(sim, nameB)
-  const act: Act = { tag: 'upgrade', release: idB, first: false }
+  const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
   t.alike(apply(sim, { act }), ['retry', 'want'])
   t.is(sim.state.op?.state, 'waiting')
 })
@@ -162,18 +162,18 @@ test('a halted running release gets one undo', (t) => {
   }
   t.alike(apply(sim, fields), ['undo'])
   t.alike(apply(sim, fields), [])
-  sim.pass(2 * MINUTE)
+  sim.advance(2 * MINUTE)
   t.is(sim.serving, nameA)
   t.alike(apply(sim, { halted: [idB] }), [])
 })
 
 test('a stuck release gets no undo', (t) => {
-  const sim = new World()
+  const sim = new SimulatedHost()
   upgrade(sim, nameA)
-  sim.tell({ tag: 'unhealthy', slot: 'a' })
+  sim.dispatch({ tag: 'unhealthy', slot: 'a' })
   t.is(sim.state.op?.state, 'stuck')
   const atMs = sim.nowMs
-  const act: Act = { tag: 'undo', release: idA, atMs, why: 'aborted' }
+  const act: RolloutAction = { tag: 'undo', release: idA, atMs, why: 'aborted' }
   t.alike(eventsFor({ halted: [idA], act }, sim.state), [])
 })
 
@@ -213,7 +213,7 @@ test('completion applies to a running release and to one that failed once', (t) 
 
 test('completion does not reverse an operator rollback', (t) => {
   const sim = upgraded()
-  sim.tell({ tag: 'rollback' })
+  sim.dispatch({ tag: 'rollback' })
   t.is(sim.serving, nameA)
   t.alike(eventsFor({ completed: [idB] }, sim.state), [])
 })
@@ -244,13 +244,13 @@ test('a floor bars rollback below it, once (S102)', (t) => {
 })
 
 test('a damaged journal suppresses upgrade, halt and completion events', (t) => {
-  const state: State = { ...waiting().state, fault: 'JOURNAL_DAMAGED' }
-  const act: Act = { tag: 'upgrade', release: idB, first: false }
+  const state: CutoverState = { ...waiting().state, fault: 'JOURNAL_DAMAGED' }
+  const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
   t.alike(eventsFor({ act, halted: [idC], completed: [idA] }, state), [])
 })
 
 /** The cutover states that a reconcile can encounter. */
-const machines: Readonly<Record<string, () => State>> = {
+const machines: Readonly<Record<string, () => CutoverState>> = {
   empty: () => emptyState,
   installed: () => installed(nameA).state,
   waiting: () => waiting().state,
@@ -271,9 +271,9 @@ const machines: Readonly<Record<string, () => State>> = {
   },
   back: () => step(machines['trial']!(), { tag: 'unhealthy', slot: 'b' }, testNowMs).state,
   stuck: () => {
-    const sim = new World()
+    const sim = new SimulatedHost()
     upgrade(sim, nameA)
-    sim.tell({ tag: 'unhealthy', slot: 'a' })
+    sim.dispatch({ tag: 'unhealthy', slot: 'a' })
     return sim.state
   },
   upgraded: () => upgraded().state,
@@ -296,14 +296,14 @@ test('applying a decision is idempotent', (t) => {
     property(
       record({
         machine: constantFrom(...Object.keys(machines)),
-        believed: constantFrom(...trustStates),
+        trustState: constantFrom(...trustStates),
         halted: subarray([...ids]),
         completed: subarray([...ids]),
         undoes: constantFrom(null, ...ids)
       }),
-      ({ machine, believed: trustState, halted, completed, undoes }) => {
+      ({ machine, trustState, halted, completed, undoes }) => {
         const isHalted = undoes !== null && halted.includes(undoes)
-        const act: Act = isHalted
+        const act: RolloutAction = isHalted
           ? { tag: 'undo', release: undoes, atMs: testNowMs + HOUR, why: 'halted' }
           : { tag: 'wait', untilMs: null }
         const ended = completed.filter((id) => !halted.includes(id))

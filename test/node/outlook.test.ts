@@ -5,7 +5,7 @@ import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { attest, beacon, brake } from '../tools/acts.ts'
 import {
   foundNetwork,
@@ -15,7 +15,7 @@ import {
   makeRelease,
   signRelease
 } from '../tools/people.ts'
-import { Box } from './box.ts'
+import { NodeHarness } from './box.ts'
 
 const network = foundNetwork({
   membership: 'open',
@@ -31,18 +31,18 @@ function release(id: Bytes, seq: number): Statement {
 
 const first = release(network.id, 1)
 const second = release(network.id, 2)
-const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function openNode(t: TestContext, before: Box | null = null): Promise<Box> {
-  const harness = await Box.open(network, { before })
+async function openNode(t: TestContext, before: NodeHarness | null = null): Promise<NodeHarness> {
+  const harness = await NodeHarness.open(network, { before })
   t.teardown(() => harness.close())
   return harness
 }
 
 /** A node running the first release that has received a beacon from signer 21. */
-async function upgradable(t: TestContext): Promise<Box> {
+async function upgradable(t: TestContext): Promise<NodeHarness> {
   const harness = await openNode(t)
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   sendBeacon(harness, 21, 1)
   await harness.run(20 * MINUTE)
@@ -50,19 +50,19 @@ async function upgradable(t: TestContext): Promise<Box> {
   return harness
 }
 
-function sendBeacon(harness: Box, by: number, seq: number, overrides: object = {}): void {
-  const { believed } = harness.authority
+function sendBeacon(harness: NodeHarness, by: number, seq: number, overrides: object = {}): void {
+  const { trustState } = harness.authority
   const atMs = Math.floor(harness.clock.wallMs() / SECOND) * SECOND
-  sendEvidence(harness, beacon({ network: network.id, believed, by, seq, atMs, ...overrides }))
+  sendEvidence(harness, beacon({ network: network.id, trustState, by, seq, atMs, ...overrides }))
 }
 
-function sendEvidence(harness: Box, evidence: Evidence): void {
+function sendEvidence(harness: NodeHarness, evidence: Evidence): void {
   harness.pool.offer(evidence.wire, harness.clock.wallMs())
   harness.wire.changed('evidence')
 }
 
-const alarmsOf = (harness: Box): readonly unknown[] =>
-  harness.told.filter(({ event }) => event === 'alarm').map(({ facts }) => facts['code'])
+const alarmsOf = (harness: NodeHarness): readonly unknown[] =>
+  harness.logged.filter(({ event }) => event === 'alarm').map(({ facts }) => facts['code'])
 
 test('S37 stale, then frozen: alarm, search and status; one beacon ends both', async (t) => {
   const harness = await upgradable(t)
@@ -84,13 +84,13 @@ test('S37 stale, then frozen: alarm, search and status; one beacon ends both', a
   const fresh = await harness.node.status()
   t.alike([fresh.freshness.state, fresh.alarms, fresh.worst], ['fresh', [], null])
   t.absent(harness.wire.searching)
-  t.alike(harness.told.findLast(({ event }) => event === 'over')?.facts, { code: 'FROZEN' })
+  t.alike(harness.logged.findLast(({ event }) => event === 'over')?.facts, { code: 'FROZEN' })
 })
 
 test('S37 a frozen node starts no upgrade but finishes one in progress', async (t) => {
   const harness = await upgradable(t)
   await harness.run(DAY)
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(2 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
   t.is((await harness.node.why(null)).sentence.startsWith('waiting: frozen: no beacon for 1 d'), true)
@@ -127,7 +127,7 @@ test('S40 a majority beacon claim blocks upgrades; a minority causes one search'
   t.alike(majority.freshness.claim?.by, ['p22', 'p23'])
   t.alike(alarmsOf(harness), ['WITHHELD'], 'raised after two in a row')
   t.ok(harness.wire.searching)
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(20 * MINUTE)
   t.is((await harness.node.why(null)).conditions[0]?.code, 'WITHHELD')
   t.is(harness.node.runs(), nameOf(first))
@@ -135,14 +135,14 @@ test('S40 a majority beacon claim blocks upgrades; a minority causes one search'
 
 test('S104 a brake from a feed takes effect, is gossiped and survives a restart', async (t) => {
   const harness = await upgradable(t)
-  await harness.take(second)
+  await harness.deliver(second)
   const evidence = brake({
     network: network.id,
     release: idOfStatement(second),
     by: 1,
     atMs: Math.floor(harness.clock.wallMs() / SECOND) * SECOND
   })
-  const block = harness.store.onBlockOf!
+  const block = harness.store.blockListener!
   t.is(await block(idOf(9), 0, evidence.wire), true)
   t.is(await block(idOf(9), 1, evidence.wire), true, 'a duplicate is valid too')
   t.is(await block(idOf(9), 2, evidence.wire.subarray(0, 50)), false)
@@ -161,10 +161,10 @@ test('S104 a brake from a feed takes effect, is gossiped and survives a restart'
 })
 
 test('S55 a conflicting attestation raises an alarm and blocks the release', async (t) => {
-  const harness = await Box.open(built)
+  const harness = await NodeHarness.open(built)
   t.teardown(() => harness.close())
   const one = release(built.id, 1)
-  await harness.take(built.first, one)
+  await harness.deliver(built.first, one)
   await harness.node.attach()
   const base = { network: built.id, release: idOfStatement(one), atMs: harness.clock.wallMs() }
   await harness.run(MINUTE)
@@ -174,7 +174,7 @@ test('S55 a conflicting attestation raises an alarm and blocks the release', asy
   await harness.run(20 * MINUTE)
   t.alike((await harness.node.status()).alarms, ['ATTEST_CONFLICT'])
   t.is(harness.node.runs(), null, 'despite enough attestations')
-  const alarm = harness.told.find(({ event }) => event === 'alarm')
+  const alarm = harness.logged.find(({ event }) => event === 'alarm')
   t.is(alarm?.facts['text'], '1.0.0: p12 of org-12 attests another tree')
 })
 

@@ -1,7 +1,7 @@
 // The node's task queue runs tasks serially and stops after the first failure.
 import test from 'brittle'
 import { OtaError } from '../../lib/base/errors.ts'
-import { Queue } from '../../lib/node/queue.ts'
+import { FailStopQueue } from '../../lib/node/queue.ts'
 
 /** A promise that the test resolves by hand. */
 function latch(): { readonly opened: Promise<void>; open: () => void } {
@@ -19,7 +19,7 @@ function rethrow(error: unknown): void {
 }
 
 test('tasks run one at a time in submission order', async (t) => {
-  const queue = new Queue(rethrow)
+  const queue = new FailStopQueue(rethrow)
   const first = latch()
   const done: string[] = []
   queue.push(async () => {
@@ -39,7 +39,7 @@ test('tasks run one at a time in submission order', async (t) => {
 
 test('a task error is reported once and stops the queue', async (t) => {
   const failures: unknown[] = []
-  const queue = new Queue((error) => failures.push(error))
+  const queue = new FailStopQueue((error) => failures.push(error))
   const done: string[] = []
   const full = new OtaError('NO_SPACE', 'the journal cannot be written')
   queue.push(async () => {
@@ -57,7 +57,7 @@ test('a task error is reported once and stops the queue', async (t) => {
 
 test('a task error reaches both the caller and the failure handler', async (t) => {
   const failures: unknown[] = []
-  const queue = new Queue((error) => failures.push(error))
+  const queue = new FailStopQueue((error) => failures.push(error))
   const broken = queue.add(async () => {
     throw new OtaError('NO_SPACE', 'full')
   })
@@ -66,7 +66,7 @@ test('a task error reaches both the caller and the failure handler', async (t) =
 })
 
 test('closing finishes the running task and drops new ones', async (t) => {
-  const queue = new Queue(rethrow)
+  const queue = new FailStopQueue(rethrow)
   const first = latch()
   const done: string[] = []
   queue.push(async () => {
@@ -83,7 +83,7 @@ test('closing finishes the running task and drops new ones', async (t) => {
 
 test('a failure after closing is not reported', async (t) => {
   const failures: unknown[] = []
-  const queue = new Queue((error) => failures.push(error))
+  const queue = new FailStopQueue((error) => failures.push(error))
   queue.push(async () => {
     throw new Error('the machine is gone')
   })

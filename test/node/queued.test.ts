@@ -2,9 +2,9 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { foundNetwork, idOfStatement, makeRelease, signRelease } from '../tools/people.ts'
-import { Box } from './box.ts'
+import { NodeHarness } from './box.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -13,20 +13,20 @@ const [first, second, third, fourth] = [1, 2, 3, 4].map((seq) =>
 ) as [never, never, never, never]
 
 test('S69 status and why name the release that waits behind a rollout', async (t) => {
-  const harness = await Box.open(network)
+  const harness = await NodeHarness.open(network)
   t.teardown(() => harness.close())
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
-  await harness.take(second)
+  await harness.deliver(second)
   await harness.run(SECOND)
   t.is((await harness.node.status()).queued, null)
   t.absent('queued' in (await harness.node.why(null)))
 
-  await harness.take(third, fourth)
+  await harness.deliver(third, fourth)
   await harness.run(SECOND)
   const { queued } = await harness.node.status()
-  const release = toName(idOfStatement(fourth))
+  const release = toZ32(idOfStatement(fourth))
   t.alike([queued?.release, queued?.label], [release, '4.0.0'], 'the third is passed over')
   t.ok(/^waits behind 2\.0\.0, for .+ at least$/.test(queued?.text ?? ''), queued?.text)
   const why = await harness.node.why(null)
@@ -34,7 +34,7 @@ test('S69 status and why name the release that waits behind a rollout', async (t
   t.absent('queued' in (await harness.node.why(release)), 'not repeated in its own view')
 
   await harness.run(20 * MINUTE)
-  t.is(harness.node.runs(), toName(idOfStatement(second)))
+  t.is(harness.node.runs(), toZ32(idOfStatement(second)))
   t.is((await harness.node.why(null)).first, 'queue')
   t.is((await harness.node.status()).queued?.release, release, 'still shown after upgrading')
   await harness.run(4 * HOUR)

@@ -1,7 +1,7 @@
 // App metrics are reduced to one before/after bucket each, and survive daemon restarts.
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
-import { Readings } from '../../lib/node/readings.ts'
+import { MetricHistory } from '../../lib/node/readings.ts'
 import type { MetricSpec } from '../../lib/rollout/plan/extras.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 
@@ -12,11 +12,11 @@ const speed: MetricSpec = { name: 'speed', kind: 'number', margin: 100, bad: 'do
 async function openHistory(disk = new MemoryDisk()) {
   const logged: string[] = []
   const log = (event: string) => void logged.push(event)
-  return { disk, logged, readings: await Readings.open(disk, log, 'home/readings') }
+  return { disk, logged, readings: await MetricHistory.open(disk, log, 'home/readings') }
 }
 
 /** A hundred readings within ten minutes, around `value`. */
-function report(readings: Readings, release: string, at: { fromMs: number; value: number }): void {
+function report(readings: MetricHistory, release: string, at: { fromMs: number; value: number }): void {
   for (let i = 0; i < 100; i++) {
     const value = at.value * (1 + (i % 10) / 100)
     const nowMs = at.fromMs + i * 6_000

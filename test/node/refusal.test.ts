@@ -4,28 +4,28 @@ import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { emptyState } from '../../lib/cutover/fold.ts'
-import type { State } from '../../lib/cutover/state.ts'
-import { refusalOf } from '../../lib/node/refusal.ts'
-import { tellsOnly, type Shown } from '../../lib/node/shown.ts'
-import { noWords } from '../../lib/node/operator/words.ts'
-import { statusOf } from '../../lib/node/status.ts'
-import { whyOf } from '../../lib/node/why.ts'
+import type { CutoverState } from '../../lib/cutover/state.ts'
+import { applyRefusal } from '../../lib/node/refusal.ts'
+import { isNotifyOnly, type NodeSnapshot } from '../../lib/node/shown.ts'
+import { noOverrides } from '../../lib/node/operator/words.ts'
+import { buildStatus } from '../../lib/node/status.ts'
+import { explainRelease } from '../../lib/node/why.ts'
 import type { WhyView } from '../../lib/node/views.ts'
 import { conditionOrder } from '../../lib/rollout/decide/decision.ts'
 import { decide } from '../../lib/rollout/decide/decide.ts'
 import type { DecideInput, SelfFacts } from '../../lib/rollout/decide/input.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { wireVersions } from '../../lib/records/frames/standing.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { nodePair } from '../tools/people.ts'
-import { World } from '../rollout/world.ts'
+import { TestFleet } from '../rollout/world.ts'
 
 const policy = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
 const noTraffic = { connections: 0, lost: 0 } as never
 
 /** Three nodes on the first of two releases. */
-function fleet(): { readonly world: World; readonly first: Bytes; readonly next: Bytes } {
-  const world = new World({ nodes: 3 })
+function fleet(): { readonly world: TestFleet; readonly first: Bytes; readonly next: Bytes } {
+  const world = new TestFleet({ nodes: 3 })
   const first = world.release(1, policy)
   world.installed(first)
   world.run(5 * SECOND)
@@ -36,20 +36,20 @@ interface Overrides {
   readonly self?: Partial<SelfFacts>
   readonly network?: Partial<DecideInput['network']>
   readonly node?: Partial<DecideInput['node']>
-  readonly state?: Partial<State>
+  readonly state?: Partial<CutoverState>
   readonly nowMs?: number
   readonly doubled?: number
 }
 
 /** The status snapshot of the first node. */
-function snapshotOf(world: World, overrides: Overrides = {}): Shown {
+function snapshotOf(world: TestFleet, overrides: Overrides = {}): NodeSnapshot {
   const base = world.inputOf(world.nodes[0]!)
   const nowMs = overrides.nowMs ?? base.nowMs
   const self = { ...base.self, ...overrides.self }
   const node = { ...base.node, ...overrides.node }
   const network = { ...base.network, ...overrides.network }
   const { running } = node
-  const pointer = running === null ? null : { release: toName(running), prev: null }
+  const pointer = running === null ? null : { release: toZ32(running), prev: null }
   return {
     options: {
       network: world.network.id,
@@ -63,7 +63,7 @@ function snapshotOf(world: World, overrides: Overrides = {}): Shown {
       pids: { daemon: 1, launcher: 1 }
     },
     moment: {
-      believed: world.believed,
+      trustState: world.trustState,
       pool: world.pool,
       nowMs,
       clockSkewMs: network.clockSkewMs,
@@ -71,8 +71,8 @@ function snapshotOf(world: World, overrides: Overrides = {}): Shown {
       attest: self.attest ?? 0
     },
     // Only these two pointer fields are read.
-    state: { ...emptyState, pointer, held: self.hold, ...overrides.state } as State,
-    remembered: {
+    state: { ...emptyState, pointer, held: self.hold, ...overrides.state } as CutoverState,
+    persisted: {
       treatment: null,
       attempts: {},
       cores: [],
@@ -81,7 +81,7 @@ function snapshotOf(world: World, overrides: Overrides = {}): Shown {
       shadowed: null,
       restarted: null
     },
-    words: noWords,
+    overrides: noOverrides,
     unfit: [],
     decision: decide({ ...base, nowMs, self, node, network }),
     launcher: {
@@ -96,15 +96,15 @@ function snapshotOf(world: World, overrides: Overrides = {}): Shown {
     },
     wire: { peers: () => [], address: () => null },
     member: true,
-    doubled: overrides.doubled ?? 0,
+    slotClashes: overrides.doubled ?? 0,
     alarms: [],
-    coming: null,
-    lacks: new Map()
+    download: null,
+    shortfalls: new Map()
   }
 }
 
-function codeFor(snapshot: Shown, id: Bytes): string | null {
-  return refusalOf(whyOf(snapshot, id), { tellsOnly: tellsOnly(snapshot, id) })?.code ?? null
+function codeFor(snapshot: NodeSnapshot, id: Bytes): string | null {
+  return applyRefusal(explainRelease(snapshot, id), { isNotifyOnly: isNotifyOnly(snapshot, id) })?.code ?? null
 }
 
 /** A view in which all these conditions are unmet. */
@@ -125,7 +125,7 @@ test('a release that is only waiting for its turn is not refused', (t) => {
   const { world, next } = fleet()
   const snapshot = snapshotOf(world)
   t.is(codeFor(snapshot, next), null)
-  t.ok(whyOf(snapshot, next).first !== null, 'although it waits')
+  t.ok(explainRelease(snapshot, next).first !== null, 'although it waits')
   t.is(codeFor(snapshotOf(world, { self: { level: 'stage' } }), next), null, 'level stage')
 })
 
@@ -136,13 +136,13 @@ test('a blocked release is refused with the code of the reason', (t) => {
   t.is(codeFor(snapshotOf(world, { self: { platform: 'darwin-arm64' } }), next), 'NOT_ELIGIBLE')
   const own = { release: next, why: 'own', retryAtMs: null } as const
   t.is(codeFor(snapshotOf(world, { node: { quarantine: [own] } }), next), 'QUARANTINED')
-  const expiresMs = world.believed.trust!.body.expiresMs
+  const expiresMs = world.trustState.trust!.body.expiresMs
   t.is(codeFor(snapshotOf(world, { nowMs: expiresMs + 1 }), next), 'TRUST_EXPIRED')
   const fast = snapshotOf(world, { network: { clockSkewMs: 2 * HOUR } })
   t.is(codeFor(fast, next), 'CLOCK_SKEW')
-  t.ok(statusOf(fast).alarms.includes('CLOCK_SKEW'), 'and status shows it')
+  t.ok(buildStatus(fast).alarms.includes('CLOCK_SKEW'), 'and status shows it')
   const raisesAlarm = (clockSkewMs: number): boolean =>
-    statusOf(snapshotOf(world, { network: { clockSkewMs } })).alarms.includes('CLOCK_SKEW')
+    buildStatus(snapshotOf(world, { network: { clockSkewMs } })).alarms.includes('CLOCK_SKEW')
   t.ok(raisesAlarm(-6 * MINUTE), 'a clock ahead of its peers raises the alarm')
   t.absent(raisesAlarm(6 * MINUTE) || raisesAlarm(-4 * MINUTE))
   const upgraded = snapshotOf(world, { node: { running: next } })
@@ -151,18 +151,18 @@ test('a blocked release is refused with the code of the reason', (t) => {
 
 test('S79 a daemon outside the protocol range of its network is blocked', (t) => {
   const gone = wireVersions.high + 1
-  const world = new World({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
+  const world = new TestFleet({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
   const next = world.release(1, policy)
   const snapshot = snapshotOf(world)
   t.is(codeFor(snapshot, next), 'PROTOCOL_RANGE')
-  t.ok(whyOf(snapshot, next).conditions[0]?.text.includes(`gossip protocol ${gone}`))
-  const { alarms, worst } = statusOf(snapshot)
+  t.ok(explainRelease(snapshot, next).conditions[0]?.text.includes(`gossip protocol ${gone}`))
+  const { alarms, worst } = buildStatus(snapshot)
   t.alike([alarms, worst], [['PROTOCOL_RANGE'], 'PROTOCOL_RANGE'])
-  t.alike(statusOf(snapshotOf(fleet().world)).alarms, [])
+  t.alike(buildStatus(snapshotOf(fleet().world)).alarms, [])
 })
 
 test('a first install waits until sources agree on the newest trust (TRUST_UNSETTLED)', (t) => {
-  const world = new World({ nodes: 3 })
+  const world = new TestFleet({ nodes: 3 })
   const next = world.release(1, policy)
   const fresh = { node: { running: null }, network: { trustSettled: false } }
   t.is(codeFor(snapshotOf(world, fresh), next), 'TRUST_UNSETTLED')
@@ -174,8 +174,8 @@ test('a pause, an abort and an unfinished rollout before it refuse by code', (t)
   world.run(30 * SECOND)
   const later = world.release(3, policy)
   t.is(codeFor(snapshotOf(world), later), 'QUEUED')
-  const applyNow = { tellsOnly: false, now: true }
-  t.is(refusalOf(whyOf(snapshotOf(world), later), applyNow), null, 'apply --now skips the queue')
+  const applyNow = { isNotifyOnly: false, now: true }
+  t.is(applyRefusal(explainRelease(snapshotOf(world), later), applyNow), null, 'apply --now skips the queue')
   world.control(next, { action: 'pause' })
   t.is(codeFor(snapshotOf(world), next), 'PAUSED')
   world.control(next, { action: 'abort' })
@@ -184,20 +184,20 @@ test('a pause, an abort and an unfinished rollout before it refuse by code', (t)
 
 test('a slot that two keys claim is an alarm of the node (SLOT_CLASH)', (t) => {
   const { world } = fleet()
-  t.absent(statusOf(snapshotOf(world)).alarms.includes('SLOT_CLASH'))
-  t.ok(statusOf(snapshotOf(world, { doubled: 1 })).alarms.includes('SLOT_CLASH'))
+  t.absent(buildStatus(snapshotOf(world)).alarms.includes('SLOT_CLASH'))
+  t.ok(buildStatus(snapshotOf(world, { doubled: 1 })).alarms.includes('SLOT_CLASH'))
 })
 
 test('each condition either has a code or only delays, and the first code wins', (t) => {
-  const options = { tellsOnly: false }
-  const free = conditionOrder.filter((id) => refusalOf(failing([id]), options) === null)
+  const options = { isNotifyOnly: false }
+  const free = conditionOrder.filter((id) => applyRefusal(failing([id]), options) === null)
   const waits = ['level', 'window', 'consent', 'weight', 'tier', 'place', 'shadow', 'gate']
   t.alike(free, [...waits, 'jitter', 'space', 'ready'])
-  t.is(refusalOf(failing(['place', 'floor', 'pause']), options)?.code, 'ROLLBACK_REFUSED')
+  t.is(applyRefusal(failing(['place', 'floor', 'pause']), options)?.code, 'ROLLBACK_REFUSED')
   const forked = { id: 'trust', ok: false, text: 'two trusts', code: 'TRUST_FORK' } as const
   const why: WhyView = { ...failing([]), conditions: [forked] }
-  t.is(refusalOf(why, options)?.code, 'TRUST_FORK', 'a condition can carry its own code')
-  t.is(refusalOf(failing([]), options), null)
+  t.is(applyRefusal(why, options)?.code, 'TRUST_FORK', 'a condition can carry its own code')
+  t.is(applyRefusal(failing([]), options), null)
 })
 
 test('status counts the requests cut in both proxies', (t) => {
@@ -224,5 +224,5 @@ test('status counts the requests cut in both proxies', (t) => {
     traffic: { a: relayed, b: relayed },
     hold: { passed: 0, held: 0, lost: 5, turnedAway: 0 }
   }
-  t.is(statusOf({ ...snapshot, launcher }).app?.lost, 7)
+  t.is(buildStatus({ ...snapshot, launcher }).app?.lost, 7)
 })

@@ -3,17 +3,17 @@ import test from 'brittle'
 import { unreachable } from '../../lib/base/assert.ts'
 import { HOUR } from '../../lib/base/units.ts'
 import type { Command } from '../../lib/cutover/commands.ts'
-import { dueMs } from '../../lib/cutover/edges/tick.ts'
+import { nextDeadlineMs } from '../../lib/cutover/edges/tick.ts'
 import type { Event } from '../../lib/cutover/events.ts'
-import { plainPlan } from '../../lib/cutover/state.ts'
+import { defaultHandoverPlan } from '../../lib/cutover/state.ts'
 import { step } from '../../lib/cutover/step.ts'
-import { notesOf, readRemembered } from '../../lib/node/notes.ts'
-import { afterStep, type Remembered } from '../../lib/node/remembered.ts'
+import { changedNotes, readPersistedState } from '../../lib/node/notes.ts'
+import { afterStep, type PersistedState } from '../../lib/node/remembered.ts'
 import { installed } from '../cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC, type World } from '../cutover/world.ts'
-import type { Rules } from '../cutover/rules.ts'
+import { releaseA, releaseB, releaseC, type SimulatedHost } from '../cutover/world.ts'
+import type { HostBehavior } from '../cutover/rules.ts'
 
-const initial: Remembered = {
+const initial: PersistedState = {
   treatment: null,
   attempts: {},
   cores: [],
@@ -25,11 +25,11 @@ const initial: Remembered = {
 
 /** A node on `releaseA` that tracks its persisted state. */
 class Scenario {
-  remembered: Remembered = initial
+  remembered: PersistedState = initial
   resume = 0
-  readonly world: World
+  readonly world: SimulatedHost
 
-  constructor(rules: Rules = {}) {
+  constructor(rules: HostBehavior = {}) {
     this.world = installed(releaseA, rules)
   }
 
@@ -50,10 +50,10 @@ class Scenario {
 
   pass(ms: number): void {
     const end = this.world.nowMs + ms
-    for (let due = dueMs(this.world.state); due !== null && due <= end;) {
+    for (let due = nextDeadlineMs(this.world.state); due !== null && due <= end;) {
       this.world.nowMs = Math.max(this.world.nowMs, due)
       this.tell({ tag: 'tick' })
-      due = dueMs(this.world.state)
+      due = nextDeadlineMs(this.world.state)
     }
     this.world.nowMs = end
   }
@@ -72,7 +72,7 @@ class Scenario {
   }
 }
 
-function respond(command: Command, rules: Rules): readonly Event[] {
+function respond(command: Command, rules: HostBehavior): readonly Event[] {
   switch (command.tag) {
     case 'preflight':
       return [{ tag: 'preflighted', op: command.op }]
@@ -85,7 +85,7 @@ function respond(command: Command, rules: Rules): readonly Event[] {
     case 'prepare': {
       const times = { warmMs: 60_000, observeMs: 600_000 }
       const handover = rules.plan?.handover ?? 'overlap'
-      const plan = { ...plainPlan, gen: '0-1', handover, ...times }
+      const plan = { ...defaultHandoverPlan, gen: '0-1', handover, ...times }
       return [{ tag: 'prepared', op: command.op, plan }]
     }
     case 'confirm':
@@ -277,13 +277,13 @@ test('the state round-trips through notes, and only changes are written', (t) =>
   const scenario = new Scenario()
   scenario.upgrade(releaseB)
   const after = { ...scenario.remembered, cores: [releaseA], applied: [releaseC] }
-  const notes = notesOf(initial, after)
+  const notes = changedNotes(initial, after)
   t.alike(
     notes.map(([key]) => key),
     ['treatment', 'attempts', 'cores', 'applied']
   )
-  t.alike(readRemembered(new Map(notes)), after)
-  t.alike(notesOf(after, after), [])
-  t.alike(notesOf(after, { ...after, cores: [] }), [['cores', '[]']])
-  t.alike(readRemembered(new Map()), initial)
+  t.alike(readPersistedState(new Map(notes)), after)
+  t.alike(changedNotes(after, after), [])
+  t.alike(changedNotes(after, { ...after, cores: [] }), [['cores', '[]']])
+  t.alike(readPersistedState(new Map()), initial)
 })

@@ -6,9 +6,9 @@ import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { foundNetwork, idOfStatement, makeRelease, nodePair, signRelease } from '../tools/people.ts'
-import { Box } from './box.ts'
+import { NodeHarness } from './box.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy
@@ -35,26 +35,26 @@ function release(seq: number, policy: Policy): Statement {
 
 const first = release(1, small)
 const second = release(2, staged)
-const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
 /** A node that runs the first release and has received the second. */
-async function control(t: TestContext, options: Parameters<typeof Box.open>[1] = {}): Promise<Box> {
-  const harness = await Box.open(network, options)
+async function control(t: TestContext, options: Parameters<typeof NodeHarness.open>[1] = {}): Promise<NodeHarness> {
+  const harness = await NodeHarness.open(network, options)
   t.teardown(async () => await harness.close())
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
-  harness.deeds.length = 0
-  await harness.take(second)
+  harness.actions.length = 0
+  await harness.deliver(second)
   return harness
 }
 
 test('a control enrols in its journal before it restarts, and keeps its version', async (t) => {
   const harness = await control(t)
   await harness.run(2 * MINUTE)
-  const begun = harness.deeds.indexOf('journal 4')
-  t.ok(begun > 0, harness.deeds.join(', '))
-  t.ok(harness.deeds.lastIndexOf('journal rollout', begun) >= 0, 'the enrolment is durable first')
+  const begun = harness.actions.indexOf('journal 4')
+  t.ok(begun > 0, harness.actions.join(', '))
+  t.ok(harness.actions.lastIndexOf('journal rollout', begun) >= 0, 'the enrolment is durable first')
   t.is(harness.node.runs(), nameOf(first))
   const during = await harness.node.status()
   t.alike([during.state, during.restarted?.state, during.treatment], ['trial', 'running', null])
@@ -81,7 +81,7 @@ test('a daemon that dies at any edge of a restart leaves the app as it was', asy
     await before.close()
     before.machine.beforeAppend = () => {}
     before.machine.recover(false)
-    const after = await Box.open(network, { before, startMs: before.clock.wallMs() })
+    const after = await NodeHarness.open(network, { before, startMs: before.clock.wallMs() })
     t.teardown(async () => await after.close())
     await after.node.attach()
     await after.run(2 * HOUR)
@@ -97,22 +97,22 @@ test('a daemon that dies at any edge of a restart leaves the app as it was', asy
 test('refusing restarts or holding the node prevents a control restart', async (t) => {
   const refusing = await control(t, { wants: { refusesRestart: true } })
   await refusing.run(HOUR)
-  t.is(refusing.deeds.filter((action) => action === 'do start').length, 0)
+  t.is(refusing.actions.filter((action) => action === 'do start').length, 0)
   t.is(refusing.pool.reporters(toHex(idOfStatement(second))).length, 0, 'in no arm')
   const holding = await control(t)
   await holding.node.hold()
   await holding.run(HOUR)
-  t.is(holding.deeds.filter((action) => action === 'do start').length, 0)
+  t.is(holding.actions.filter((action) => action === 'do start').length, 0)
 })
 
 test('a crash loop after the trial is reported as a failure', async (t) => {
-  const harness = await Box.open(network, { wants: { pair: nodePair(2) } })
+  const harness = await NodeHarness.open(network, { wants: { pair: nodePair(2) } })
   t.teardown(async () => await harness.close())
-  await harness.take(network.first, first)
+  await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
   const next = release(2, small)
-  await harness.take(next)
+  await harness.deliver(next)
   await harness.run(30 * MINUTE)
   t.is(harness.node.runs(), nameOf(next))
   t.is((await harness.node.status()).state, 'idle', 'its trial is over')

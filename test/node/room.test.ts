@@ -3,18 +3,18 @@ import test from 'brittle'
 import { MINUTE } from '../../lib/base/units.ts'
 import type { Event } from '../../lib/cutover/events.ts'
 import { emptyState } from '../../lib/cutover/fold.ts'
-import type { State } from '../../lib/cutover/state.ts'
-import { Room } from '../../lib/node/room.ts'
+import type { CutoverState } from '../../lib/cutover/state.ts'
+import { DiskSpaceMonitor } from '../../lib/node/room.ts'
 
 const release = 'a'.repeat(52)
 
-function quarantined(why: 'host' | 'own', code: 'disk' | 'port'): State {
+function quarantined(why: 'host' | 'own', code: 'disk' | 'port'): CutoverState {
   const entry = { release, why, code, tries: 1, nextMs: null, by: null, active: true } as const
   return { ...emptyState, quarantine: [entry] }
 }
 
 /** A monitor that reads the shortage from `shortage.text` and records its `events`. */
-function setUp(state: State) {
+function setUp(state: CutoverState) {
   const events: Event[] = []
   const shortage = { text: 'the install needs 90 MB' }
   const step = async (event: Event): Promise<boolean> => {
@@ -22,26 +22,26 @@ function setUp(state: State) {
     return await Promise.resolve(true)
   }
   const roomText = async (): Promise<string> => await Promise.resolve(shortage.text)
-  return { events, shortage, room: new Room({ hands: { state, step }, roomText }) }
+  return { events, shortage, room: new DiskSpaceMonitor({ executor: { state, step }, describeShortfall: roomText }) }
 }
 
 test('S75 a shortage is reported, and freeing space triggers a retry', async (t) => {
   const { events, shortage, room } = setUp(quarantined('host', 'disk'))
-  await room.look(0)
-  t.is(room.lacks.get(release), shortage.text)
+  await room.poll(0)
+  t.is(room.shortfalls.get(release), shortage.text)
   shortage.text = ''
-  await room.look(1)
+  await room.poll(1)
   t.alike(events, [], 'polling is rate limited')
-  await room.look(MINUTE)
+  await room.poll(MINUTE)
   t.alike(events, [{ tag: 'retry', release, room: true }])
-  t.is(room.lacks.size, 0)
+  t.is(room.shortfalls.size, 0)
 })
 
 test('without an observed shortage there is no early retry', async (t) => {
   const full = setUp(quarantined('host', 'disk'))
   full.shortage.text = ''
-  for (const at of [0, MINUTE, 2 * MINUTE]) await full.room.look(at)
+  for (const at of [0, MINUTE, 2 * MINUTE]) await full.room.poll(at)
   const port = setUp(quarantined('host', 'port'))
-  for (const at of [0, MINUTE]) await port.room.look(at)
-  t.alike([full.events, port.events, port.room.lacks.size], [[], [], 0])
+  for (const at of [0, MINUTE]) await port.room.poll(at)
+  t.alike([full.events, port.events, port.room.shortfalls.size], [[], [], 0])
 })

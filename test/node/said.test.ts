@@ -4,7 +4,7 @@ import test from 'brittle'
 import { assert, asyncProperty, uint8Array } from 'fast-check'
 import { concat, type Bytes } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
-import { Said } from '../../lib/authority/said.ts'
+import { OwnEvidenceLog } from '../../lib/authority/said.ts'
 import type { Evidence, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
 import { verifyEvidence } from '../../lib/trust/sign.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
@@ -31,8 +31,8 @@ function draft(overrides: Partial<EvidenceDraft> = {}): EvidenceDraft {
 /** Distinct drafts, one per stage. */
 const drafts = [1, 2, 3, 4, 5].map((stage) => draft({ stage }))
 
-async function open(disk: MemoryDisk): Promise<Said> {
-  return await Said.open(disk, path, identity)
+async function open(disk: MemoryDisk): Promise<OwnEvidenceLog> {
+  return await OwnEvidenceLog.open(disk, path, identity)
 }
 
 function wires(evidence: readonly Evidence[]): readonly Bytes[] {
@@ -45,9 +45,9 @@ async function bytesOn(disk: MemoryDisk): Promise<Bytes> {
 
 test('the same draft yields the same bytes after a restart', async (t) => {
   const disk = new MemoryDisk()
-  const before = await (await open(disk)).say(drafts, tsS)
+  const before = await (await open(disk)).signOnce(drafts, tsS)
   const log = await open(disk.fork())
-  const after = await log.say(drafts, tsS + 3_600)
+  const after = await log.signOnce(drafts, tsS + 3_600)
   t.alike(wires(after), wires(before), 'also at another time')
   t.alike(wires(log.all()), wires(before), 'all evidence is restored')
   t.ok(after.every(verifyEvidence))
@@ -57,10 +57,10 @@ test('the same draft yields the same bytes after a restart', async (t) => {
 test('duplicate drafts in one call are signed once', async (t) => {
   const disk = new MemoryDisk()
   const log = await open(disk)
-  const [first, second] = await log.say([draft(), draft()], tsS)
+  const [first, second] = await log.signOnce([draft(), draft()], tsS)
   t.is(first, second)
   t.is(log.all().length, 1)
-  await log.say([draft()], tsS + 1)
+  await log.signOnce([draft()], tsS + 1)
   t.is(disk.journal.length, 1, 'nothing is written twice')
 })
 
@@ -74,7 +74,7 @@ test('drafts that differ in stage, interval, subject or type are signed separate
     draft({ subject: idOf(3).slice(0, 16) }),
     draft({ body: verdict, seq: 1 })
   ]
-  const evidence = await log.say(others, tsS)
+  const evidence = await log.signOnce(others, tsS)
   t.is(new Set(evidence).size, others.length)
 })
 
@@ -84,19 +84,19 @@ test('evidence is returned only once it is durable', async (t) => {
   disk.beforeWrite = () => {
     throw new OtaError('NO_SPACE', 'the disk is full')
   }
-  await t.exception(log.say([draft()], tsS), /the disk is full/)
+  await t.exception(log.signOnce([draft()], tsS), /the disk is full/)
   t.alike(log.all(), [], 'a failed write is not recorded')
   disk.beforeWrite = () => {}
-  const [late] = await log.say([draft()], tsS + 60)
+  const [late] = await log.signOnce([draft()], tsS + 60)
   t.is(late?.tsS, tsS + 60)
-  const again = await (await open(disk.fork())).say([draft()], tsS + 120)
+  const again = await (await open(disk.fork())).signOnce([draft()], tsS + 120)
   t.alike(again[0]?.wire, late?.wire, 'one number, one statement')
   t.alike(disk.journal, [`write ${path}`], 'rewritten, in case the append was partial')
 })
 
 test('a torn tail is truncated and complete records are kept', async (t) => {
   const disk = new MemoryDisk()
-  const whole = wires(await (await open(disk)).say(drafts, tsS))
+  const whole = wires(await (await open(disk)).signOnce(drafts, tsS))
   const bytes = await bytesOn(disk)
   const ends = whole.map((_, i) => {
     return whole.slice(0, i + 1).reduce((sum, wire) => sum + 2 + wire.byteLength, 0)
@@ -114,10 +114,10 @@ test('a torn tail is truncated and complete records are kept', async (t) => {
 
 test('a record appended after a torn tail is readable', async (t) => {
   const disk = new MemoryDisk()
-  await (await open(disk)).say([drafts[0]!, drafts[1]!], tsS)
+  await (await open(disk)).signOnce([drafts[0]!, drafts[1]!], tsS)
   await disk.truncate(path, (await bytesOn(disk)).byteLength - 1)
   const log = await open(disk)
-  await log.say([drafts[2]!], tsS)
+  await log.signOnce([drafts[2]!], tsS)
   const stages = (await open(disk.fork())).all().map(({ stage }) => stage)
   t.alike(stages, [1, 3])
 })
@@ -126,7 +126,7 @@ test('trailing garbage and records of another network are ignored', async (t) =>
   await assert(
     asyncProperty(uint8Array({ maxLength: 300 }), async (rest) => {
       const disk = new MemoryDisk()
-      const [first] = await (await open(disk)).say([draft()], tsS)
+      const [first] = await (await open(disk)).signOnce([draft()], tsS)
       await disk.append(path, rest)
       const log = await open(disk)
       const matches = log.all().filter(({ wire }) => concat([wire]).join() === first!.wire.join())
@@ -135,14 +135,14 @@ test('trailing garbage and records of another network are ignored', async (t) =>
     { numRuns: 100 }
   )
   const disk = new MemoryDisk()
-  await (await Said.open(disk, path, { ...identity, network: idOf(9) })).say([draft()], tsS)
+  await (await OwnEvidenceLog.open(disk, path, { ...identity, network: idOf(9) })).signOnce([draft()], tsS)
   t.alike((await open(disk)).all(), [])
 })
 
 test('pruning removes records from memory and from the file', async (t) => {
   const disk = new MemoryDisk()
   const log = await open(disk)
-  await log.say(drafts, tsS)
+  await log.signOnce(drafts, tsS)
   const size = (await bytesOn(disk)).byteLength
   await log.prune(() => true)
   t.alike(disk.journal, [`append ${path}`], 'no write without a change')

@@ -3,9 +3,9 @@ import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { MINUTE, SECOND } from '../../lib/base/units.ts'
 import { FirstInstallCheck, type Observation } from '../../lib/replica/first-install.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
 import type { Checkpoint } from '../../lib/trust/belief/chain.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
@@ -24,14 +24,14 @@ const rival = signTrust(network.id, makeTrust({ version: 2, name: 'demo', feeds:
 function trustStateOf(
   statements: readonly (typeof second)[],
   checkpoint: Checkpoint | null = null
-): Believed {
+): TrustState {
   return statements.reduce(
     (trustState, statement) => {
       const verdict = admit(trustState, statement, testNowMs)
-      if ('believed' in verdict && verdict.believed) return verdict.believed
+      if ('trustState' in verdict && verdict.trustState) return verdict.trustState
       throw new Error(`not admitted: ${verdict.tag}`)
     },
-    believeNothing(network.id, checkpoint)
+    emptyTrustState(network.id, checkpoint)
   )
 }
 
@@ -52,7 +52,7 @@ test('S93 a met checkpoint needs no peers', (t) => {
 
 test('S93 an unmet checkpoint never settles', (t) => {
   const checkpoint = { version: 2, id: idOfStatement(second) }
-  const below = believeNothing(network.id, checkpoint)
+  const below = emptyTrustState(network.id, checkpoint)
   const check = new FirstInstallCheck()
   t.is(check.leftMs(below, peers(9), 0), null)
   t.is(check.leftMs(below, peers(9), 10 * MINUTE), null)
@@ -109,7 +109,7 @@ test('S93 a trust fork never settles, even after a checkpoint', (t) => {
 
 test('an installed node skips the check unless it has no trust', (t) => {
   t.is(new FirstInstallCheck().leftMs(bare, { ...peers(0), isInstalled: true }, 0), 0)
-  const noTrust = believeNothing(network.id)
+  const noTrust = emptyTrustState(network.id)
   t.is(new FirstInstallCheck().leftMs(noTrust, { ...peers(9), isInstalled: true }, 0), null)
 })
 

@@ -7,20 +7,20 @@ import { packTree } from '../../lib/artifact/pack.ts'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import { equal, fromText, type Bytes } from '../../lib/base/bytes.ts'
 import { OtaError, type Facts } from '../../lib/base/errors.ts'
-import type { Progress } from '../../lib/feed/progress.ts'
+import type { DownloadProgress } from '../../lib/feed/progress.ts'
 import type { FetchTreeOptions } from '../../lib/feed/trees.ts'
 import type { Event } from '../../lib/cutover/events.ts'
-import { codeOf, whyOf } from '../../lib/cutover/reasons.ts'
+import { reasonCode, quarantineKind } from '../../lib/cutover/reasons.ts'
 import { Home } from '../../lib/host/files/home.ts'
-import { Trees } from '../../lib/node/trees.ts'
+import { ReleaseFetcher } from '../../lib/node/trees.ts'
 import type { Artifact, CoreRef } from '../../lib/records/authority/release.ts'
 import type { KnownRelease } from '../../lib/trust/belief/known.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { drivenClock } from '../feed/driven.ts'
 import { artifactOf, codeOf as refusalOf, disk, writeTree } from '../artifact/trees.ts'
 
 const id = (n: number): Bytes => new Uint8Array(32).fill(n)
-const name = (n: number): string => toName(id(n))
+const name = (n: number): string => toZ32(id(n))
 const core = (n: number): CoreRef => ({ key: id(n), blocks: 4, bytes: 1_000 })
 
 /** The artifact of release `n`; release 9 has the tree of release 1 again. */
@@ -31,7 +31,7 @@ function artifact(n: number): Artifact {
 }
 
 interface SetupOptions {
-  readonly progress?: readonly Progress[]
+  readonly progress?: readonly DownloadProgress[]
   readonly error?: Error
   /** Enables building: the error to throw, or null for a matching build. */
   readonly built?: Error | null
@@ -52,7 +52,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
   const events: Event[] = []
   const all = new Map([1, 2, 3, 9].map((n) => [name(n), artifact(n)]))
   if (setup.artifact !== undefined) all.set(name(2), setup.artifact)
-  const fetcher = new Trees({
+  const fetcher = new ReleaseFetcher({
     clock,
     disk,
     log: () => undefined,
@@ -88,7 +88,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
     machine: { home },
     homes: setup.homes ?? [],
     emit: (event) => void events.push(event),
-    tell: (event, facts) => void published.push({ event, facts }),
+    publish: (event, facts) => void published.push({ event, facts }),
     find: (text) => {
       const found = all.get(text)
       const n = [...all.keys()].indexOf(text) + 1
@@ -96,10 +96,10 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
       const source = setup.built === undefined ? null : { core: core(200 + n), commit: 'c0ffee' }
       const policy = { time: { downloadMs: 60_000 } }
       const known = { id: id(n), body: { source, policy } } as unknown as KnownRelease
-      return found === undefined ? null : { known, artifact: found }
+      return found === undefined ? null : { knownArtifacts: known, artifact: found }
     },
-    known: () => [...all.values()],
-    judge: () => ({ tag: 'confirmed' })
+    knownArtifacts: () => [...all.values()],
+    checkRelease: () => ({ tag: 'confirmed' })
   })
   fetcher.open()
   t.teardown(async () => await fetcher.close())
@@ -134,7 +134,7 @@ test('installed versions are patch bases, and crash leftovers are removed', asyn
 })
 
 test('progress is reported once a second and on completion', async (t) => {
-  const sample: Progress = {
+  const sample: DownloadProgress = {
     route: 'patch',
     blocks: 0,
     blocksNeeded: 3,
@@ -206,8 +206,8 @@ test('S52 S43 S53 a mismatching build fails and raises an alarm', async (t) => {
     const { event, facts: alarm } = published[0]!
     t.alike([event, alarm['code'], alarm['have'], alarm['need']], ['alarm', code, 'aa', 'bb'])
   }
-  t.is(whyOf('unreproducible'), 'own')
-  t.is(codeOf('unreproducible'), 'BUILD_MISMATCH')
+  t.is(quarantineKind('unreproducible'), 'own')
+  t.is(reasonCode('unreproducible'), 'BUILD_MISMATCH')
 })
 
 const spec = { 'main.js': 'one();\n'.repeat(50), 'lib/a.js': 'a', run: { exec: '#!/bin/sh\n' } }

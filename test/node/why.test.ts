@@ -3,10 +3,10 @@
 import test from 'brittle'
 import { equal, fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { MINUTE } from '../../lib/base/units.ts'
-import type { PlaceView } from '../../lib/node/views.ts'
+import type { PositionView } from '../../lib/node/views.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { draw64, drawHash } from '../../lib/trust/draw.ts'
-import { fromName } from '../../lib/trust/names.ts'
+import { fromZ32 } from '../../lib/trust/names.ts'
 import {
   drawEntry,
   foundNetwork,
@@ -17,7 +17,7 @@ import {
   nodePair,
   signRelease
 } from '../tools/people.ts'
-import { Box } from './box.ts'
+import { NodeHarness } from './box.ts'
 
 const anchors = [makeAnchor(1), makeAnchor(2)]
 const network = foundNetwork({
@@ -29,8 +29,8 @@ const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 const drawers = [1, 2].map(keyOf).toSorted((a, b) => Buffer.compare(a, b))
 
 /** Computes the Merkle root from a printed value and path. */
-function rootOf({ key, index, value, path }: NonNullable<PlaceView['proof']>[number]): Bytes {
-  let node = drawHash('draw-leaf', [fromName(key), index, fromHex(value)])
+function rootOf({ key, index, value, path }: NonNullable<PositionView['proof']>[number]): Bytes {
+  let node = drawHash('draw-leaf', [fromZ32(key), index, fromHex(value)])
   path.forEach((hex, bit) => {
     const sibling = fromHex(hex)
     node = drawHash('draw-node', (index >> bit) & 1 ? [sibling, node] : [node, sibling])
@@ -39,7 +39,7 @@ function rootOf({ key, index, value, path }: NonNullable<PlaceView['proof']>[num
 }
 
 test('S59 the rollout position can be recomputed from the output of why', async (t) => {
-  const harness = await Box.open(network)
+  const harness = await NodeHarness.open(network)
   t.teardown(() => harness.close())
   const bare = signRelease(
     network.id,
@@ -47,7 +47,7 @@ test('S59 the rollout position can be recomputed from the output of why', async 
     []
   )
   const entries = [1, 2].map((n) => drawEntry(bare, n, anchors[n - 1]!, 41))
-  await harness.take(network.first, { ...bare, entries })
+  await harness.deliver(network.first, { ...bare, entries })
   await harness.node.attach()
   await harness.run(MINUTE)
   const { place } = await harness.node.why(null)
@@ -65,17 +65,17 @@ test('S59 the rollout position can be recomputed from the output of why', async 
   const seed = drawHash('seed', [idOfStatement(bare), ...values])
   t.is(toHex(seed), place?.seed)
   const { key } = nodePair(1)
-  t.alike(fromName(place!.nodeKey), key)
+  t.alike(fromZ32(place!.nodeKey), key)
   const u = draw64('cohort', [seed, key])
   t.is(u.toString(16).padStart(16, '0'), place?.u)
   t.is(place?.ppm, Number((u * 1_000_000n) >> 64n))
 })
 
 test('without drawers the seed derives from the release and the proof is null', async (t) => {
-  const harness = await Box.open(network)
+  const harness = await NodeHarness.open(network)
   t.teardown(() => harness.close())
   const statement = signRelease(network.id, makeRelease(network.id, { policy }))
-  await harness.take(network.first, statement)
+  await harness.deliver(network.first, statement)
   await harness.node.attach()
   await harness.run(MINUTE)
   const { place } = await harness.node.why(null)
@@ -84,7 +84,7 @@ test('without drawers the seed derives from the release and the proof is null', 
 })
 
 test('a node without a release has no position and explains its wait', async (t) => {
-  const harness = await Box.open(network)
+  const harness = await NodeHarness.open(network)
   t.teardown(() => harness.close())
   await harness.node.attach()
   await harness.run(MINUTE)

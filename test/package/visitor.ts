@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { splitCommand } from '../../lib/host/signer/argv.ts'
 import { startScript, stop } from '../demo/proc.ts'
-import { isShown } from '../docs/page.ts'
+import { matchesOutput } from '../docs/page.ts'
 import { reservePort } from '../tools/ports.ts'
 
 /** Generous enough for slow machines. */
@@ -12,7 +12,7 @@ const timeoutMs = 180_000
 const address = /127\.0\.0\.1:\d+#([a-z0-9]{52})\b/
 
 /** Runs a guide's commands in a project that has the package installed. */
-export class Visitor {
+export class GuideShell {
   readonly #project: string
   readonly #env: NodeJS.ProcessEnv
   readonly #ports: { readonly peers: number; readonly app: number }
@@ -26,9 +26,9 @@ export class Visitor {
     writeFileSync(join(project, 'pass'), 'a pass phrase\n')
   }
 
-  static async come(project: string): Promise<Visitor> {
+  static async create(project: string): Promise<GuideShell> {
     const peers = await reservePort()
-    return new Visitor(project, { peers, app: await reservePort() })
+    return new GuideShell(project, { peers, app: await reservePort() })
   }
 
   /** Runs a command and returns its exit code and combined output. */
@@ -39,21 +39,21 @@ export class Visitor {
   }
 
   /** Repeats a command until its output matches, or throws on timeout. */
-  async sees(command: string, expected: string): Promise<void> {
+  async expectOutput(command: string, expected: string): Promise<void> {
     let output = ''
     await until(
       async () => {
         // Use fetch, so that curl is not required.
         const [, url] = /^curl (.*)/.exec(this.#substitute(command)) ?? []
         output = url === undefined ? this.run(command).said : await fetchText(url)
-        return isShown(output, expected)
+        return matchesOutput(output, expected)
       },
       () => `${command} printed ${output}\n${this.#logs()}`
     )
   }
 
   /** Runs a shell block. A final long-running command is left in the background. */
-  async types(block: string): Promise<{ readonly exit: number | null; readonly said: string }> {
+  async runBlock(block: string): Promise<{ readonly exit: number | null; readonly said: string }> {
     const { now, stays } = split(block)
     // The guide has the reader press Ctrl-C before building the next version.
     if (now.includes('sed -i') && this.#publisher !== null) await stop(this.#publisher, 8_000)

@@ -2,15 +2,15 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { killAll, stopAll } from '../demo/proc.ts'
-import { readPage } from '../docs/page.ts'
+import { readExamples } from '../docs/page.ts'
 import { installPacked } from './project.ts'
-import { Visitor } from './visitor.ts'
+import { GuideShell } from './visitor.ts'
 
 /**
  * Installs the packed package, runs the README's first example and follows docs/start.md up to the
  * heading `before`, if given. Returns the number of commands run.
  */
-export async function followPages(t: TestContext, before: string | null = null): Promise<number> {
+export async function followGuide(t: TestContext, before: string | null = null): Promise<number> {
   const startedMs = performance.now()
   const lap = (step: string): void =>
     t.comment(`${Math.round((performance.now() - startedMs) / 1_000)} s: ${step}`)
@@ -21,25 +21,25 @@ export async function followPages(t: TestContext, before: string | null = null):
   t.is(lint.status, 0, `publint: ${String(lint.stdout)}${String(lint.stderr)}`)
   process.once('exit', killAll)
   t.teardown(async () => await stopAll(), { order: -1 })
-  const shell = await Visitor.come(project)
+  const shell = await GuideShell.create(project)
 
-  const [first] = readPage('README.md').filter((part) => part.tag === 'shown')
+  const [first] = readExamples('README.md').filter((part) => part.tag === 'shown')
   const { said } = shell.run(`${first?.command} 2>/dev/null`)
   t.is(normalize(said), normalize(first?.expected ?? ''), 'the first example of the README')
   t.ok(said.includes('halted in stage 1'), 'a bad release is halted')
   lap('the first example')
 
   let followed = 0
-  for (const part of readPage('docs/start.md', before)) {
+  for (const part of readExamples('docs/start.md', before)) {
     if (part.tag === 'shown') {
-      await shell.sees(part.command, part.expected)
+      await shell.expectOutput(part.command, part.expected)
       t.pass(part.command)
       followed++
       lap(part.command)
     }
     if (part.tag !== 'block' || part.language !== 'sh' || part.text.startsWith('npm ')) continue
     const [title = ''] = part.text.split('\n')
-    const { exit, said: error } = await shell.types(part.text)
+    const { exit, said: error } = await shell.runBlock(part.text)
     t.is(exit, 0, exit === 0 ? title : error)
     followed++
     lap(title)

@@ -2,12 +2,12 @@
 import test from 'brittle'
 import { appendFileSync, readFileSync } from 'node:fs'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import { pathsInHome, type PublisherContext } from '../../lib/publish/desk.ts'
 import { fromLine, toLine } from '../../lib/publish/papers/line.ts'
-import { highestSigned, journalSignature, placesOf } from '../../lib/publish/papers/journal.ts'
-import { checkThresholds, explainTrust, warningsOf } from '../../lib/publish/drafts/found.ts'
+import { highestSigned, journalSignature, signingSlots } from '../../lib/publish/papers/journal.ts'
+import { checkThresholds, explainTrust, trustWarnings } from '../../lib/publish/drafts/found.ts'
 import type { Control } from '../../lib/records/authority/control.ts'
 import { ROLE, type Member } from '../../lib/records/authority/roles.ts'
 import type { Body } from '../../lib/records/authority/statement.ts'
@@ -17,11 +17,11 @@ import { codeOf } from '../tools/refusal.ts'
 const id = (byte: number) => new Uint8Array(32).fill(byte)
 const place = { slot: 'trust x 2', text: 'trust 2' }
 
-async function createContext(home: string): Promise<Desk> {
+async function createContext(home: string): Promise<PublisherContext> {
   const disk = realDisk()
-  const places = placesIn(home)
+  const places = pathsInHome(home)
   await disk.makeFolder(places.keys)
-  return { disk, dice: realDice(), clock: realClock(), places }
+  return { disk, random: realRandom(), clock: realClock(), places }
 }
 
 test('a number is signed for one statement only, also after a restart (S98)', async (t) => {
@@ -83,10 +83,10 @@ test('resume is the only control that reserves a number', (t) => {
     }
   })
   for (const action of ['pause', 'abort', 'widen'] as const) {
-    t.alike(placesOf(id(1), control(action, 1)), [], action)
+    t.alike(signingSlots(id(1), control(action, 1)), [], action)
   }
-  const [one] = placesOf(id(1), control('resume', 1))
-  const [two] = placesOf(id(1), control('resume', 2))
+  const [one] = signingSlots(id(1), control('resume', 1))
+  const [two] = signingSlots(id(1), control('resume', 2))
   t.not(one?.slot, two?.slot)
   t.ok(one?.text.startsWith('resume 1 of '))
 })
@@ -98,7 +98,7 @@ test('the highest signed number is found across all local keys', async (t) => {
     ['a', 2],
     ['b', 5]
   ] as const) {
-    const places = placesOf(id(1), { tag: 'trust', trust: trustOf(version, 3, 2) })
+    const places = signingSlots(id(1), { tag: 'trust', trust: trustOf(version, 3, 2) })
     await journalSignature(context, label, { id: id(version), places })
   }
   t.is(await highestSigned(context, id(1), { tag: 'trust' }), 5)
@@ -118,8 +118,8 @@ test('a truncated last line is dropped, and a damaged line is an error', async (
 })
 
 test('trust 1 reserves no number, because each draft is a new network', (t) => {
-  t.alike(placesOf(id(0), { tag: 'trust', trust: trustOf(1, 3, 2) }), [])
-  t.is(placesOf(id(1), { tag: 'trust', trust: trustOf(2, 3, 2) }).length, 1)
+  t.alike(signingSlots(id(0), { tag: 'trust', trust: trustOf(1, 3, 2) }), [])
+  t.is(signingSlots(id(1), { tag: 'trust', trust: trustOf(2, 3, 2) }).length, 1)
 })
 
 test('a line must be z-base-32', async (t) => {
@@ -158,9 +158,9 @@ test('thresholds that two disjoint groups can meet need an override (S95)', asyn
 test('the trust summary says how many signers may be lost', (t) => {
   t.ok(explainTrust(trustOf(1, 3, 2))[1]?.startsWith('you may lose 1 signer;'))
   t.ok(explainTrust(trustOf(1, 5, 3))[1]?.startsWith('you may lose 2 signers;'))
-  t.is(warningsOf(trustOf(1, 3, 2)).length, 0)
-  t.is(warningsOf(trustOf(1, 3, 3)).length, 2)
-  t.ok(warningsOf(trustOf(1, 1, 1))[0]?.includes('decides alone'))
+  t.is(trustWarnings(trustOf(1, 3, 2)).length, 0)
+  t.is(trustWarnings(trustOf(1, 3, 3)).length, 2)
+  t.ok(trustWarnings(trustOf(1, 1, 1))[0]?.includes('decides alone'))
 })
 
 function trustOf(version: number, size: number, threshold: number): Trust {

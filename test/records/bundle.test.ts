@@ -3,15 +3,15 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { toHex } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { coreBlockBytesMax, offlineCoresMax, offlinePapersMax } from '../../lib/base/limits.ts'
+import { coreBlockBytesMax, offlineCoresMax, offlineRecordsMax } from '../../lib/base/limits.ts'
 import type { CoreRef } from '../../lib/records/authority/release.ts'
 import {
-  comparePapers,
+  compareSignedRecords,
   decodeBundleHead,
   decodeFrameHead,
   encodeBundleHead,
   encodeFrameHead,
-  readPaper,
+  readSignedRecord,
   type BundleHead
 } from '../../lib/records/bundle.ts'
 import {
@@ -33,7 +33,7 @@ const core: fc.Arbitrary<CoreRef> = fc.record({
 const cores = fc.uniqueArray(core, { maxLength: 8, selector: ({ key }) => toHex(key) })
 const head: fc.Arbitrary<BundleHead> = fc.record({
   network: bytes32,
-  papers: fc.integer({ min: 0, max: offlinePapersMax }),
+  papers: fc.integer({ min: 0, max: offlineRecordsMax }),
   cores
 })
 
@@ -106,7 +106,7 @@ test('rejects a truncated, extended or unsorted header', (t) => {
     'OVER_LIMIT'
   )
   t.is(
-    codeOf(() => encodeBundleHead({ ...value, papers: offlinePapersMax + 1 })),
+    codeOf(() => encodeBundleHead({ ...value, papers: offlineRecordsMax + 1 })),
     'OVER_LIMIT'
   )
   const empty = { key: a.key, blocks: 0, bytes: 0 }
@@ -118,23 +118,23 @@ test('rejects a truncated, extended or unsorted header', (t) => {
 
 test('records sort in dependency order', (t) => {
   const network = foundNetwork()
-  const trust = readPaper(wire(network.first))
-  const release = readPaper(wire(signRelease(network.id, makeRelease(network.id))))
-  t.ok(comparePapers(trust, release) < 0, 'trusts come first')
-  t.is(comparePapers(trust, trust), 0)
-  const evidence = readPaper(new Uint8Array(120).fill(1))
+  const trust = readSignedRecord(wire(network.first))
+  const release = readSignedRecord(wire(signRelease(network.id, makeRelease(network.id))))
+  t.ok(compareSignedRecords(trust, release) < 0, 'trusts come first')
+  t.is(compareSignedRecords(trust, trust), 0)
+  const evidence = readSignedRecord(new Uint8Array(120).fill(1))
   t.is(evidence.tag, 'evidence')
-  t.ok(comparePapers(release, evidence) < 0)
+  t.ok(compareSignedRecords(release, evidence) < 0)
   t.is(
-    codeOf(() => readPaper(new Uint8Array(2_000).fill(1))),
+    codeOf(() => readSignedRecord(new Uint8Array(2_000).fill(1))),
     'OVER_LIMIT'
   )
   t.is(
-    codeOf(() => readPaper(new Uint8Array(0))),
+    codeOf(() => readSignedRecord(new Uint8Array(0))),
     'NOT_CANONICAL'
   )
   t.is(
-    codeOf(() => readPaper(new Uint8Array(70_000).fill(2))),
+    codeOf(() => readSignedRecord(new Uint8Array(70_000).fill(2))),
     'OVER_LIMIT'
   )
 })

@@ -1,7 +1,7 @@
 /** Checks the wire formats against the committed vectors in fixtures/records. */
 import test, { type TestContext } from 'brittle'
 import { concat, fromHex, toHex } from '../../lib/base/bytes.ts'
-import { criticalExt, decodeBody, encodeBody } from '../../lib/records/authority/body.ts'
+import { hasUnknownCritical, decodeBody, encodeBody } from '../../lib/records/authority/body.ts'
 import { decodeEntry } from '../../lib/records/authority/entries.ts'
 import {
   decodeCertificate,
@@ -53,7 +53,7 @@ test('every golden statement reads back as its sample, with both signatures', (t
     same(t, decodeBody(statement), body, name)
     t.is(toHex(hash([statement.canonical])), id, `${name}: id`)
     same(t, statement.entries, entries)
-    t.absent(criticalExt(decodeBody(statement)), `${name}: nothing critical in it`)
+    t.absent(hasUnknownCritical(decodeBody(statement)), `${name}: nothing critical in it`)
   }
   t.is(decodeEntry(entries[0]!)?.proof, null)
   t.is(decodeEntry(entries[1]!)?.proof?.byteLength, 416)

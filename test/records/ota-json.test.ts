@@ -5,7 +5,7 @@ import * as fc from 'fast-check'
 import { fromText } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { isReservedEnv, portVariable } from '../../lib/records/ota-json/argv.ts'
-import { stateFaults } from '../../lib/records/ota-json/change.ts'
+import { stateIncompatibilities } from '../../lib/records/ota-json/change.ts'
 import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 import { decodeCheckResult } from '../../lib/records/ota-json/result.ts'
 import type { StateRules } from '../../lib/records/ota-json/types.ts'
@@ -292,7 +292,7 @@ test('data kinds can be added freely but must be removed explicitly', (t) => {
   const cache = { is: 'ephemeral' }
   const store = { is: 'inPlace' }
   const before = { schema: 1, rules: rulesOf({ kinds: { users, cache, store } }) }
-  const faults = (change: object) => stateFaults(before, rulesOf(change))
+  const faults = (change: object) => stateIncompatibilities(before, rulesOf(change))
   t.alike(faults({ kinds: { users, store, profiles: users } }), [])
   t.alike(faults({ kinds: { store }, retired: ['users'] }), [])
   t.alike(faults({ kinds: { store } }), ['kind "users" of the state is neither kept nor retired'])
@@ -303,10 +303,10 @@ test('data kinds can be added freely but must be removed explicitly', (t) => {
   t.alike(faults({ kinds: { users, store }, from: [] }), [
     'state schema 1 is not among those it goes on from (none)'
   ])
-  t.alike(stateFaults({ schema: 1, rules: null }, rulesOf({})), [], 'nothing else is known')
+  t.alike(stateIncompatibilities({ schema: 1, rules: null }, rulesOf({})), [], 'nothing else is known')
   const none = decode(minimal).state
-  t.is(stateFaults(before, none).length, 2, 'state that goes whole goes by name too')
-  t.alike(stateFaults({ schema: 7, rules: null }, none), [])
+  t.is(stateIncompatibilities(before, none).length, 2, 'state that goes whole goes by name too')
+  t.alike(stateIncompatibilities({ schema: 7, rules: null }, none), [])
 })
 
 const read = (text: string) => decodeCheckResult(fromText(text))

@@ -3,7 +3,7 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { concat, equal, fromHex, toHex } from '../../lib/base/bytes.ts'
 import {
-  criticalExt,
+  hasUnknownCritical,
   decodeBody,
   encodeBody,
   type KnownBody
@@ -65,7 +65,7 @@ test('unknown extensions are preserved, including critical ones (S10)', (t) => {
       const bytes = wire(body, [], net)
       const read = decodeBody(decodeStatement(bytes))
       t.alike(plain(read), plain(body), `${body.tag}: kept`)
-      t.is(criticalExt(read), critical, `${body.tag}: tag ${tag}`)
+      t.is(hasUnknownCritical(read), critical, `${body.tag}: tag ${tag}`)
     }
   }
 })
@@ -80,8 +80,8 @@ const role = (number: number): KnownBody => ({
 })
 
 test('an unknown role is ignored from 128 up and critical below', (t) => {
-  t.absent(criticalExt(decodeBody(decodeStatement(wire(role(128))))))
-  t.ok(criticalExt(decodeBody(decodeStatement(wire(role(8))))))
+  t.absent(hasUnknownCritical(decodeBody(decodeStatement(wire(role(128))))))
+  t.ok(hasUnknownCritical(decodeBody(decodeStatement(wire(role(8))))))
 })
 
 test('a statement of an unknown type from 128 up is kept as it came', (t) => {
@@ -89,7 +89,7 @@ test('a statement of an unknown type from 128 up is kept as it came', (t) => {
   const bytes = encodeStatement({ network, type: 200, body, entries: [] })
   const statement = decodeStatement(bytes)
   t.alike(decodeBody(statement), { tag: 'unknown', type: 200 })
-  t.absent(criticalExt({ tag: 'unknown', type: 200 }))
+  t.absent(hasUnknownCritical({ tag: 'unknown', type: 200 }))
   t.is(toHex(encodeStatement(statement)), toHex(bytes))
 })
 

@@ -3,7 +3,7 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { fromText, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { typedText } from '../../lib/base/typed.ts'
+import { decodeUserText } from '../../lib/base/typed.ts'
 import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 
 function utf16(text: string, order: 'little' | 'big'): Bytes {
@@ -30,11 +30,11 @@ test('text decodes the same in every supported encoding and line ending', (t) =>
   fc.assert(
     fc.property(texts, lineEnds, fc.constantFrom(...savedAs), (text, end, save) => {
       const plain = text.replaceAll(/\r\n?/g, '\n')
-      return typedText(save(plain.replaceAll('\n', end))) === plain
+      return decodeUserText(save(plain.replaceAll('\n', end))) === plain
     })
   )
   const latin = new Uint8Array(Buffer.from('a = 1\nb = "Caf\u00e9"\n', 'latin1'))
-  t.alike(typedText(latin), {
+  t.alike(decodeUserText(latin), {
     line: 2,
     column: null,
     reason: 'is not UTF-8',

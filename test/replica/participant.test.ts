@@ -1,15 +1,15 @@
 import test from 'brittle'
-import { Said } from '../../lib/authority/said.ts'
+import { OwnEvidenceLog } from '../../lib/authority/said.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { HOUR, SECOND } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { Participant } from '../../lib/replica/participant.ts'
-import type { Choice } from '../../lib/rollout/assent/ballot.ts'
+import type { VoteChoice } from '../../lib/rollout/assent/ballot.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { Box } from '../node/box.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { NodeHarness } from '../node/box.ts'
 import { codeOf } from '../subscribe/follower.ts'
-import { believing } from '../tools/acts.ts'
+import { trustStateWith } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {
   foundNetwork,
@@ -30,14 +30,14 @@ const release = idOfStatement(statement)
 const signer = { network: network.id, pair: person(30) }
 const nowMs = testNowMs + SECOND
 
-async function openVoter(disk: MemoryDisk): Promise<(choice: Choice) => Promise<boolean>> {
-  const believed = believing(network, statement)
+async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Promise<boolean>> {
+  const believed = trustStateWith(network, statement)
   const seat = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true } as const
   const pool = new Pool(believed, { seatOf: () => seat })
   const participant = new Participant({
-    authority: { believed },
+    authority: { trustState: believed },
     pool,
-    said: await Said.open(disk, 'said', signer),
+    said: await OwnEvidenceLog.open(disk, 'said', signer),
     wire: { publish: (bytes) => pool.offer(bytes, nowMs) },
     nodeKey: signer.pair.key,
     persist: () => Promise.resolve()
@@ -46,7 +46,7 @@ async function openVoter(disk: MemoryDisk): Promise<(choice: Choice) => Promise<
 }
 
 async function storedNumbers(disk: MemoryDisk): Promise<number[]> {
-  const said = await Said.open(disk.fork(), 'said', signer)
+  const said = await OwnEvidenceLog.open(disk.fork(), 'said', signer)
   return said.all().map(({ seq }) => seq)
 }
 
@@ -73,10 +73,10 @@ test('evidence signed after a partial write survives a restart', async (t) => {
 })
 
 test('a refused vote does not stop the daemon', async (t) => {
-  const box = await Box.open(network)
+  const box = await NodeHarness.open(network)
   t.teardown(() => box.close())
-  await box.take(network.first, statement)
-  t.is(await codeOf(box.node.vote(toName(release), 'yes', '')), 'NOT_ELIGIBLE')
+  await box.deliver(network.first, statement)
+  t.is(await codeOf(box.node.vote(toZ32(release), 'yes', '')), 'NOT_ELIGIBLE')
   t.alike(box.failures, [])
   t.ok(await box.node.hold())
 })

@@ -20,7 +20,7 @@ import {
 test('feed blocks deliver statements and evidence, and invalid ones are refused', async (t) => {
   const network = foundNetwork()
   const { authority } = await nodeOf(network)
-  const pool = new Pool(authority.believed)
+  const pool = new Pool(authority.trustState)
   trackAuthority(pool, authority)
   const store = new FakeStore()
   const delivered: string[] = []
@@ -29,9 +29,9 @@ test('feed blocks deliver statements and evidence, and invalid ones are refused'
     { onChange: noop, onFeedStatement: (_, id) => delivered.push(toHex(id)) }
   )
   await replication.ready()
-  t.alike(store.feeds, authority.believed.trust!.body.feeds)
+  t.alike(store.feeds, authority.trustState.trust!.body.feeds)
 
-  const receive = async (bytes: Bytes) => await store.onBlockOf!(idOf(1), 0, bytes)
+  const receive = async (bytes: Bytes) => await store.blockListener!(idOf(1), 0, bytes)
   const statement = signRelease(network.id, makeRelease(network.id, {}))
   const release = idOfStatement(statement)
   const evidence = brake({ network: network.id, release, by: 1, atMs: testNowMs })
@@ -44,5 +44,5 @@ test('feed blocks deliver statements and evidence, and invalid ones are refused'
   t.alike(delivered, [toHex(release)])
 
   await replication.close()
-  t.is(store.onBlockOf, null)
+  t.is(store.blockListener, null)
 })

@@ -3,10 +3,10 @@ import test from 'brittle'
 import { DAY, HOUR } from '../../lib/base/units.ts'
 import type { DecideInput } from '../../lib/rollout/decide/input.ts'
 import type { RolloutMemory } from '../../lib/rollout/decide/memory.ts'
-import { absentFor, quietIn, reportsFromMs } from '../../lib/rollout/say/absence.ts'
-import { World } from './world.ts'
+import { absentFor, absenceStateAt, reportsFromMs } from '../../lib/rollout/say/absence.ts'
+import { TestFleet } from './world.ts'
 
-const world = new World({ nodes: 1 })
+const world = new TestFleet({ nodes: 1 })
 const base = world.inputOf(world.nodes[0]!)
 const start = Math.ceil(base.nowMs / HOUR) * HOUR
 
@@ -20,7 +20,7 @@ function censuses(times: readonly number[], clockSkewMs: number | null = null) {
     const input: DecideInput = { ...base, nowMs, memory, self, network }
     const interval = nowMs / HOUR
     const census = { anchor: '', interval, dueMs: 0, said: true, told: [] }
-    memory = { ...memory, census: { ...census, ...quietIn(input, interval) } }
+    memory = { ...memory, census: { ...census, ...absenceStateAt(input, interval) } }
     const fromMs = reportsFromMs({ ...input, memory })
     return { hours: self.absentFor, silent: fromMs !== null && fromMs > nowMs }
   })

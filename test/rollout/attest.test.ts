@@ -6,7 +6,7 @@ import type { Decision } from '../../lib/rollout/decide/decision.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { attest } from '../tools/acts.ts'
 import { idOf, makeArtifact } from '../tools/people.ts'
-import { World, type WorldNode, type WorldOptions } from './world.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from './world.ts'
 
 const build = { build: { members: [11, 12, 13], threshold: 2 } }
 const artifacts = [makeArtifact(1, 'linux-x64'), makeArtifact(2, 'linux-arm64')]
@@ -16,15 +16,15 @@ function policy(overrides: object = {}) {
 }
 
 interface Fleet {
-  readonly world: World
-  readonly node: WorldNode
+  readonly world: TestFleet
+  readonly node: TestFleetNode
   readonly first: Bytes
   readonly next: Bytes
 }
 
 /** Three nodes on the first of two releases; the second is not attested yet. */
-function fleet(options: Partial<WorldOptions> = { roles: build }, overrides: object = {}): Fleet {
-  const world = new World({ nodes: 3, ...options })
+function fleet(options: Partial<TestFleetOptions> = { roles: build }, overrides: object = {}): Fleet {
+  const world = new TestFleet({ nodes: 3, ...options })
   const first = world.release(1, policy(), { artifacts })
   world.installed(first)
   world.run(5 * SECOND)
@@ -34,7 +34,7 @@ function fleet(options: Partial<WorldOptions> = { roles: build }, overrides: obj
 
 /** Publishes builder `by`'s attestation for an artifact. Index 0 is the nodes' platform. */
 function publishAttestation(
-  world: World,
+  world: TestFleet,
   release: Bytes,
   by: number,
   { index = 0, tree }: { readonly index?: number; readonly tree?: Bytes } = {}
@@ -47,12 +47,12 @@ function publishAttestation(
     atMs: world.nowMs,
     treeDigest: tree ?? artifacts[index]!.treeDigest
   })
-  world.hear(evidence)
+  world.deliver(evidence)
   return evidenceIdOf(world, release, index)
 }
 
 /** Id of the dispute about an artifact, if there is one. */
-function evidenceIdOf(world: World, release: Bytes, index: number): Bytes {
+function evidenceIdOf(world: TestFleet, release: Bytes, index: number): Bytes {
   const { conflicts } = world.pool.attestations(toHex(release), index, world.nowMs)
   return conflicts[0]?.id ?? idOf(0)
 }
@@ -122,7 +122,7 @@ test('the required count is the maximum of the trust, policy and operator settin
 })
 
 /** The release that a node with nothing installed would fetch. */
-function firstInstallChoice(world: World, node: WorldNode): string | null {
+function firstInstallChoice(world: TestFleet, node: TestFleetNode): string | null {
   const decision = world.decide({ ...world.inputOf(node), memory: world.nodes[0]!.memory })
   return decision.act.tag === 'fetch' ? toHex(decision.act.release) : null
 }

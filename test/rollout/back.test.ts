@@ -3,19 +3,19 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { patient } from '../sim/fleets.ts'
-import { minutes } from './minutes.ts'
-import { World, type WorldNode } from './world.ts'
+import { longTimeout } from '../sim/fleets.ts'
+import { fiveMinutePlan } from './minutes.ts'
+import { TestFleet, type TestFleetNode } from './world.ts'
 
-function fleet(nodes: number): World {
-  const world = new World({ nodes, latencyMs: 10_000 })
-  world.installed(world.release(1, minutes(nodes)))
+function fleet(nodes: number): TestFleet {
+  const world = new TestFleet({ nodes, latencyMs: 10_000 })
+  world.installed(world.release(1, fiveMinutePlan(nodes)))
   world.run(MINUTE)
   return world
 }
 
 /** Simulates `forMs` of downtime for all nodes except those matching `stays`. */
-function goOffline(world: World, forMs: number, stays: (node: WorldNode) => boolean = () => false) {
+function goOffline(world: TestFleet, forMs: number, stays: (node: TestFleetNode) => boolean = () => false) {
   world.nowMs += forMs
   for (const node of world.nodes) {
     const { census } = node.memory
@@ -26,27 +26,27 @@ function goOffline(world: World, forMs: number, stays: (node: WorldNode) => bool
   world.wake()
 }
 
-const isUp = ({ index }: WorldNode) => index % 2 === 0
+const isUp = ({ index }: TestFleetNode) => index % 2 === 0
 
 /** When each node enrolled first, in ms after `sinceMs`. */
-function enrolled({ said }: World, sinceMs: number): ReadonlyMap<number, number> {
+function enrolled({ published }: TestFleet, sinceMs: number): ReadonlyMap<number, number> {
   const out = new Map<number, number>()
-  for (const { atMs, node, draft } of said) {
+  for (const { atMs, node, draft } of published) {
     if (draft.body.tag === 'enrol' && !out.has(node)) out.set(node, atMs - sinceMs)
   }
   return out
 }
 
 const isCompleted =
-  ({ nodes }: World, release: Bytes) =>
+  ({ nodes }: TestFleet, release: Bytes) =>
   () =>
     nodes.every(({ memory }) => memory.runs[toHex(release)]?.phase === 'completed')
 
-test('S45 after nine days offline a node reports only after two censuses', patient, (t) => {
+test('S45 after nine days offline a node reports only after two censuses', longTimeout, (t) => {
   const world = fleet(80)
   goOffline(world, 9 * DAY, isUp)
   const sinceMs = world.nowMs
-  const release = world.release(2, minutes(80))
+  const release = world.release(2, fiveMinutePlan(80))
   const quietMs = 2 * HOUR - (sinceMs % HOUR)
   world.run(quietMs - 1)
   const first = [...enrolled(world, sinceMs).keys()]
@@ -63,26 +63,26 @@ test('S45 after nine days offline a node reports only after two censuses', patie
   t.ok(later.every(([, afterMs]) => afterMs >= quietMs))
 })
 
-test('S45 nights, weekends and a first start do not count as absence', patient, (t) => {
+test('S45 nights, weekends and a first start do not count as absence', longTimeout, (t) => {
   for (const hours of [0, 14, 6 * 24]) {
     const world = fleet(60)
     goOffline(world, hours * HOUR)
     const sinceMs = world.nowMs
-    const release = world.release(2, minutes(60))
+    const release = world.release(2, fiveMinutePlan(60))
     world.run(HOUR, isCompleted(world, release))
     t.ok(isCompleted(world, release)(), `${hours} hours: over after ${world.nowMs - sinceMs} ms`)
   }
 })
 
-test('S45 a fleet that was offline for a month still completes a rollout', patient, (t) => {
+test('S45 a fleet that was offline for a month still completes a rollout', longTimeout, (t) => {
   const world = fleet(60)
   goOffline(world, 30 * DAY)
-  const release = world.release(2, minutes(60))
+  const release = world.release(2, fiveMinutePlan(60))
   const sinceMs = world.nowMs
   world.run(12 * HOUR, isCompleted(world, release))
   t.ok(isCompleted(world, release)())
   t.ok(Math.min(...enrolled(world, sinceMs).values()) > HOUR)
-  const next = world.release(3, minutes(60))
+  const next = world.release(3, fiveMinutePlan(60))
   world.run(12 * HOUR, () => world.running(next) > 0)
   goOffline(world, 30 * DAY)
   world.run(12 * HOUR, isCompleted(world, next))
@@ -91,7 +91,7 @@ test('S45 a fleet that was offline for a month still completes a rollout', patie
 
 test('S45 in a small fleet a returning node reports immediately', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-  const world = new World({ nodes: 1 })
+  const world = new TestFleet({ nodes: 1 })
   world.installed(world.release(1, policy))
   world.run(MINUTE)
   goOffline(world, 300 * DAY)

@@ -5,7 +5,7 @@ import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldNode } from './world.ts'
+import { TestFleet, type TestFleetNode } from './world.ts'
 
 /** Three stages with bakes of half an hour. */
 function plan(nodes: number): Policy {
@@ -22,13 +22,13 @@ function plan(nodes: number): Policy {
   ).policy
 }
 
-const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
-const stageOf = (node: WorldNode | undefined) => node?.decision?.view.stage ?? 0
-const eValue = (node: WorldNode | undefined) => node?.decision?.view.e ?? 0
+const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
+const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage ?? 0
+const eValue = (node: TestFleetNode | undefined) => node?.decision?.view.e ?? 0
 
 /** Runs 60 nodes until the first stage has upgraded. */
-function startFirstStage(): { world: World; release: Bytes; watcher: WorldNode } {
-  const world = new World({ nodes: 60, latencyMs: 30_000 })
+function startFirstStage(): { world: TestFleet; release: Bytes; watcher: TestFleetNode } {
+  const world = new TestFleet({ nodes: 60, latencyMs: 30_000 })
   world.installed(world.release(1, plan(60)))
   world.run(MINUTE)
   const release = world.release(2, plan(60))
@@ -41,7 +41,7 @@ function startFirstStage(): { world: World; release: Bytes; watcher: WorldNode }
 }
 
 /** Makes `count` upgraded nodes fail. */
-function fail(world: World, release: Bytes, count: number): void {
+function fail(world: TestFleet, release: Bytes, count: number): void {
   const hex = toHex(release)
   const treated = world.nodes.filter(({ running }) => toHex(running!) === hex)
   for (const node of treated.slice(0, count)) {

@@ -4,15 +4,15 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { takeCensus } from '../../lib/rollout/say/census.ts'
-import { Alarm } from '../../lib/rollout/stages/scene.ts'
+import { NextWakeup } from '../../lib/rollout/stages/scene.ts'
 import type { DecideInput } from '../../lib/rollout/decide/input.ts'
-import { World } from './world.ts'
+import { TestFleet } from './world.ts'
 
 const runCensus = (input: DecideInput) =>
-  takeCensus(input, null, { alarm: new Alarm(input.nowMs), newest: null })
+  takeCensus(input, null, { alarm: new NextWakeup(input.nowMs), newest: null })
 
 test('when the fleet size is unknown, nodes with the lowest tickets report first', (t) => {
-  const world = new World({ nodes: 2_000 })
+  const world = new TestFleet({ nodes: 2_000 })
   const delays = world.nodes.map((node) => {
     const { memory } = runCensus(world.inputOf(node))
     return memory!.dueMs - world.nowMs
@@ -26,7 +26,7 @@ test('when the fleet size is unknown, nodes with the lowest tickets report first
 
 const censusCounts = (nodes: number): readonly number[] => {
   const policy = compilePlan('standard', { nodes })
-  const world = new World({ nodes: 30 })
+  const world = new TestFleet({ nodes: 30 })
   world.installed(world.release(1, policy))
   world.run(2 * MINUTE)
   for (const node of world.nodes) node.off = true
@@ -36,10 +36,10 @@ const censusCounts = (nodes: number): readonly number[] => {
     world.step(node)
   }
   return [0, 1, 2].map(() => {
-    const before = world.said.length
+    const before = world.published.length
     world.wake()
     world.run(HOUR - (world.nowMs % HOUR))
-    return world.said.slice(before).filter(({ draft }) => draft.body.tag === 'census').length
+    return world.published.slice(before).filter(({ draft }) => draft.body.tag === 'census').length
   })
 }
 
@@ -54,7 +54,7 @@ test('S45 returning nodes skip two censuses, except in a small fleet', (t) => {
 test('a census reports whether the node can migrate its state to the release', (t) => {
   const plan = compilePlan('small', { nodes: 3 })
   const requires = { ...plan.who.requires, schemas: [3, 5] }
-  const world = new World({ nodes: 3 })
+  const world = new TestFleet({ nodes: 3 })
   world.installed(world.release(1, plan))
   world.run(MINUTE)
   const id = world.release(2, { ...plan, who: { ...plan.who, requires } })

@@ -3,18 +3,18 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldNode } from './world.ts'
+import { TestFleet, type TestFleetNode } from './world.ts'
 
 const small = readPolicyFile({ plan: 'small' }, { nodes: 4 }).policy
 
-function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): { world: World; next: Bytes } {
-  const world = new World({ nodes: 4, behaves })
+function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): { world: TestFleet; next: Bytes } {
+  const world = new TestFleet({ nodes: 4, behaves })
   world.installed(world.release(1, small))
   world.run(5 * SECOND)
   return { world, next: world.release(2, small) }
 }
 
-const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
+const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
 
 test('S104 small plan: a brake stops upgrades, and the step bakes again afterwards', (t) => {
   const { world, next } = fourNodeFleet()

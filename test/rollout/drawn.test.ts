@@ -3,30 +3,30 @@ import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { MINUTE } from '../../lib/base/units.ts'
 import { armOf } from '../../lib/crowd/bands.ts'
-import { placeOf } from '../../lib/crowd/draws.ts'
+import { drawPosition } from '../../lib/crowd/draws.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import { drawnInto } from '../../lib/rollout/stages/drawn.ts'
-import { patient } from '../sim/fleets.ts'
-import { World } from './world.ts'
+import { countAssignedNodes } from '../../lib/rollout/stages/drawn.ts'
+import { longTimeout } from '../sim/fleets.ts'
+import { TestFleet } from './world.ts'
 
-test('the stage size is known unless the census misses too many nodes', patient, (t) => {
+test('the stage size is known unless the census misses too many nodes', longTimeout, (t) => {
   const policy = compilePlan('short', { nodes: 100 })
-  const world = new World({ nodes: 100 })
+  const world = new TestFleet({ nodes: 100 })
   world.installed(world.release(1, policy))
   world.run(5 * MINUTE)
   const rollout = world.pool.rollout(toHex(world.release(2, policy)))!
   const { bands, lottery } = rollout
   const at = { pool: world.pool, nowMs: world.nowMs }
-  const counts = bands.list.map(({ stage }) => drawnInto(at, rollout, stage))
+  const counts = bands.list.map(({ stage }) => countAssignedNodes(at, rollout, stage))
   const expected = bands.list.map(
     ({ stage }) =>
       world.nodes.filter(
         ({ key }) =>
-          armOf(bands, stage, { u: placeOf(lottery.seed, key), who: 0, lag: 0 }) === 'treated'
+          armOf(bands, stage, { u: drawPosition(lottery.seed, key), who: 0, lag: 0 }) === 'treated'
       ).length
   )
   t.is(world.pool.members(world.nowMs).length, 100, 'the census is complete')
   t.alike(counts, expected)
   const larger = { ...rollout, bands: { ...bands, nodes: 112 } }
-  t.is(drawnInto(at, larger, 1), null, 'a tenth of the fleet is missing')
+  t.is(countAssignedNodes(at, larger, 1), null, 'a tenth of the fleet is missing')
 })

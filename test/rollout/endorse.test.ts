@@ -4,16 +4,16 @@ import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { toName } from '../../lib/trust/names.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
 import { person } from '../tools/people.ts'
-import { World } from './world.ts'
+import { TestFleet } from './world.ts'
 
 const auditor = 40
 
 function policy(by: number | null) {
-  const endorse = by === null ? null : { key: toName(person(by).key), name: 'Acme audit' }
+  const endorse = by === null ? null : { key: toZ32(person(by).key), name: 'Acme audit' }
   return readPolicyFile({ plan: 'small', endorse }, { nodes: 3 }).policy
 }
 
@@ -26,7 +26,7 @@ interface EndorseOptions {
 }
 
 function setup() {
-  const world = new World({ nodes: 3 })
+  const world = new TestFleet({ nodes: 3 })
   const first = world.release(1, policy(null))
   world.installed(first)
   world.run(5 * SECOND)
@@ -44,7 +44,7 @@ function setup() {
 }
 
 /** A pool that verifies signatures. */
-function verifyingPool(believed: Believed): Pool {
+function verifyingPool(believed: TrustState): Pool {
   return new Pool(believed)
 }
 
@@ -54,14 +54,14 @@ test('no node upgrades until the named key endorses the release', (t) => {
   t.is(world.running(release), 0)
   t.alike([condition()?.ok, condition()?.code], [false, 'NOT_ENDORSED'])
   t.is(condition()?.text, 'Acme audit has not endorsed it')
-  t.is(world.hear(endorse(release)), 'accepted')
+  t.is(world.deliver(endorse(release)), 'accepted')
   world.run(3 * HOUR)
   t.is(world.running(release), 3)
 })
 
 test('an endorsement with the wrong key, release, network or signature does not count', (t) => {
   const { world, first, release, endorse } = setup()
-  const pool = verifyingPool(world.believed)
+  const pool = verifyingPool(world.trustState)
   const offer = (wire: Uint8Array) => pool.offer(wire, world.nowMs).answer
   t.is(offer(endorse(release, { by: 1 }).wire), 'ignored', 'wrong key')
   t.is(offer(endorse(first).wire), 'ignored', 'that release needs no endorsement')
@@ -76,25 +76,25 @@ test('an endorsement with the wrong key, release, network or signature does not 
 
 test('an expired or withdrawn endorsement stops further upgrades', (t) => {
   const { world, release, endorse, line: condition } = setup()
-  world.hear(endorse(release, { ttlMs: 10 * MINUTE }))
+  world.deliver(endorse(release, { ttlMs: 10 * MINUTE }))
   world.run(HOUR, () => world.running(release) === 1)
   t.is(world.running(release), 1)
   world.run(4 * HOUR)
   t.is(world.running(release), 1, 'upgraded nodes keep the release')
   t.is(condition()?.text, 'Acme audit endorsed it, but the endorsement has expired')
-  world.hear(endorse(release, { seq: 2 }))
+  world.deliver(endorse(release, { seq: 2 }))
   world.run(MINUTE)
-  world.hear(endorse(release, { seq: 3, given: false }))
+  world.deliver(endorse(release, { seq: 3, given: false }))
   world.run(SECOND)
   t.is(condition()?.text, 'Acme audit has withdrawn its endorsement')
 })
 
 test('an endorsement survives a restart and is voided by a conflicting one', (t) => {
   const { world, release, endorse } = setup()
-  const pool = verifyingPool(world.believed)
+  const pool = verifyingPool(world.trustState)
   const hex = toHex(release)
   pool.offer(endorse(release).wire, world.nowMs)
-  const restored = verifyingPool(world.believed)
+  const restored = verifyingPool(world.trustState)
   restored.restore(pool.kept(), world.nowMs)
   t.is(restored.endorsement(hex, world.nowMs).state, 'given')
   restored.offer(endorse(release, { given: false }).wire, world.nowMs)

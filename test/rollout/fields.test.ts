@@ -6,9 +6,9 @@ import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { wireVersions } from '../../lib/records/frames/standing.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { checkPolicy } from '../../lib/rollout/plan/policy.ts'
-import { readSelector } from '../../lib/rollout/plan/selector.ts'
+import { parseSelector } from '../../lib/rollout/plan/selector.ts'
 import { testNowMs } from '../tools/people.ts'
-import { World, type WorldNode } from './world.ts'
+import { TestFleet, type TestFleetNode } from './world.ts'
 
 const fastPlan = {
   plan: 'custom',
@@ -21,8 +21,8 @@ const fastPlan = {
 const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
 
 /** A fleet on its first release, with the second one signed under this plan. */
-function fleet(nodes: number, overrides: object, prepare: (world: World) => void = () => undefined) {
-  const world = new World({ nodes, latencyMs: 10_000 })
+function fleet(nodes: number, overrides: object, prepare: (world: TestFleet) => void = () => undefined) {
+  const world = new TestFleet({ nodes, latencyMs: 10_000 })
   const first = world.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
   world.installed(first)
   prepare(world)
@@ -31,11 +31,11 @@ function fleet(nodes: number, overrides: object, prepare: (world: World) => void
   return { world, release: world.release(2, readPolicyFile(file, { nodes }).policy) }
 }
 
-const runs = ({ running }: WorldNode, release: Bytes) => running !== null && equal(running, release)
-const conditionText = (node: WorldNode | undefined, id: string) =>
+const runs = ({ running }: TestFleetNode, release: Bytes) => running !== null && equal(running, release)
+const conditionText = (node: TestFleetNode | undefined, id: string) =>
   node?.decision?.conditions.find((condition) => condition.id === id)?.text
 
-const isChosen = ({ index }: WorldNode) => index % 2 === 0
+const isChosen = ({ index }: TestFleetNode) => index % 2 === 0
 
 test('selectors evaluate label expressions and reject bad syntax', (t) => {
   const node = { site: 'a', rack: '2', platform: 'linux-x64' }
@@ -53,12 +53,12 @@ test('selectors evaluate label expressions and reject bad syntax', (t) => {
     ['not site = b and not (rack = 1)', true],
     ['toString = x or constructor = y', false]
   ]
-  for (const [text, expected] of cases) t.is(readSelector(text)?.(node), expected, text)
+  for (const [text, expected] of cases) t.is(parseSelector(text)?.(node), expected, text)
   const invalid = ['', 'site', 'site =', '= a', 'site == a', 'site = a b = c', '(site = a', 'and = a']
   for (const text of [...invalid, 'site in ()', 'site in (a', 'site = "a"', 'not', 'a = b;']) {
-    t.is(readSelector(text), null, text)
+    t.is(parseSelector(text), null, text)
   }
-  t.ok(readSelector(`${'('.repeat(250)}a=b${')'.repeat(250)}`)?.({ a: 'b' }), 'deep nesting')
+  t.ok(parseSelector(`${'('.repeat(250)}a=b${')'.repeat(250)}`)?.({ a: 'b' }), 'deep nesting')
 })
 
 test('nodes outside the selector neither upgrade nor act as controls', (t) => {
@@ -116,7 +116,7 @@ test('canaries ignore the release window', (t) => {
 test('a release waits for its start time and stops blocking the queue at its end time', (t) => {
   const [startMs, endMs] = [testNowMs + 2 * HOUR, testNowMs + 2 * HOUR + 20 * MINUTE]
   const times: Readonly<Record<string, number>> = { noon: startMs, later: endMs }
-  const world = new World({ nodes: 16, latencyMs: 10_000 })
+  const world = new TestFleet({ nodes: 16, latencyMs: 10_000 })
   const planned = (overrides: object) =>
     readPolicyFile({ ...fastPlan, stages, ...overrides }, { nodes: 16 }, undefined, (text) => {
       return times[text] ?? null
@@ -135,7 +135,7 @@ test('a release waits for its start time and stops blocking the queue at its end
 })
 
 test('a notify-only release does not block later ones', (t) => {
-  const world = new World({ nodes: 5, latencyMs: 10_000 })
+  const world = new TestFleet({ nodes: 5, latencyMs: 10_000 })
   const planned = readPolicyFile({ ...fastPlan, plan: 'small' }, { nodes: 5 }).policy
   world.installed(world.release(1, planned))
   const notifyOnly = world.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })

@@ -4,7 +4,7 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldNode } from './world.ts'
+import { TestFleet, type TestFleetNode } from './world.ts'
 
 const file = {
   plan: 'custom',
@@ -15,12 +15,12 @@ const file = {
   gate: { settle: '5s', checkpoints: ['5m', '15m', '1h', '4h', '1d'] }
 }
 
-const armOf = ({ memory }: WorldNode, release: Bytes) =>
+const armOf = ({ memory }: TestFleetNode, release: Bytes) =>
   memory.runs[toHex(release)]?.mine[0]?.arm ?? null
 
 /** Twenty minutes into the first stage, with one node of either arm. */
 function setupArms() {
-  const world = new World({ nodes: 40, latencyMs: 1_000 })
+  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   world.installed(world.release(1, policy))
   const release = world.release(2, policy)
@@ -29,8 +29,8 @@ function setupArms() {
   return { world, pair: [of('treated'), of('control')] }
 }
 
-const lastOutcome = (world: World, { index }: WorldNode) => {
-  const sent = world.said.findLast(
+const lastOutcome = (world: TestFleet, { index }: TestFleetNode) => {
+  const sent = world.published.findLast(
     ({ node, draft }) => node === index && draft.body.tag === 'outcome'
   )
   const body = sent?.draft.body
@@ -64,7 +64,7 @@ test('a crash loop after the trial is reported immediately in both arms', (t) =>
 
 test('bad health is reported only if it persists until the next checkpoint', (t) => {
   const { world, pair } = setupArms()
-  const [unhealthy, recovered] = pair as [WorldNode, WorldNode]
+  const [unhealthy, recovered] = pair as [TestFleetNode, TestFleetNode]
   for (const node of pair) node.health = { loopedMs: null, isBad: true }
   world.run(10 * MINUTE)
   t.is(lastOutcome(world, unhealthy)?.result, 'ok', 'before the checkpoint')
@@ -75,7 +75,7 @@ test('bad health is reported only if it persists until the next checkpoint', (t)
 })
 
 test('a crash loop from before the stage is not reported', (t) => {
-  const world = new World({ nodes: 40, latencyMs: 1_000 })
+  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   world.installed(world.release(1, policy))
   for (const node of world.nodes) node.health = { loopedMs: world.nowMs, isBad: false }
@@ -86,14 +86,14 @@ test('a crash loop from before the stage is not reported', (t) => {
 })
 
 test('an already unhealthy node upgrades but joins neither arm', (t) => {
-  const world = new World({ nodes: 40, latencyMs: 1_000 })
+  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   world.installed(world.release(1, policy))
   const unhealthy = world.nodes.filter(({ index }) => index % 8 === 0)
   for (const node of unhealthy) node.health = { loopedMs: null, isBad: true }
   const release = world.release(2, policy)
   world.run(2 * HOUR)
-  const sent = world.said.filter(
+  const sent = world.published.filter(
     ({ draft: { body } }) => body.tag === 'enrol' || body.tag === 'outcome'
   )
   t.ok(sent.length > 30)

@@ -2,7 +2,7 @@ import type { Policy } from '../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 
 /** A three-stage plan with five-minute bakes and up to a week to fill each stage. */
-export function minutes(nodes: number): Policy {
+export function fiveMinutePlan(nodes: number): Policy {
   const file = {
     plan: 'custom',
     stages: [10, 50, 100].map((share) => ({ share, bake: '5m' })),

@@ -4,7 +4,7 @@ import type { Bytes } from '../../lib/base/bytes.ts'
 import { MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World } from './world.ts'
+import { TestFleet } from './world.ts'
 
 /** The small plan with minutes shortened to seconds. */
 function quickPlan(nodes: number): Policy {
@@ -13,7 +13,7 @@ function quickPlan(nodes: number): Policy {
 }
 
 /** The nodes that would upgrade now if the release were staged. */
-function wouldUpgrade(world: World, release: Bytes): readonly number[] {
+function wouldUpgrade(world: TestFleet, release: Bytes): readonly number[] {
   return world.nodes.flatMap((node) => {
     const input = world.inputOf(node)
     const { act } = world.decide({ ...input, node: { ...input.node, staged: release } })
@@ -22,7 +22,7 @@ function wouldUpgrade(world: World, release: Bytes): readonly number[] {
 }
 
 test('S112 two nodes never have their turn at once, even with slow downloads', (t) => {
-  const world = new World({ nodes: 4 })
+  const world = new TestFleet({ nodes: 4 })
   world.installed(world.release(1, quickPlan(4)))
   world.run(5 * SECOND)
   const release = world.release(2, quickPlan(4))
@@ -41,7 +41,7 @@ test('S112 two nodes never have their turn at once, even with slow downloads', (
 
 test('S112 nodes whose last census showed no release keep their place in the order', (t) => {
   const alone = [0, 1, 2, 3, 4].filter((index) => {
-    const world = new World({ nodes: 5 })
+    const world = new TestFleet({ nodes: 5 })
     world.run(2 * MINUTE)
     t.is(world.pool.members(world.nowMs).length, 5)
     for (const node of world.nodes) node.mute = true

@@ -3,9 +3,9 @@ import test from 'brittle'
 import { equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Policy, Window } from '../../lib/records/authority/policy.ts'
-import { wishAgainst, type Wishes } from '../../lib/rollout/decide/operator.ts'
+import { findOperatorBlock, type OperatorPolicy } from '../../lib/rollout/decide/operator.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldNode } from './world.ts'
+import { TestFleet, type TestFleetNode } from './world.ts'
 
 function plan(nodes: number, overrides: object = {}): Policy {
   const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
@@ -16,29 +16,29 @@ function plan(nodes: number, overrides: object = {}): Policy {
   return readPolicyFile({ ...bakes, shadow, gate, deadlines: times, ...overrides }, { nodes }).policy
 }
 
-function fleet(nodes = 100): { readonly world: World; readonly first: Bytes } {
-  const world = new World({ nodes, latencyMs: 10_000 })
+function fleet(nodes = 100): { readonly world: TestFleet; readonly first: Bytes } {
+  const world = new TestFleet({ nodes, latencyMs: 10_000 })
   const first = world.release(1, plan(nodes))
   world.installed(first)
   world.run(MINUTE)
   return { world, first }
 }
 
-const runs = (node: WorldNode, release: Bytes): boolean =>
+const runs = (node: TestFleetNode, release: Bytes): boolean =>
   node.running !== null && equal(node.running, release)
-const conditionOf = (node: WorldNode, id: string) =>
+const conditionOf = (node: TestFleetNode, id: string) =>
   node.decision?.conditions.find((entry) => entry.id === id)
-const enrolments = (node: WorldNode, release: Bytes) => node.memory.runs[toHex(release)]?.mine ?? []
+const enrolments = (node: TestFleetNode, release: Bytes) => node.memory.runs[toHex(release)]?.mine ?? []
 
 /** Finds a node whose stage has not opened yet. */
-function findWaitingNode(world: World, release: Bytes): WorldNode {
+function findWaitingNode(world: TestFleet, release: Bytes): TestFleetNode {
   world.run(2 * HOUR, () => world.running(release) > 5)
   const found = world.nodes.find((node) => conditionOf(node, 'place')?.ok === false)
   if (found === undefined) throw new Error('no waiting node')
   return found
 }
 
-function operatorPolicy(fields: Partial<Wishes>): Wishes {
+function operatorPolicy(fields: Partial<OperatorPolicy>): OperatorPolicy {
   const none = { windows: [], zone: () => 0, urgentWaits: false, skipWindow: [] }
   return { ...none, consent: 'none', jitterMs: 0, holdText: '', unfit: [], ...fields }
 }
@@ -57,7 +57,7 @@ test('--now upgrades out of turn and excludes the node from the evidence', (t) =
     [[false, true]]
   )
   world.run(6 * HOUR)
-  const sent = world.said.filter((entry) => entry.node === node.index && entry.atMs > world.nowMs - DAY)
+  const sent = world.published.filter((entry) => entry.node === node.index && entry.atMs > world.nowMs - DAY)
   t.absent(
     sent.some(({ draft }) => draft.body.tag === 'outcome'),
     'no outcome is reported'
@@ -191,16 +191,16 @@ test('windows and holds are checked again before the handover', (t) => {
   }
   const release = world.release(2, plan(1))
   const input = world.inputOf(node)
-  t.is(wishAgainst(input, release), null)
-  const later = wishAgainst({ ...input, nowMs: input.nowMs + 4 * HOUR }, release)
+  t.is(findOperatorBlock(input, release), null)
+  const later = findOperatorBlock({ ...input, nowMs: input.nowMs + 4 * HOUR }, release)
   t.is(later?.id, 'window')
-  t.is(wishAgainst({ ...input, self: { ...input.self, hold: true } }, release)?.id, 'hold')
-  t.is(wishAgainst({ ...input, self: { ...input.self, skipped: [release] } }, release)?.id, 'hold')
-  t.is(wishAgainst(input, Uint8Array.of(1)), null, 'an unknown release is not evaluated')
+  t.is(findOperatorBlock({ ...input, self: { ...input.self, hold: true } }, release)?.id, 'hold')
+  t.is(findOperatorBlock({ ...input, self: { ...input.self, skipped: [release] } }, release)?.id, 'hold')
+  t.is(findOperatorBlock(input, Uint8Array.of(1)), null, 'an unknown release is not evaluated')
 })
 
 test('S50 a returning node installs the barrier release before later ones', (t) => {
-  const world = new World({ nodes: 3, latencyMs: 10_000 })
+  const world = new TestFleet({ nodes: 3, latencyMs: 10_000 })
   const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
   const first = world.release(1, small)
   world.installed(first)

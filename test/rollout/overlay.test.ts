@@ -7,7 +7,7 @@ import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { Decision } from '../../lib/rollout/decide/decision.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { idOf } from '../tools/people.ts'
-import { World, type WorldNode, type WorldOptions } from './world.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from './world.ts'
 
 /** Three stages with bakes of minutes. */
 function quickPlan(nodes: number, overrides: object = {}): Policy {
@@ -29,8 +29,8 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 
 const beacons = { beacon: { members: [21, 22, 23], threshold: 1 } }
 
-function fleet(options: Partial<WorldOptions> = {}): { world: World; first: Bytes } {
-  const world = new World({ nodes: 100, latencyMs: 10_000, ...options })
+function fleet(options: Partial<TestFleetOptions> = {}): { world: TestFleet; first: Bytes } {
+  const world = new TestFleet({ nodes: 100, latencyMs: 10_000, ...options })
   const first = world.release(1, quickPlan(world.nodes.length))
   world.installed(first)
   if (options.roles?.beacon !== undefined) world.beacon(21, 1)
@@ -38,31 +38,31 @@ function fleet(options: Partial<WorldOptions> = {}): { world: World; first: Byte
   return { world, first }
 }
 
-const runOf = (node: WorldNode | undefined, release: Bytes) => node?.memory.runs[toHex(release)]
-const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
-const stageOf = (node: WorldNode | undefined) => node?.decision?.view.stage ?? 0
+const runOf = (node: TestFleetNode | undefined, release: Bytes) => node?.memory.runs[toHex(release)]
+const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
+const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage ?? 0
 
 function conditionOf(
-  node: WorldNode | undefined,
+  node: TestFleetNode | undefined,
   id: string
 ): Decision['conditions'][number] | undefined {
   return node?.decision?.conditions.find((condition) => condition.id === id)
 }
 
 /** A node that has not switched yet. */
-function waitingNode(world: World, release: Bytes): WorldNode {
+function waitingNode(world: TestFleet, release: Bytes): TestFleetNode {
   const hex = toHex(release)
   return world.nodes.find(({ running }) => running === null || toHex(running) !== hex)!
 }
 
 /** Runs until the first stage is baking on every node. */
-function runUntilBaking(world: World, release: Bytes): void {
+function runUntilBaking(world: TestFleet, release: Bytes): void {
   world.run(2 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'baking'))
   if (stageOf(world.nodes[0]) !== 1) throw new Error(`${phaseOf(world.nodes[0])}`)
   if (world.running(release) === 0) throw new Error('no node upgraded')
 }
 
-const isCompleted = (world: World) => () =>
+const isCompleted = (world: TestFleet) => () =>
   world.nodes.every((node) => phaseOf(node) === 'completed')
 
 test('S104 a brake suspends a stage without stalling, and the bake then restarts', (t) => {

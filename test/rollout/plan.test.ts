@@ -2,8 +2,8 @@
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { checkPolicy, leastMs, smallWidth, widthSteps } from '../../lib/rollout/plan/policy.ts'
-import { compilePlan, s18, reach } from '../../lib/rollout/plan/presets.ts'
+import { checkPolicy, minPlanDurationMs, smallWidth, smallPlanSteps } from '../../lib/rollout/plan/policy.ts'
+import { compilePlan, standardShares, reach } from '../../lib/rollout/plan/presets.ts'
 
 /** Returns the code and path of the error `fn` throws, or 'accepted'. */
 function validate(fn: () => unknown): string {
@@ -36,7 +36,7 @@ const stages = (...shares: unknown[]) => ({
 
 test('the standard plan of 18 stages is the published list', (t) => {
   t.alike(
-    s18(),
+    standardShares(),
     [
       50000, 100000, 150000, 200000, 250000, 300000, 350000, 400000, 450000, 500000, 650000, 755000,
       828500, 879950, 915965, 941175, 958822, 1000000
@@ -71,7 +71,7 @@ test('widths of plan small: one until three are good, two until five, then quart
   t.is(widths(10), '1 1 1 2 3 2')
   t.is(widths(20), '1 1 1 2 5 5 5')
   t.is(widths(50), '1 1 1 2 13 13 13 6')
-  t.is(widthSteps(20), 7)
+  t.is(smallPlanSteps(20), 7)
 })
 
 test('a plan file overrides individual preset values', (t) => {
@@ -93,7 +93,7 @@ test('a plan file overrides individual preset values', (t) => {
   t.is(policy.plan.stages[0]?.bakeMs, 3_000, 'a step bakes until checkpoint 1')
   t.is(policy.time.reportMs, 1_000)
   t.alike([policy.halt.onHalt, policy.halt.undoSpreadMs], ['stop', 2_000])
-  t.is(leastMs(policy), 7 * 4_000 + 6_000)
+  t.is(minPlanDurationMs(policy), 7 * 4_000 + 6_000)
 })
 
 test('custom stages get quotas for the fleet size', (t) => {

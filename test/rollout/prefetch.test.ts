@@ -2,22 +2,22 @@
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
-import { patient } from '../sim/fleets.ts'
-import { minutes } from './minutes.ts'
-import { World } from './world.ts'
+import { longTimeout } from '../sim/fleets.ts'
+import { fiveMinutePlan } from './minutes.ts'
+import { TestFleet } from './world.ts'
 
-test('a lagging node does not alternate between fetching two releases', patient, (t) => {
+test('a lagging node does not alternate between fetching two releases', longTimeout, (t) => {
   const nodes = 60
-  const world = new World({ nodes, latencyMs: 10_000 })
-  world.installed(world.release(1, minutes(nodes)))
+  const world = new TestFleet({ nodes, latencyMs: 10_000 })
+  world.installed(world.release(1, fiveMinutePlan(nodes)))
   world.run(MINUTE)
-  const second = world.release(2, minutes(nodes))
+  const second = world.release(2, fiveMinutePlan(nodes))
   const isCompleted = () =>
     world.nodes.every(({ memory }) => memory.runs[toHex(second)]?.phase === 'completed')
   world.run(6 * HOUR, isCompleted)
   const late = world.nodes.filter(({ running }) => toHex(running!) !== toHex(second))
   t.ok(isCompleted() && late.length > 0, `${late.length} nodes are held back until the end`)
-  world.release(3, minutes(nodes))
+  world.release(3, fiveMinutePlan(nodes))
   const fetched = new Map(late.map((node) => [node, ['']]))
   world.run(10 * MINUTE, () => {
     for (const [{ decision }, names] of fetched) {

@@ -4,9 +4,9 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
-import type { Restarted } from '../../lib/rollout/decide/input.ts'
+import type { ControlRestart } from '../../lib/rollout/decide/input.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldNode } from './world.ts'
+import { TestFleet, type TestFleetNode } from './world.ts'
 
 const file = {
   plan: 'custom',
@@ -18,8 +18,8 @@ const file = {
 }
 
 /** Runs 40 nodes until the first stage of the second release opens. */
-function startRollout(prepare: (world: World) => void = () => undefined) {
-  const world = new World({ nodes: 40, latencyMs: 1_000 })
+function startRollout(prepare: (world: TestFleet) => void = () => undefined) {
+  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   world.installed(world.release(1, policy))
   prepare(world)
@@ -28,11 +28,11 @@ function startRollout(prepare: (world: World) => void = () => undefined) {
   return { world, release }
 }
 
-const enrolments = ({ memory }: WorldNode, release: Bytes) => memory.runs[toHex(release)]?.mine ?? []
-const isControl = (node: WorldNode, release: Bytes) =>
+const enrolments = ({ memory }: TestFleetNode, release: Bytes) => memory.runs[toHex(release)]?.mine ?? []
+const isControl = (node: TestFleetNode, release: Bytes) =>
   enrolments(node, release).some(({ arm }) => arm === 'control')
-const reportsBy = (world: World, { index }: WorldNode) =>
-  world.said.flatMap(({ node, atMs, draft: { body, stage } }) =>
+const reportsBy = (world: TestFleet, { index }: TestFleetNode) =>
+  world.published.flatMap(({ node, atMs, draft: { body, stage } }) =>
     node === index && stage === 1 && (body.tag === 'enrol' || body.tag === 'outcome')
       ? [{ atMs, word: body.tag === 'enrol' ? 'enrol' : body.outcome.result }]
       : []
@@ -60,7 +60,7 @@ test('a control enrols, restarts and times its checkpoints from the restart', (t
 test('a control restarts once per stage and the rollout completes', (t) => {
   const { world, release } = startRollout()
   let restarts = 0
-  const seen = new Map<WorldNode, Restarted | null>()
+  const seen = new Map<TestFleetNode, ControlRestart | null>()
   world.run(6 * HOUR, () => {
     for (const node of world.nodes) {
       if (seen.get(node) !== node.restarted && node.restarted !== null) restarts++
@@ -103,7 +103,7 @@ test('a hold, pin, window or pause prevents the restart', (t) => {
   const { world, release } = startRollout()
   const control = world.nodes.find((node) => isControl(node, release))!
   control.restartMs = Infinity
-  const acts = (self: WorldNode['self']) =>
+  const acts = (self: TestFleetNode['self']) =>
     world.decide({ ...world.inputOf({ ...control, self }), nowMs: world.nowMs + SECOND }).act.tag
   t.is(acts({}), 'restart')
   t.is(acts({ hold: true }), 'wait')

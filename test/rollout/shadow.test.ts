@@ -4,7 +4,7 @@ import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldNode, type WorldOptions } from './world.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from './world.ts'
 
 type ShadowResult = 'ok' | 'fail' | 'unable'
 
@@ -25,19 +25,19 @@ function policyWith(shadow: object): Policy {
 }
 
 interface Fixture {
-  readonly world: World
+  readonly world: TestFleet
   readonly release: Bytes
 }
 
 /** Creates a fleet on the first release and publishes the second. */
-function setup(shadow: object, options: Partial<WorldOptions> = {}): Fixture {
-  const world = new World({ latencyMs: 1_000, nodes, ...options })
+function setup(shadow: object, options: Partial<TestFleetOptions> = {}): Fixture {
+  const world = new TestFleet({ latencyMs: 1_000, nodes, ...options })
   world.installed(world.release(1, policyWith({ policy: 'off' })))
   world.run(MINUTE)
   return { world, release: world.release(2, policyWith(shadow)) }
 }
 
-const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
+const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
 
 function shadowLine({ world }: Fixture): string {
   const lines = world.nodes[0]?.decision?.conditions ?? []
@@ -45,7 +45,7 @@ function shadowLine({ world }: Fixture): string {
 }
 
 /** Yields the given shadow results in order, then repeats the last. */
-function shadowResults(...results: readonly ShadowResult[]): (node: WorldNode) => ShadowResult {
+function shadowResults(...results: readonly ShadowResult[]): (node: TestFleetNode) => ShadowResult {
   let at = 0
   return () => results[Math.min(at++, results.length - 1)] ?? 'ok'
 }
@@ -101,11 +101,11 @@ test('S115 if no node can run a shadow, a solo canary goes first', (t) => {
   t.ok(shadowLine(fixture).startsWith('unchecked'), 'still marked unchecked')
 })
 
-const tries = (world: World): number =>
+const tries = (world: TestFleet): number =>
   world.nodes.reduce((all, { attempts }) => all + attempts.length, 0)
 
 /** Makes a node go silent after upgrading. */
-function goSilent(node: WorldNode): 'good' {
+function goSilent(node: TestFleetNode): 'good' {
   node.mute = true
   return 'good'
 }

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World } from './world.ts'
+import { TestFleet } from './world.ts'
 
 const nodes = 120
 
@@ -22,7 +22,7 @@ const { policy } = readPolicyFile(
 )
 
 test('S63 losing 40 % of the fleet holds the rollout until the nodes return', (t) => {
-  const world = new World({ latencyMs: 10_000, nodes })
+  const world = new TestFleet({ latencyMs: 10_000, nodes })
   world.installed(world.release(1, policy))
   world.run(MINUTE)
   world.release(2, policy)

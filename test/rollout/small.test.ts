@@ -4,7 +4,7 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldOptions } from './world.ts'
+import { TestFleet, type TestFleetOptions } from './world.ts'
 
 /** The small plan with checkpoints shortened to seconds. */
 function quickPlan(nodes: number, overrides: object = {}): Policy {
@@ -21,8 +21,8 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 }
 
 /** A fleet running r1, with a complete census. */
-function fleet(options: WorldOptions): { world: World; first: ReturnType<World['release']> } {
-  const world = new World(options)
+function fleet(options: TestFleetOptions): { world: TestFleet; first: ReturnType<TestFleet['release']> } {
+  const world = new TestFleet(options)
   const first = world.release(1, quickPlan(options.nodes))
   world.installed(first)
   world.run(5 * SECOND)
@@ -65,7 +65,7 @@ test('S112 a crash reaches one node: one retry, then the fleet halts', (t) => {
   t.is(tried[0]?.attempts.length, 2, 'tried, waited checkpoint 0, tried once more')
   t.is(world.running(first), 20, 'all run the old version')
   for (const { decision } of world.nodes) t.alike(decision?.halted, [release])
-  const verdicts = world.said.filter(({ draft }) => draft.body.tag === 'verdict')
+  const verdicts = world.published.filter(({ draft }) => draft.body.tag === 'verdict')
   t.ok(
     verdicts.length > 10 &&
       verdicts.every(
@@ -233,14 +233,14 @@ test('a first install takes the newest completed release and does not enrol', (t
   fresh.nextMs = world.nowMs
   world.run(2 * SECOND)
   t.is(toHex(fresh.running ?? new Uint8Array()), toHex(first), 'r1, not the one in its rollout')
-  const enrolled = world.said.filter(
+  const enrolled = world.published.filter(
     ({ node, draft }) => node === fresh.index && draft.body.tag === 'enrol'
   )
   t.is(enrolled.length, 0)
 })
 
 test('the very first release of a network installs everywhere without a rollout', (t) => {
-  const world = new World({ nodes: 3 })
+  const world = new TestFleet({ nodes: 3 })
   const first = world.release(1, quickPlan(3))
   world.run(2 * SECOND)
   t.is(world.running(first), 3)
@@ -273,7 +273,7 @@ test('S45 S105 a node that was away follows the majority and upgrades', (t) => {
   away.nextMs = world.nowMs
   world.run(MINUTE)
   t.is(world.running(release), 20)
-  const enrolments = world.said.filter(({ node, draft }) => node === 7 && draft.body.tag === 'enrol')
+  const enrolments = world.published.filter(({ node, draft }) => node === 7 && draft.body.tag === 'enrol')
   t.is(enrolments.length, 0, 'it does not enrol')
 })
 
@@ -286,7 +286,7 @@ test('a restarting daemon never sends a report twice', (t) => {
     for (const node of world.nodes) node.memory = JSON.parse(JSON.stringify(node.memory))
   }
   t.is(world.running(release), 5)
-  const reports = world.said.map(({ node, draft }) => {
+  const reports = world.published.map(({ node, draft }) => {
     const { subject, stage, interval, seq, body } = draft
     return [node, toHex(subject), stage, interval, seq, body.tag].join(' ')
   })

@@ -3,14 +3,14 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { armOf } from '../../lib/crowd/bands.ts'
-import { placeOf } from '../../lib/crowd/draws.ts'
+import { drawPosition } from '../../lib/crowd/draws.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import type { EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { makeRelease } from '../tools/people.ts'
-import { World, type WorldNode, type WorldOptions } from './world.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from './world.ts'
 
 /** Five stages with bakes of minutes. */
 function quickPlan(nodes: number, overrides: object = {}): Policy {
@@ -30,8 +30,8 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
   ).policy
 }
 
-function fleet(options: WorldOptions): { world: World; first: Bytes } {
-  const world = new World({ latencyMs: 10_000, ...options })
+function fleet(options: TestFleetOptions): { world: TestFleet; first: Bytes } {
+  const world = new TestFleet({ latencyMs: 10_000, ...options })
   const first = world.release(1, quickPlan(options.nodes))
   world.installed(first)
   world.run(MINUTE)
@@ -44,8 +44,8 @@ function goodFirst(count: number): () => 'good' | 'crash' {
   return () => (starts++ < count ? 'good' : 'crash')
 }
 
-const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
-const stageOf = (node: WorldNode | undefined) => node?.decision?.view.stage ?? 0
+const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
+const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage ?? 0
 
 test('two hundred nodes widen stage by stage and complete, the hold-back last', (t) => {
   const { world } = fleet({ nodes: 200 })
@@ -63,7 +63,7 @@ test('two hundred nodes widen stage by stage and complete, the hold-back last', 
   )
   world.run(10 * MINUTE)
   t.is(world.running(release), 200)
-  const tags = new Set(world.said.map(({ draft }) => draft.body.tag))
+  const tags = new Set(world.published.map(({ draft }) => draft.body.tag))
   t.alike([...tags].toSorted(), ['census', 'enrol', 'outcome', 'verdict'])
 })
 
@@ -196,7 +196,7 @@ test('S58 a report for the wrong arm is ignored', (t) => {
   const rollout = world.pool.rollout(toHex(release))!
   const seed = rollout.lottery.seed
   const late = world.nodes.find(
-    ({ key }) => armOf(rollout.bands, 1, { u: placeOf(seed, key), who: 0, lag: 0 }) === 'control'
+    ({ key }) => armOf(rollout.bands, 1, { u: drawPosition(seed, key), who: 0, lag: 0 }) === 'control'
   )!
   const enrol = (arm: 'treated' | 'control'): EvidenceDraft => ({
     subject: release.slice(0, 16),

@@ -7,9 +7,9 @@ import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
 import { strataOf, withStrata } from '../../lib/records/authority/strata.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { checkPolicy } from '../../lib/rollout/plan/policy.ts'
-import { patient } from '../sim/fleets.ts'
+import { longTimeout } from '../sim/fleets.ts'
 import { makeArtifact } from '../tools/people.ts'
-import { World } from './world.ts'
+import { TestFleet } from './world.ts'
 
 const fastPlan = {
   plan: 'custom',
@@ -50,8 +50,8 @@ test('strata are signed as label selectors, and invalid ones are rejected', (t) 
   t.ok(errorMessage(() => checkPolicy(broken)).includes('gate.strata'))
 })
 
-test('each stratum is counted separately, with unlabelled nodes in their own', patient, (t) => {
-  const world = new World({ nodes: 60, latencyMs: 10_000 })
+test('each stratum is counted separately, with unlabelled nodes in their own', longTimeout, (t) => {
+  const world = new TestFleet({ nodes: 60, latencyMs: 10_000 })
   world.installed(world.release(1, read([])))
   for (const node of world.nodes) {
     const site = ['a', 'b', 'c'][node.index % 3]
@@ -66,17 +66,17 @@ test('each stratum is counted separately, with unlabelled nodes in their own', p
     [0, 1, 2]
   )
   t.ok(strata.every(({ n }) => n >= 10 && n <= 20))
-  const enrolled = world.said.flatMap(({ node, draft: { body } }) =>
+  const enrolled = world.published.flatMap(({ node, draft: { body } }) =>
     body.tag === 'enrol' ? [{ node, part: body.enrol.stratum >> 4 }] : []
   )
   t.ok(enrolled.every(({ node, part }) => part === (node % 3 === 2 ? 0 : 1 + (node % 3))))
 })
 
 function strataFor(platforms: number): number | undefined {
-  const world = new World({ nodes: 1 })
+  const world = new TestFleet({ nodes: 1 })
   const artifacts = Array.from({ length: platforms }, (_, i) => makeArtifact(i + 1, `os-${i}`))
   const id = world.release(1, read(['a = 1', 'a = 2', 'a = 3']), { artifacts })
-  return rolloutsOf(world.believed).get(toHex(id))?.strata.length
+  return rolloutsOf(world.trustState).get(toHex(id))?.strata.length
 }
 
 test('label strata are dropped if they do not fit in four bits with the platforms', (t) => {

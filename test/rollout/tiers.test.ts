@@ -2,10 +2,10 @@
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { DAY, MINUTE } from '../../lib/base/units.ts'
-import { armsOf, bandsOf, noTiers } from '../../lib/crowd/bands.ts'
+import { armShares, computeBands, noTiers } from '../../lib/crowd/bands.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import { World } from './world.ts'
+import { TestFleet } from './world.ts'
 
 function plan(overrides: object = {}) {
   const file = {
@@ -21,7 +21,7 @@ function plan(overrides: object = {}) {
 }
 
 function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
-  const world = new World({ nodes: 80, latencyMs: 10_000, lags })
+  const world = new TestFleet({ nodes: 80, latencyMs: 10_000, lags })
   world.installed(world.release(1, plan()))
   world.run(MINUTE)
   const release = world.release(2, plan(overrides))
@@ -37,12 +37,12 @@ function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
 }
 
 test('arm sizes depend on the tier distribution', (t) => {
-  const bands = bandsOf(compilePlan('short', { nodes: 1_000 }))
+  const bands = computeBands(compilePlan('short', { nodes: 1_000 }))
   const [one, two] = bands.list
-  t.alike(armsOf(bands, one!, noTiers), { treatedPpm: 50_000, controlsPpm: 950_000 })
-  t.alike(armsOf(bands, one!, [0, 7, 0]), { treatedPpm: 0, controlsPpm: 1_000_000 })
-  t.alike(armsOf(bands, two!, [0, 7, 0]), { treatedPpm: 50_000, controlsPpm: 950_000 })
-  t.alike(armsOf(bands, two!, [50, 50, 0]), { treatedPpm: 50_000, controlsPpm: 925_000 })
+  t.alike(armShares(bands, one!, noTiers), { treatedPpm: 50_000, controlsPpm: 950_000 })
+  t.alike(armShares(bands, one!, [0, 7, 0]), { treatedPpm: 0, controlsPpm: 1_000_000 })
+  t.alike(armShares(bands, two!, [0, 7, 0]), { treatedPpm: 50_000, controlsPpm: 950_000 })
+  t.alike(armShares(bands, two!, [50, 50, 0]), { treatedPpm: 50_000, controlsPpm: 925_000 })
 })
 
 test('a fleet of normal nodes only begins one stage later, and completes', (t) => {

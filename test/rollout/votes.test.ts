@@ -7,9 +7,9 @@ import { Pool } from '../../lib/crowd/pool.ts'
 import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
 import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import type { Evidence, Vote } from '../../lib/records/evidence/evidence.ts'
-import { resultOf } from '../../lib/rollout/assent/votes.ts'
+import { voteResult } from '../../lib/rollout/assent/votes.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
-import { World, type WorldNode, type WorldOptions } from './world.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from './world.ts'
 
 const votes = { need: 50, against: '20.1%', turnout: 60, within: '4h', of: 5 }
 
@@ -18,13 +18,13 @@ function policy(overrides: object = { votes }) {
 }
 
 interface Fixture {
-  readonly world: World
+  readonly world: TestFleet
   readonly release: Bytes
 }
 
 /** Five nodes with a vote each run the first release; the second one asks for their votes. */
-function setup(terms: object = { votes }, options: Partial<WorldOptions> = {}): Fixture {
-  const world = new World({ nodes: 0, ...options })
+function setup(terms: object = { votes }, options: Partial<TestFleetOptions> = {}): Fixture {
+  const world = new TestFleet({ nodes: 0, ...options })
   for (let i = 0; i < 5; i++) world.addNode({ mayVote: true, operator: `o${i % 2}` })
   world.installed(world.release(1, policy({})))
   world.run(5 * SECOND)
@@ -35,7 +35,7 @@ type Choice = Vote['choice']
 
 function ballot(
   { world, release }: Fixture,
-  node: WorldNode,
+  node: TestFleetNode,
   choice: Choice,
   { seq = 1, resume = 0, atMs = world.nowMs, reason = '' } = {}
 ): Evidence {
@@ -56,22 +56,22 @@ test('no node upgrades until the vote passes', (t) => {
   t.alike([voteCondition(fixture)?.ok, voteCondition(fixture)?.code], [false, 'VOTE_NOT_MET'])
   const text = voteCondition(fixture)?.text ?? ''
   t.ok(/^0 yes, 0 no of 5: the vote is open for \d h$/.test(text), text)
-  for (const node of world.nodes.slice(0, 3)) t.is(world.hear(ballot(fixture, node, 1)), 'accepted')
+  for (const node of world.nodes.slice(0, 3)) t.is(world.deliver(ballot(fixture, node, 1)), 'accepted')
   world.run(MINUTE)
   t.is(world.running(release), 0, 'two could still refuse it')
-  world.hear(ballot(fixture, world.nodes[3]!, 0))
-  world.hear(ballot(fixture, world.nodes[4]!, 1))
+  world.deliver(ballot(fixture, world.nodes[3]!, 0))
+  world.deliver(ballot(fixture, world.nodes[4]!, 1))
   world.run(3 * HOUR)
   t.is(world.running(release), 5)
 })
 
 test('when the vote closes, turnout and the votes cast decide', (t) => {
   const fixture = setup()
-  for (const node of fixture.world.nodes.slice(0, 3)) fixture.world.hear(ballot(fixture, node, 1))
+  for (const node of fixture.world.nodes.slice(0, 3)) fixture.world.deliver(ballot(fixture, node, 1))
   fixture.world.run(6 * HOUR)
   t.is(fixture.world.running(fixture.release), 5, 'three of five voted, all of them yes')
   const short = setup()
-  for (const node of short.world.nodes.slice(0, 2)) short.world.hear(ballot(short, node, 1))
+  for (const node of short.world.nodes.slice(0, 2)) short.world.deliver(ballot(short, node, 1))
   short.world.run(6 * HOUR)
   t.is(short.world.running(short.release), 0, 'a turnout of two is too small')
   t.ok(voteCondition(short)?.text.includes('closed'), voteCondition(short)?.text)
@@ -84,15 +84,15 @@ test('a veto blocks with its reason, and a later vote replaces it', (t) => {
   const fixture = setup()
   const { world, release } = fixture
   const [a, b, ...others] = world.nodes
-  for (const node of others) world.hear(ballot(fixture, node, 1))
-  world.hear(ballot(fixture, a!, -1, { reason: 'breaks arm64' }))
-  world.hear(ballot(fixture, b!, -1))
+  for (const node of others) world.deliver(ballot(fixture, node, 1))
+  world.deliver(ballot(fixture, a!, -1, { reason: 'breaks arm64' }))
+  world.deliver(ballot(fixture, b!, -1))
   world.run(HOUR)
   t.is(world.running(release), 0)
   t.is(voteCondition(fixture)?.text, '3 yes, 2 no of 5: refused by vote ("breaks arm64")')
-  world.hear(ballot(fixture, a!, 1, { seq: 2 }))
-  t.is(world.hear(ballot(fixture, a!, -1, { seq: 1, reason: 'late' })), 'ignored', 'older sequence number')
-  world.hear(ballot(fixture, b!, 0, { seq: 2 }))
+  world.deliver(ballot(fixture, a!, 1, { seq: 2 }))
+  t.is(world.deliver(ballot(fixture, a!, -1, { seq: 1, reason: 'late' })), 'ignored', 'older sequence number')
+  world.deliver(ballot(fixture, b!, 0, { seq: 2 }))
   world.run(3 * HOUR)
   t.is(world.running(release), 5)
 })
@@ -100,12 +100,12 @@ test('a veto blocks with its reason, and a later vote replaces it', (t) => {
 test('a resume opens a new vote', (t) => {
   const fixture = setup()
   const { world, release } = fixture
-  for (const node of world.nodes) world.hear(ballot(fixture, node, -1))
+  for (const node of world.nodes) world.deliver(ballot(fixture, node, -1))
   world.run(5 * HOUR)
   world.control(release, { action: 'resume', resume: 1 })
   world.run(MINUTE)
   t.is(voteCondition(fixture)?.text, '0 yes, 0 no of 5: the vote is open for 3 h')
-  for (const node of world.nodes) world.hear(ballot(fixture, node, 1, { resume: 1 }))
+  for (const node of world.nodes) world.deliver(ballot(fixture, node, 1, { resume: 1 }))
   world.run(3 * HOUR)
   t.is(world.running(release), 5)
 })
@@ -116,22 +116,22 @@ test('S60 only established members with voting rights count, once each', (t) => 
   const hex = toHex(release)
   const plain = world.addNode()
   const young = world.addNode({ mayVote: true, issuedMs: world.nowMs })
-  t.is(world.hear(ballot(fixture, plain, 1)), 'ignored')
-  t.is(world.hear(ballot(fixture, young, 1)), 'ignored')
+  t.is(world.deliver(ballot(fixture, plain, 1)), 'ignored')
+  t.is(world.deliver(ballot(fixture, young, 1)), 'ignored')
   const [a, b] = world.nodes
-  t.is(world.hear(ballot(fixture, a!, 1, { atMs: world.nowMs - 2_000 })), 'accepted')
+  t.is(world.deliver(ballot(fixture, a!, 1, { atMs: world.nowMs - 2_000 })), 'accepted')
   t.is(world.pool.votes(hex)?.yes, 1)
-  world.hear(ballot(fixture, a!, -1))
+  world.deliver(ballot(fixture, a!, -1))
   const { yes, no } = world.pool.votes(hex)!
   t.alike([yes, no], [0, 0], 'conflicting votes cancel out')
   const late = world.pool.votes(hex)!.endMs + 2 * SECOND
   world.nowMs = late
-  t.is(world.hear(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'it has closed')
-  t.is(world.hear(ballot(fixture, b!, 1, { seq: 17 })), 'ignored', 'sequence number above the limit')
+  t.is(world.deliver(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'it has closed')
+  t.is(world.deliver(ballot(fixture, b!, 1, { seq: 17 })), 'ignored', 'sequence number above the limit')
 })
 
 test('S60 with five voting operators, each is capped at a fifth', (t) => {
-  const world = new World({ nodes: 0 })
+  const world = new TestFleet({ nodes: 0 })
   for (let i = 0; i < 14; i++) {
     world.addNode({ mayVote: true, operator: i < 10 ? 'big' : `small${i}` })
   }
@@ -139,9 +139,9 @@ test('S60 with five voting operators, each is capped at a fifth', (t) => {
   const release = world.release(2, policy({ votes: { ...votes, of: 20 } }))
   const fixture = { world, release }
   const hex = toHex(release)
-  for (const node of world.nodes.slice(0, 13)) world.hear(ballot(fixture, node, 1))
+  for (const node of world.nodes.slice(0, 13)) world.deliver(ballot(fixture, node, 1))
   t.is(world.pool.votes(hex)?.yes, 13, 'four operators')
-  world.hear(ballot(fixture, world.nodes[13]!, -1))
+  world.deliver(ballot(fixture, world.nodes[13]!, -1))
   const counted = world.pool.votes(hex)!
   t.alike([counted.yes, counted.no], [4 + 3, 1], 'the fifth')
 })
@@ -149,13 +149,13 @@ test('S60 with five voting operators, each is capped at a fifth', (t) => {
 test('S61 in an open network a vote can only delay a release', (t) => {
   const fixture = setup({ votes, gate: { openHold: '2h' } }, { open: true })
   const { world, release } = fixture
-  for (const node of world.nodes) world.hear(ballot(fixture, node, 1))
+  for (const node of world.nodes) world.deliver(ballot(fixture, node, 1))
   world.run(3 * HOUR)
   t.is(world.running(release), 0, 'yes votes do not close the vote early')
   world.run(4 * HOUR)
   t.is(world.running(release), 5)
   const no = setup({ votes, gate: { openHold: '2h' } }, { open: true })
-  for (const node of no.world.nodes) no.world.hear(ballot(no, node, -1))
+  for (const node of no.world.nodes) no.world.deliver(ballot(no, node, -1))
   no.world.run(5 * HOUR)
   t.is(no.world.running(no.release), 0, 'no votes block for `openHold`')
   no.world.run(4 * HOUR)
@@ -173,7 +173,7 @@ test('the tally is independent of order and duplicates', (t) => {
     ballot(fixture, node, 1, { seq: i < 2 ? 2 : 3 })
   ])
   const count = (votesHeard: readonly Evidence[]) => {
-    const pool = new Pool(world.believed, { verify: () => true, seatOf: () => seat })
+    const pool = new Pool(world.trustState, { verify: () => true, seatOf: () => seat })
     for (const vote of votesHeard) pool.add(vote, world.nowMs)
     return JSON.stringify(pool.votes(hex))
   }
@@ -195,12 +195,12 @@ test('a vote is decided early only if the missing votes cannot change it', (t) =
     property(weight, weight, weight, weight, (yes, no, abstain, missing) => {
       const of = Math.max(1, yes + no + abstain + missing)
       const count = { yes, no, abstain, of, voters: 0, reasons: [], endMs: DAY }
-      const early = resultOf(count, shares, 0)
+      const early = voteResult(count, shares, 0)
       if (early === 'open') return true
       const ends = [
-        resultOf({ ...count, yes: yes + missing }, shares, DAY + 1),
-        resultOf({ ...count, no: no + missing }, shares, DAY + 1),
-        resultOf({ ...count, abstain: abstain + missing }, shares, DAY + 1)
+        voteResult({ ...count, yes: yes + missing }, shares, DAY + 1),
+        voteResult({ ...count, no: no + missing }, shares, DAY + 1),
+        voteResult({ ...count, abstain: abstain + missing }, shares, DAY + 1)
       ]
       return ends.every((end) => end === early)
     })

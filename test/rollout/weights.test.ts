@@ -4,14 +4,14 @@ import { array, assert, constant, integer, oneof, property } from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, MINUTE } from '../../lib/base/units.ts'
 import { stageOf } from '../../lib/crowd/bands.ts'
-import { placeOf } from '../../lib/crowd/draws.ts'
+import { drawPosition } from '../../lib/crowd/draws.ts'
 import { rolloutsOf, type Rollout } from '../../lib/crowd/rollouts.ts'
-import { type Seated, heldByWeight, isHeavy, weightOfAll } from '../../lib/crowd/weights.ts'
+import { type SeatedNode, heldByWeight, isHeavy, totalWeight } from '../../lib/crowd/weights.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { hash } from '../../lib/trust/hash.ts'
-import { patient } from '../sim/fleets.ts'
-import { World } from './world.ts'
+import { longTimeout } from '../sim/fleets.ts'
+import { TestFleet } from './world.ts'
 
 const plan = readPolicyFile(
   {
@@ -26,9 +26,9 @@ const plan = readPolicyFile(
 ).policy
 
 function rolloutOf(): Rollout {
-  const world = new World({ nodes: 1 })
+  const world = new TestFleet({ nodes: 1 })
   const id = world.release(1, compilePlan('standard', { nodes: 400 }))
-  const rollout = rolloutsOf(world.believed).get(toHex(id))
+  const rollout = rolloutsOf(world.trustState).get(toHex(id))
   if (rollout === undefined) throw new Error('a release has a rollout')
   return rollout
 }
@@ -39,13 +39,13 @@ const key = (i: number): Bytes =>
       .fill(i & 255, 0, 1)
       .fill(i >> 8, 1)
   ])
-const seatedOf = (weights: readonly number[]): readonly Seated[] =>
+const seatedOf = (weights: readonly number[]): readonly SeatedNode[] =>
   weights.map((weight, i) => ({
     key: key(i),
     seat: { issuedMs: 0, operator: 'one', lag: 0, weight }
   }))
 
-test('heavy nodes never push a stage beyond its share of weight', patient, (t) => {
+test('heavy nodes never push a stage beyond its share of weight', longTimeout, (t) => {
   const rollout = rolloutOf()
   const { bands, lottery } = rollout
   const weights = array(oneof(constant(1), integer({ min: 1, max: 500 })), {
@@ -55,22 +55,22 @@ test('heavy nodes never push a stage beyond its share of weight', patient, (t) =
   assert(
     property(weights, (drawn) => {
       const seated = seatedOf(drawn)
-      const all = weightOfAll(seated)
+      const all = totalWeight(seated)
       const deferred = heldByWeight(rollout, seated)
-      const upgradeStage = (member: Seated) =>
+      const upgradeStage = (member: SeatedNode) =>
         deferred.get(toHex(member.key)) ??
-        stageOf(bands, { u: placeOf(lottery.seed, member.key), who: 0, lag: 0 }) ??
+        stageOf(bands, { u: drawPosition(lottery.seed, member.key), who: 0, lag: 0 }) ??
         Infinity
       for (const { stage, reachPpm } of bands.list) {
         const upgraded = seated.filter((member) => upgradeStage(member) <= stage)
         // Light nodes are placed by the draw alone and may exceed the share by chance.
-        const isBig = ({ seat }: Seated) => isHeavy(seat.weight ?? 1, all)
+        const isBig = ({ seat }: SeatedNode) => isHeavy(seat.weight ?? 1, all)
         if (!upgraded.some((member) => isBig(member) && upgradeStage(member) === stage)) continue
-        if (weightOfAll(upgraded).weight * 1_000_000 > all.weight * reachPpm) return false
+        if (totalWeight(upgraded).weight * 1_000_000 > all.weight * reachPpm) return false
       }
       const isLater = ([hex, stage]: [string, number]) =>
         seated.some((member) => {
-          const own = stageOf(bands, { u: placeOf(lottery.seed, member.key), who: 0, lag: 0 })
+          const own = stageOf(bands, { u: drawPosition(lottery.seed, member.key), who: 0, lag: 0 })
           return toHex(member.key) === hex && isBigger(stage, own)
         })
       return [...deferred].every(isLater)
@@ -96,9 +96,9 @@ test('equal weights defer no node, and input order does not matter', (t) => {
   )
 })
 
-test('nodes with half of the fleet weight are deferred and report the reason', patient, (t) => {
+test('nodes with half of the fleet weight are deferred and report the reason', longTimeout, (t) => {
   const weights = Array.from({ length: 20 }, (_, i) => (i === 5 ? 19 : 1))
-  const world = new World({ nodes: 80, latencyMs: 10_000, weights })
+  const world = new TestFleet({ nodes: 80, latencyMs: 10_000, weights })
   world.installed(world.release(1, plan))
   world.run(MINUTE)
   const release = world.release(2, plan)

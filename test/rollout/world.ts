@@ -12,14 +12,14 @@ import type { Decision } from '../../lib/rollout/decide/decision.ts'
 import type {
   DecideInput,
   Health,
-  Restarted,
+  ControlRestart,
   SelfFacts,
   Treatment
 } from '../../lib/rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../../lib/rollout/decide/memory.ts'
 import { absentFor } from '../../lib/rollout/say/absence.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { beacon, brake } from '../tools/acts.ts'
@@ -44,7 +44,7 @@ const failsAfterMs: Readonly<Record<Behaviour, number>> = {
   late: 4_500
 }
 
-export interface WorldNode {
+export interface TestFleetNode {
   readonly index: number
   readonly key: Bytes
   readonly hex: string
@@ -62,7 +62,7 @@ export interface WorldNode {
   quarantine: DecideInput['node']['quarantine']
   /** When the current restart ends; `restarted` is the last result. */
   restartMs: number
-  restarted: Restarted | null
+  restarted: ControlRestart | null
   health: Health | null
   nextMs: number
   /** The node is offline: it makes no decisions and sends no evidence. */
@@ -74,11 +74,11 @@ export interface WorldNode {
   attempts: string[]
 }
 
-export interface WorldOptions {
+export interface TestFleetOptions {
   readonly nodes: number
-  readonly behaves?: (node: WorldNode, release: string, tries: number) => Behaviour
+  readonly behaves?: (node: TestFleetNode, release: string, tries: number) => Behaviour
   /** A node's shadow result. Default: 'ok'. */
-  readonly shadows?: (node: WorldNode) => 'ok' | 'fail' | 'unable'
+  readonly shadows?: (node: TestFleetNode) => 'ok' | 'fail' | 'unable'
   /** Failure of controls: nodes whose old version breaks by itself. */
   readonly startMs?: number
   readonly latencyMs?: number
@@ -95,19 +95,19 @@ export interface WorldOptions {
 }
 
 /** A fleet that shares one evidence pool and runs the real decision logic in simulated time. */
-export class World {
+export class TestFleet {
   readonly network = foundNetwork({ issuedMs: testNowMs - 300 * DAY })
-  readonly nodes: WorldNode[] = []
+  readonly nodes: TestFleetNode[] = []
   readonly pool: Pool
-  readonly options: WorldOptions
-  believed: Believed
+  readonly options: TestFleetOptions
+  trustState: TrustState
   nowMs = testNowMs + HOUR
   coverage: number
-  said: { readonly atMs: number; readonly node: number; readonly draft: EvidenceDraft }[] = []
+  published: { readonly atMs: number; readonly node: number; readonly draft: EvidenceDraft }[] = []
   readonly #seats = new Map<string, PoolSeat>()
   #seated: readonly { readonly key: Bytes; readonly seat: PoolSeat }[] = []
 
-  constructor(options: WorldOptions) {
+  constructor(options: TestFleetOptions) {
     this.options = options
     this.coverage = options.coverage ?? 1_000_000
     this.network = foundNetwork({
@@ -116,9 +116,9 @@ export class World {
       roles: options.roles ?? {},
       ...options.trust
     })
-    this.believed = believeNothing(this.network.id)
+    this.trustState = emptyTrustState(this.network.id)
     this.#admit(this.network.first)
-    this.pool = new Pool(this.believed, {
+    this.pool = new Pool(this.trustState, {
       verify: () => true,
       seatOf: (hex) => this.#seats.get(hex) ?? null,
       tiers: [this.#count(0), this.#count(1), this.#count(2)],
@@ -135,10 +135,10 @@ export class World {
     return this.#lags.filter((tier) => tier === lag).length
   }
 
-  addNode(seat: Partial<PoolSeat> = {}): WorldNode {
+  addNode(seat: Partial<PoolSeat> = {}): TestFleetNode {
     const index = this.nodes.length
     const key = hash([Uint8Array.of(7, index & 255, index >> 8)])
-    const node: WorldNode = {
+    const node: TestFleetNode = {
       index,
       key,
       hex: toHex(key),
@@ -179,7 +179,7 @@ export class World {
     const release = makeRelease(this.network.id, { head, seq, label: `r${seq}`, policy, ...fields })
     const statement = signRelease(this.network.id, release)
     this.#admit(statement)
-    this.pool.setContext({ believed: this.believed })
+    this.pool.setContext({ trustState: this.trustState })
     this.wake()
     return idOfStatement(statement)
   }
@@ -189,13 +189,13 @@ export class World {
     const control = makeControl(this.network.id, release, { head, ...fields })
     const statement = signControl(this.network.id, control)
     this.#admit(statement)
-    this.pool.setContext({ believed: this.believed })
+    this.pool.setContext({ trustState: this.trustState })
     this.wake()
     return idOfStatement(statement)
   }
 
   /** Delivers evidence to all nodes immediately. */
-  hear(evidence: Evidence): string {
+  deliver(evidence: Evidence): string {
     const { answer } = this.pool.add(evidence, this.nowMs)
     this.wake()
     return answer
@@ -203,13 +203,13 @@ export class World {
 
   brake(release: Bytes, ttlMs: number, by = 1, seq = 1): string {
     const atMs = this.nowMs
-    return this.hear(brake({ network: this.network.id, release, by, seq, atMs, ttlMs }))
+    return this.deliver(brake({ network: this.network.id, release, by, seq, atMs, ttlMs }))
   }
 
   /** Publishes a beacon for the current trust state. */
   beacon(by: number, seq: number, overrides: Partial<Beacon> = {}): string {
-    const { believed, nowMs: atMs } = this
-    return this.hear(beacon({ network: this.network.id, believed, by, seq, atMs, ...overrides }))
+    const { trustState, nowMs: atMs } = this
+    return this.deliver(beacon({ network: this.network.id, trustState, by, seq, atMs, ...overrides }))
   }
 
   /** Marks the release as running on every node. */
@@ -239,7 +239,7 @@ export class World {
   }
 
   /** Makes one decision for a node and simulates its action. */
-  step(node: WorldNode): Decision {
+  step(node: TestFleetNode): Decision {
     this.#advanceDeployment(node)
     const decision = decide(this.inputOf(node))
     node.memory = decision.memory
@@ -273,11 +273,11 @@ export class World {
     return decide(input)
   }
 
-  inputOf(node: WorldNode): DecideInput {
+  inputOf(node: TestFleetNode): DecideInput {
     const { treatment } = node
     return {
       nowMs: this.nowMs,
-      believed: this.believed,
+      trustState: this.trustState,
       pool: this.pool,
       self: {
         nodeKey: node.key,
@@ -319,23 +319,23 @@ export class World {
     return this.nodes.filter(({ running }) => running !== null && equal(running, release)).length
   }
 
-  #publish(node: WorldNode, draft: EvidenceDraft): void {
+  #publish(node: TestFleetNode, draft: EvidenceDraft): void {
     if (node.mute) return
-    this.said.push({ atMs: this.nowMs, node: node.index, draft })
+    this.published.push({ atMs: this.nowMs, node: node.index, draft })
     const tsS = Math.floor(this.nowMs / 1_000)
     const bare = encodeEvidence(this.network.id, node.key, tsS, draft)
     const offer = this.pool.add(sealEvidence(bare, alloc(64)), this.nowMs)
     if (offer.answer === 'accepted') this.wake(this.options.latencyMs ?? 50)
   }
 
-  #upgrade(node: WorldNode, release: Bytes): void {
+  #upgrade(node: TestFleetNode, release: Bytes): void {
     node.goingTo = release
     node.busyUntilMs = this.nowMs + 500
     node.attempts.push(toHex(release))
   }
 
   /** Simulates the deployer: a cutover takes 500 ms and any crash follows shortly after. */
-  #advanceDeployment(node: WorldNode): void {
+  #advanceDeployment(node: TestFleetNode): void {
     this.#endShadow(node)
     if (this.nowMs >= node.restartMs) {
       node.restartMs = Infinity
@@ -377,7 +377,7 @@ export class World {
     ]
   }
 
-  #endShadow(node: WorldNode): void {
+  #endShadow(node: TestFleetNode): void {
     const { shadowing } = node
     if (shadowing === null || this.nowMs < shadowing.atMs) return
     const { release } = shadowing
@@ -390,8 +390,8 @@ export class World {
   }
 
   #admit(statement: Parameters<typeof admit>[1]): void {
-    const verdict = admit(this.believed, statement, this.nowMs)
+    const verdict = admit(this.trustState, statement, this.nowMs)
     if (verdict.tag !== 'admitted') throw new Error(`not admitted: ${JSON.stringify(verdict)}`)
-    this.believed = verdict.believed
+    this.trustState = verdict.trustState
   }
 }

@@ -1,10 +1,10 @@
 import test from 'brittle'
-import { play, sieges } from './fleet.ts'
+import { simulateAttack, fleetAttacks } from './fleet.ts'
 
 /** `npm run test:siege` runs the same attacks on thousands of nodes. */
-for (const siege of sieges) {
+for (const siege of fleetAttacks) {
   test(`S37 ${siege.name}`, (t) => {
-    const { honest, open, reached, medianMs, lastMs } = play(siege, 240, 1)
+    const { honest, open, reached, medianMs, lastMs } = simulateAttack(siege, 240, 1)
     t.comment(`${open} of ${honest} open; median ${medianMs} ms, last ${lastMs} ms`)
     t.ok(open >= siege.openShare * honest, `${open} of ${honest} have an honest way to the author`)
     t.is(reached, open, 'each of these has the statement')

@@ -1,11 +1,11 @@
 import { alloc, concat } from '../../lib/base/bytes.ts'
 import { MINUTE, SECOND } from '../../lib/base/units.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import { growGraph, type Graph } from '../bench/scale/graph.ts'
-import { playReal } from '../bench/scale/real.ts'
+import { runRealGossip } from '../bench/scale/real.ts'
 
 /** A simulated attack on gossip delivery. */
-export interface Siege {
+export interface FleetAttack {
   readonly name: string
   /** Hostile nodes per honest node. */
   readonly strangers: number
@@ -27,7 +27,7 @@ export interface Siege {
 const partitionMs = 90 * SECOND
 
 /** The attacks described in docs/gossip.md. */
-export const sieges: readonly Siege[] = [
+export const fleetAttacks: readonly FleetAttack[] = [
   {
     name: 'cold boot: four hostile peers per node forward nothing',
     strangers: 4,
@@ -54,7 +54,7 @@ export const sieges: readonly Siege[] = [
   }
 ]
 
-export interface Outlasted {
+export interface AttackResult {
   readonly honest: number
   /** Honest nodes with an all-honest path to the author. */
   readonly open: number
@@ -66,15 +66,15 @@ export interface Outlasted {
 }
 
 /** Simulates an attack with the real gossip code until anti-entropy completes. */
-export function play(attack: Siege, honest: number, seed: number): Outlasted {
-  const dice = new SimDice(seed)
+export function simulateAttack(attack: FleetAttack, honest: number, seed: number): AttackResult {
+  const dice = new SeededRandom(seed)
   const nodes = Math.round(honest * (1 + attack.strangers))
   const graph = growGraph(nodes, dice)
   // Node 0 is the honest author. Hostile nodes are evenly spaced in the join order.
   const isHostile = (node: number): boolean =>
     Math.floor((node * honest) / nodes) === Math.floor(((node - 1) * honest) / nodes) && node > 0
   const open = reachable(graph, isHostile)
-  const outcome = playReal(graph, dice, {
+  const outcome = runRealGossip(graph, dice, {
     item: concat([Uint8Array.of(1), alloc(199).fill(7)]),
     spread: 'eager',
     forMs: 12 * MINUTE,

@@ -4,14 +4,14 @@ import { frameStatementsMax } from '../../lib/base/limits.ts'
 import { HOUR, SECOND } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { EvidencePool } from '../../lib/crowd/ports.ts'
-import { Spread } from '../../lib/gossip/spread.ts'
+import { Broadcast } from '../../lib/gossip/spread.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import { decodePush, encodePush } from '../../lib/records/frames/evidence.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import {
@@ -22,10 +22,10 @@ import {
   signRelease,
   testNowMs
 } from '../tools/people.ts'
-import { Calendar } from '../bench/scale/calendar.ts'
+import { EventQueue } from '../bench/scale/calendar.ts'
 import { clockOf, hubOf, peerOf } from '../bench/scale/real.ts'
 
-export interface Flooded {
+export interface FloodResult {
   readonly offered: number
   /** Records examined; the rest exceeded the connection's rate limit. */
   readonly looked: number
@@ -41,7 +41,7 @@ export interface Flood {
   readonly name: string
   /** Whether the report sets are full before the flood. */
   readonly isFull: boolean
-  readonly play: (count: number) => Flooded
+  readonly play: (count: number) => FloodResult
 }
 
 const network = foundNetwork()
@@ -79,13 +79,13 @@ const strangers: Flood = {
 export const floods: readonly Flood[] = [overRank, strangers]
 
 /** Pushes all items from one peer in full frames over one second. */
-function offerAll(pool: Pool, items: readonly Bytes[]): Omit<Flooded, 'verified'> {
+function offerAll(pool: Pool, items: readonly Bytes[]): Omit<FloodResult, 'verified'> {
   const held = pool.sets().reduce((sum, { count }) => sum + count, 0)
   const frames = Array.from({ length: Math.ceil(items.length / frameStatementsMax) }, (_, at) =>
     encodePush(items.slice(at * frameStatementsMax, (at + 1) * frameStatementsMax))
   )
-  const calendar = new Calendar<() => void>()
-  const [clock, dice] = [clockOf(calendar), new SimDice(1)]
+  const calendar = new EventQueue<() => void>()
+  const [clock, dice] = [clockOf(calendar), new SeededRandom(1)]
   let [looked, taken] = [0, 0]
   const counting: EvidencePool = {
     sets: () => pool.sets(),
@@ -97,11 +97,11 @@ function offerAll(pool: Pool, items: readonly Bytes[]): Omit<Flooded, 'verified'
       return offered
     }
   }
-  const spread = new Spread(hubOf(clock, dice, counting), () => undefined)
+  const spread = new Broadcast(hubOf(clock, dice, counting), () => undefined)
   const peer = peerOf([0, 1], false, () => undefined)
   spread.joined(peer)
   for (const [at, frame] of frames.entries()) {
-    calendar.at((at * SECOND) / frames.length, () => spread.push(peer, decodePush(frame)))
+    calendar.at((at * SECOND) / frames.length, () => spread.handlePush(peer, decodePush(frame)))
   }
   const before = process.cpuUsage()
   calendar.play(10 * SECOND, (happen) => happen())
@@ -122,11 +122,11 @@ function release() {
   return signRelease(network.id, makeRelease(network.id, { head, policy: policy() }))
 }
 
-function believed(): Believed {
-  let all = believeNothing(network.id)
+function believed(): TrustState {
+  let all = emptyTrustState(network.id)
   for (const statement of [network.first, release()]) {
     const verdict = admit(all, statement, nowMs)
-    if (verdict.tag === 'admitted') all = verdict.believed
+    if (verdict.tag === 'admitted') all = verdict.trustState
   }
   return all
 }

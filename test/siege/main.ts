@@ -1,4 +1,4 @@
-import { play, sieges } from './fleet.ts'
+import { simulateAttack, fleetAttacks } from './fleet.ts'
 import { floods } from './flood.ts'
 import { readFlags } from '../tools/flags.ts'
 
@@ -18,8 +18,8 @@ const floodMaxMs = 2_000
 const failures: string[] = []
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
-for (const siege of sieges) {
-  const { honest, open, reached, medianMs, lastMs, bytesPerNode } = play(siege, nodes, seed)
+for (const siege of fleetAttacks) {
+  const { honest, open, reached, medianMs, lastMs, bytesPerNode } = simulateAttack(siege, nodes, seed)
   print(siege.name)
   const times = `median ${(medianMs / 1_000).toFixed(1)} s, last ${(lastMs / 1_000).toFixed(1)} s`
   print(`  ${reached} of ${open} open nodes (${honest} honest)`)

@@ -5,13 +5,13 @@ import HyperDHT from 'hyperdht'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import type { Offer } from '../../lib/crowd/ports.ts'
-import { topicOf } from '../../lib/gossip/door/shards.ts'
+import type { OfferResult } from '../../lib/crowd/ports.ts'
+import { discoveryTopic } from '../../lib/gossip/door/shards.ts'
 import { realClock } from '../../lib/host/clock.ts'
 import { refusals } from '../../lib/trust/views/permission.ts'
 import { actNetwork, actNode, brakeBy, liveBrakes, type ActNode } from '../net/acts.ts'
 import { dialAsRogue, greeted, rejects } from '../net/rogue.ts'
-import { makeNodeWith, pairOf, sameBelief, until } from '../net/world.ts'
+import { makeNodeWith, pairOf, sameTrustState, until } from '../net/world.ts'
 import { person, testNowMs } from '../tools/people.ts'
 
 const network = actNetwork()
@@ -19,7 +19,7 @@ const { first, release, pause } = network.statements
 const knows = [first, release]
 const addressOf = ({ wire }: Pick<ActNode, 'wire'>): string => wire.address()!
 const paused = ({ authority }: Pick<ActNode, 'authority'>): boolean =>
-  refusals(authority.believed, network.release).paused.length > 0
+  refusals(authority.trustState, network.release).paused.length > 0
 
 test('S37 a cached peer delivers a pause when silent peers fill all inbound slots', async (t) => {
   const honest = await actNode(t, network, { knows, keyPair: pairOf('kept') })
@@ -37,14 +37,14 @@ test('S37 a cached peer delivers a pause when silent peers fill all inbound slot
 class Censor extends Pool {
   readonly #silenced = toHex(person(1).key)
 
-  override offer(item: Bytes, nowMs: number): Offer {
+  override offer(item: Bytes, nowMs: number): OfferResult {
     const isCensored = toHex(item).includes(this.#silenced)
     return isCensored ? ignored : super.offer(item, nowMs)
   }
 }
 
-const makePool = ({ believed }: ActNode['authority']): Pool => new Censor(believed)
-const ignored: Offer = { answer: 'ignored', id: null, spread: 'none', ref: null }
+const makePool = ({ trustState }: ActNode['authority']): Pool => new Censor(trustState)
+const ignored: OfferResult = { answer: 'ignored', id: null, spread: 'none', ref: null }
 
 test('S44 one honest peer of four defeats censorship of a signer', async (t) => {
   const author = await actNode(t, network, { knows })
@@ -72,16 +72,16 @@ test('S37 nodes find each other on a topic full of dead addresses', async (t) =>
   t.teardown(() => dht.destroy({ force: true }))
   const dead = Array.from({ length: 40 }, (_, number) => pairOf(`dead ${number}`))
   for (const { key, secret } of dead) {
-    await dht.announce(topicOf(network.id), { publicKey: key, secretKey: secret }).finished()
+    await dht.announce(discoveryTopic(network.id), { publicKey: key, secretKey: secret }).finished()
   }
   const named = new Set<string>()
-  for await (const { peers } of dht.lookup(topicOf(network.id))) {
+  for await (const { peers } of dht.lookup(discoveryTopic(network.id))) {
     for (const { publicKey } of peers) named.add(toHex(publicKey))
   }
   t.ok(named.size >= 20, `${named.size} dead ones are found first`)
   const nodes = [await actNode(t, network, { knows: [...knows, pause], bootstrap })]
   for (let number = 0; number < 3; number++) nodes.push(await actNode(t, network, { bootstrap }))
-  await until('convergence', () => nodes.every((node) => sameBelief(node, nodes[0]!)))
+  await until('convergence', () => nodes.every((node) => sameTrustState(node, nodes[0]!)))
   t.ok(nodes.every(paused))
 })
 
@@ -97,7 +97,7 @@ test('S47 clock skew neither blocks statements nor causes bans', async (t) => {
     nodes.push(await actNode(t, network, { ...options, wallMs }))
   }
   const [right, ...others] = nodes as [ActNode, ...ActNode[]]
-  await until('trust and release', () => others.every((node) => sameBelief(node, right)))
+  await until('trust and release', () => others.every((node) => sameTrustState(node, right)))
   await right.authority.intake(pause, 'test')
   await until('the pause', () => nodes.every(paused))
   right.wire.publish(brakeBy(network, person(1)))

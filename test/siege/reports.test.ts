@@ -2,7 +2,7 @@ import test, { type TestContext } from 'brittle'
 import { equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import type { Offer } from '../../lib/crowd/ports.ts'
+import type { OfferResult } from '../../lib/crowd/ports.ts'
 import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
 import type { Decision } from '../../lib/rollout/decide/decision.ts'
@@ -10,7 +10,7 @@ import type { RolloutMemory } from '../../lib/rollout/decide/memory.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
-import { World, type WorldNode, type WorldOptions } from '../rollout/world.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../rollout/world.ts'
 import { makeTrust, signTrust, wire } from '../tools/people.ts'
 import { rejects } from '../net/rogue.ts'
 import { makeNodeWith, pairOf, until, type Node, type NodeOptions } from '../net/world.ts'
@@ -29,8 +29,8 @@ const policy = (): Policy => {
 const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
 
 /** Twenty nodes that run the first release, and the second one under way. */
-function fleetWith(options: Partial<WorldOptions>): { world: World; release: Bytes } {
-  const world = new World({ nodes: 20, ...options })
+function fleetWith(options: Partial<TestFleetOptions>): { world: TestFleet; release: Bytes } {
+  const world = new TestFleet({ nodes: 20, ...options })
   world.installed(world.release(1, policy()))
   world.run(5 * SECOND)
   return { world, release: world.release(2, policy()) }
@@ -42,13 +42,13 @@ class ObserverPool extends Pool {
   withheld: ReadonlySet<string> = new Set()
   ignored = 0
 
-  constructor(world: World, isLiar = false) {
+  constructor(world: TestFleet, isLiar = false) {
     const seatOf = (hex: string): PoolSeat | null =>
       isLiar || world.nodes.some((node) => node.hex === hex) ? seat : null
-    super(world.believed, { verify: () => true, ...(world.options.open ? {} : { seatOf }) })
+    super(world.trustState, { verify: () => true, ...(world.options.open ? {} : { seatOf }) })
   }
 
-  override offer(item: Bytes, nowMs: number): Offer {
+  override offer(item: Bytes, nowMs: number): OfferResult {
     const offered = super.offer(item, nowMs)
     if (offered.answer === 'ignored') this.ignored += 1
     return offered
@@ -63,7 +63,7 @@ type Observer = Node<ObserverPool>
 
 async function join(
   t: TestContext,
-  world: World,
+  world: TestFleet,
   { isLiar = false, ...options }: NodeOptions & { readonly isLiar?: boolean } = {}
 ): Promise<Observer> {
   const makePool = (): ObserverPool => new ObserverPool(world, isLiar)
@@ -74,14 +74,14 @@ async function join(
 const addressOf = (observer: Observer): string => observer.wire.address()!
 
 /** Copies the fleet's evidence into a node's pool. */
-function copyEvidence(world: World, { pool }: Observer): void {
+function copyEvidence(world: TestFleet, { pool }: Observer): void {
   for (const { members } of world.pool.sets()) {
     for (const { wire: item } of members) pool.offer(item, world.nowMs)
   }
 }
 
 /** The node's decisions over `forMs` of simulated time, given only its own pool. */
-function decideOver(world: World, observer: Observer, of: WorldNode, forMs: number): readonly Decision[] {
+function decideOver(world: TestFleet, observer: Observer, of: TestFleetNode, forMs: number): readonly Decision[] {
   const decisions: Decision[] = []
   let memory: RolloutMemory = of.memory
   for (let passedMs = 0; passedMs <= forMs; passedMs += Math.max(SECOND, forMs / 200)) {
@@ -104,7 +104,7 @@ const haltedIn = (decisions: readonly Decision[], release: Bytes): boolean =>
   decisions.some(({ halted }) => halted.some((id) => equal(id, release)))
 
 /** A false outcome report from a key without a slot. */
-function lie(world: World, release: Bytes, number: number, fails: boolean): Bytes {
+function lie(world: TestFleet, release: Bytes, number: number, fails: boolean): Bytes {
   const base = { arm: 'treated', stratum: 1, dataMask: 0 } as const
   const outcome = fails
     ? ({ result: 'fail', cause: 'crash-loop', tries: 2 } as const)
@@ -124,7 +124,7 @@ function lie(world: World, release: Bytes, number: number, fails: boolean): Byte
 const lies = 100
 
 /** Connects a reader to an honest peer and to one that sends false successes and failures. */
-async function deceive(t: TestContext, world: World, release: Bytes): Promise<Observer> {
+async function deceive(t: TestContext, world: TestFleet, release: Bytes): Promise<Observer> {
   const honest = await join(t, world)
   copyEvidence(world, honest)
   const liar = await join(t, world, { isLiar: true })
@@ -206,7 +206,7 @@ test('S45 a long-offline node gets the new trust and the completed release', asy
   copyEvidence(world, peer)
   const reader = await join(t, world, { peers: [addressOf(peer)], knows: knows.slice(0, 1) })
   const { authority, pool } = reader
-  await until('the new trust', () => authority.believed.trust?.body.version === 2)
+  await until('the new trust', () => authority.trustState.trust?.body.version === 2)
   await until('the majority', () => pool.verdicts(toHex(release)).tag === 'completed')
   const [first] = decideOver(world, reader, away, 0)
   t.alike([first!.act.tag, first!.about], ['fetch', release])

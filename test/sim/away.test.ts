@@ -2,13 +2,13 @@
 import test from 'brittle'
 import { HOUR, PPM } from '../../lib/base/units.ts'
 import { simEpochMs } from '../../lib/sim/network.ts'
-import { patient, replay, seedFor, worldOf } from './fleets.ts'
+import { longTimeout, replay, seedFor, createSimulation } from './fleets.ts'
 
-test('S45 a whole fleet back from a month away reports after two censuses', patient, (t) => {
+test('S45 a whole fleet back from a month away reports after two censuses', longTimeout, (t) => {
   const seed = seedFor(3)
   const enrolled: number[] = []
   const nodes = 300
-  const result = worldOf({
+  const result = createSimulation({
     seed,
     nodes,
     away: { sharePpm: PPM, backMs: 2 * HOUR },

@@ -3,8 +3,8 @@ import process from 'node:process'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { compilePlan, presetFor } from '../../lib/rollout/plan/presets.ts'
 import type { Effect } from '../../lib/sim/fate.ts'
-import type { WorldOptions } from '../../lib/sim/options.ts'
-import { World } from '../../lib/sim/world.ts'
+import type { SimulationOptions } from '../../lib/sim/options.ts'
+import { Simulation } from '../../lib/sim/world.ts'
 
 /** The test's default seed, unless overridden as in `OTA_SEED=7 npm test`. */
 export function seedFor(defaultSeed: number): number {
@@ -18,7 +18,7 @@ export function replay(seed: number): string {
 }
 
 /** Test options for fleet simulations, which are slow on a loaded machine. */
-export const patient = { timeout: 280_000 }
+export const longTimeout = { timeout: 280_000 }
 
 export const crash = (times: number): Effect => ({ tag: 'crash', times })
 const none: Effect = { tag: 'none' }
@@ -42,7 +42,7 @@ export function quickStandard(nodes: number): Policy {
 }
 
 /** Creates a simulation with a base failure rate of 1 %. */
-export function worldOf(options: Partial<WorldOptions> & { readonly seed: number }): World {
+export function createSimulation(options: Partial<SimulationOptions> & { readonly seed: number }): Simulation {
   const nodes = options.nodes ?? 2_000
-  return new World({ nodes, policy: planFor(nodes), basePpm: 10_000, effect: none, ...options })
+  return new Simulation({ nodes, policy: planFor(nodes), basePpm: 10_000, effect: none, ...options })
 }

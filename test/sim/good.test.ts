@@ -1,10 +1,10 @@
 // Simulates a good release rolling out to a whole fleet.
 import test from 'brittle'
-import { patient, quickStandard, replay, seedFor, worldOf } from './fleets.ts'
+import { longTimeout, quickStandard, replay, seedFor, createSimulation } from './fleets.ts'
 
-test('a good release completes on every node that did not fail', patient, (t) => {
+test('a good release completes on every node that did not fail', longTimeout, (t) => {
   const seed = seedFor(1)
-  const simulation = worldOf({ seed, nodes: 1_200, policy: quickStandard(1_200) })
+  const simulation = createSimulation({ seed, nodes: 1_200, policy: quickStandard(1_200) })
   const result = simulation.run()
   t.is(result.ending, 'completed', replay(seed))
   const { upgraded, failed } = simulation.headcount()
@@ -26,9 +26,9 @@ test('a good release completes on every node that did not fail', patient, (t) =>
   )
 })
 
-test('a stage that is nearly empty by chance does not stall', patient, (t) => {
+test('a stage that is nearly empty by chance does not stall', longTimeout, (t) => {
   // the second stage expects ten of these 200 nodes and has two
-  const result = worldOf({ seed: 94, nodes: 200, basePpm: 0 }).run()
+  const result = createSimulation({ seed: 94, nodes: 200, basePpm: 0 }).run()
   t.is(result.ending, 'completed')
   t.ok(result.endedMs < 24 * 3_600_000, `${result.endedMs / 3_600_000} h, not a week`)
 })

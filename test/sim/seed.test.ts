@@ -3,20 +3,20 @@ import test from 'brittle'
 import { alloc, toHex } from '../../lib/base/bytes.ts'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { SimClock } from '../../lib/sim/clock.ts'
-import { chance, SimDice } from '../../lib/sim/dice.ts'
-import { summarise } from '../../lib/sim/summary.ts'
-import { crash, patient, quickStandard, replay, seedFor, worldOf } from './fleets.ts'
+import { randomFor, SeededRandom } from '../../lib/sim/dice.ts'
+import { summariseRuns } from '../../lib/sim/summary.ts'
+import { crash, longTimeout, quickStandard, replay, seedFor, createSimulation } from './fleets.ts'
 
 function simulate(seed: number) {
   const evidence: string[] = []
   const onSaid = ({ canonical }: { readonly canonical: Uint8Array }) => {
     evidence.push(toHex(canonical))
   }
-  const result = worldOf({ seed, nodes: 300, effect: crash(20), onSaid }).run()
+  const result = createSimulation({ seed, nodes: 300, effect: crash(20), onSaid }).run()
   return { story: result, said: evidence }
 }
 
-test('the seed determines the result and all evidence', patient, (t) => {
+test('the seed determines the result and all evidence', longTimeout, (t) => {
   const seed = seedFor(7)
   const first = simulate(seed)
   t.alike(simulate(seed), first, replay(seed))
@@ -26,7 +26,7 @@ test('the seed determines the result and all evidence', patient, (t) => {
 
 test(
   'skipping idle nodes gives the same result as evaluating every node',
-  patient,
+  longTimeout,
   (t) => {
     const policy = quickStandard(1_200)
     const restarting: Policy = { ...policy, how: { ...policy.how, control: 'sham-restart' } }
@@ -39,8 +39,8 @@ test(
       const seed = seedFor(defaultSeed)
       const options = { seed, nodes: 1_200, effect, policy: plan }
       const limitMs = 11 * 3_600_000
-      const quick = worldOf({ ...options, limitMs }).run()
-      const whole = worldOf({ ...options, limitMs, asksAll: true }).run()
+      const quick = createSimulation({ ...options, limitMs }).run()
+      const whole = createSimulation({ ...options, limitMs, asksAll: true }).run()
       // The curve is sampled at each evaluation, so it is expected to differ.
       t.alike({ ...quick, curve: [] }, { ...whole, curve: [] }, replay(seed))
     }
@@ -82,18 +82,18 @@ test('the simulated clock fires timers in order', (t) => {
 })
 
 test('random numbers are uniform and depend on the seed', (t) => {
-  const random = new SimDice(5)
+  const random = new SeededRandom(5)
   let sum = 0
   for (let i = 0; i < 10_000; i++) sum += random.next()
   t.ok(sum > 4_800 && sum < 5_200, `mean ${sum / 10_000}`)
-  t.alike(new SimDice(5).fill(alloc(16)), new SimDice(5).fill(alloc(16)))
-  t.unlike(new SimDice(5).fill(alloc(16)), new SimDice(6).fill(alloc(16)))
+  t.alike(new SeededRandom(5).fill(alloc(16)), new SeededRandom(5).fill(alloc(16)))
+  t.unlike(new SeededRandom(5).fill(alloc(16)), new SeededRandom(6).fill(alloc(16)))
   let below = 0
-  for (let node = 0; node < 100_000; node++) if (chance(1, node, 3, 0) < 0.01) below++
+  for (let node = 0; node < 100_000; node++) if (randomFor(1, node, 3, 0) < 0.01) below++
   t.ok(below > 850 && below < 1_150, `${below} of 100,000 below 1 %`)
   let both = 0
   for (let node = 0; node < 100_000; node++) {
-    if (chance(1, node, 3, 0) < 0.1 && chance(1, node, 3, 1) < 0.1) both++
+    if (randomFor(1, node, 3, 0) < 0.1 && randomFor(1, node, 3, 1) < 0.1) both++
   }
   t.ok(both > 850 && both < 1_150, `${both} of 100,000 below 10 % twice: tries are independent`)
 })
@@ -101,12 +101,12 @@ test('random numbers are uniform and depend on the seed', (t) => {
 test('a summary counts endings and takes medians over halted runs', (t) => {
   const seed = seedFor(1)
   const results = [1, 2, 3].map((times) =>
-    worldOf({ seed: seed + times, nodes: 20, effect: crash(times === 1 ? 1 : 100) }).run()
+    createSimulation({ seed: seed + times, nodes: 20, effect: crash(times === 1 ? 1 : 100) }).run()
   )
-  const { endings, runs, exposedPpm } = summarise(results)
+  const { endings, runs, exposedPpm } = summariseRuns(results)
   t.is(runs, 3)
   t.is(endings.halted + endings.completed, 3, replay(seed))
   t.ok(endings.halted >= 2, replay(seed))
   t.ok(exposedPpm !== null && exposedPpm >= 50_000, replay(seed))
-  t.is(summarise([]).exposedPpm, null)
+  t.is(summariseRuns([]).exposedPpm, null)
 })

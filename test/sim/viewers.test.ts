@@ -3,15 +3,15 @@
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import type { Fold } from '../../lib/crowd/sets/fold.ts'
+import type { Aggregate } from '../../lib/crowd/sets/fold.ts'
 import type { Evidence } from '../../lib/records/evidence/evidence.ts'
-import { SimDice } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/dice.ts'
 import { simEpochMs } from '../../lib/sim/network.ts'
-import { crash, patient, replay, seedFor, worldOf } from './fleets.ts'
+import { crash, longTimeout, replay, seedFor, createSimulation } from './fleets.ts'
 
 const viewers = 20
 
-function shuffled(items: readonly Evidence[], random: SimDice): Evidence[] {
+function shuffled(items: readonly Evidence[], random: SeededRandom): Evidence[] {
   const out = [...items]
   for (let i = out.length - 1; i > 0; i--) {
     const j = Math.floor(random.next() * (i + 1))
@@ -23,31 +23,31 @@ function shuffled(items: readonly Evidence[], random: SimDice): Evidence[] {
 }
 
 /** Serializes the inputs of a verdict, excluding arrival times. */
-function serialize({ blocks, x, n, failed, done, controlsEnrolled, stages, ...rest }: Fold): string {
+function serialize({ blocks, x, n, failed, done, controlsEnrolled, stages, ...rest }: Aggregate): string {
   const controls = rest.distinctControls()
   const sorted = stages.filter(Boolean).toSorted((a, b) => a.stage - b.stage)
   return JSON.stringify([blocks, x, n, failed, done, controlsEnrolled, sorted, controls])
 }
 
-test('observers aggregate shuffled evidence to identical results', patient, (t) => {
+test('observers aggregate shuffled evidence to identical results', longTimeout, (t) => {
   const seed = seedFor(11)
   const collected: Evidence[] = []
-  const world = worldOf({
+  const world = createSimulation({
     seed,
     nodes: 1_000,
     effect: crash(30),
     onSaid: (evidence) => collected.push(evidence)
   })
   const result = world.run()
-  const { believed, release } = world.network
+  const { trustState, release } = world.network
   const hex = toHex(release)
   const expected = serialize(world.pool.fold(hex))
-  const random = new SimDice(seed)
+  const random = new SeededRandom(seed)
   const seat = { issuedMs: world.network.seatedMs, operator: 'fleet', lag: 0 } as const
   const nowMs = simEpochMs + result.restedMs
   const wrong: string[] = []
   for (let i = 0; i < viewers; i++) {
-    const pool = new Pool(believed, { verify: () => true, seatOf: () => seat })
+    const pool = new Pool(trustState, { verify: () => true, seatOf: () => seat })
     const order = shuffled(collected, random)
     const duplicates = order.filter(() => random.next() < 0.2)
     // Half of them receive part of the evidence late, as after a partition.

@@ -1,6 +1,6 @@
 /** Tests event delivery to listeners, promises and async iterators. */
 import test from 'brittle'
-import { Events } from '../../lib/subscribe/events.ts'
+import { EventStream } from '../../lib/subscribe/events.ts'
 import type { ReleaseInfo, SubscriptionEvent } from '../../lib/subscribe/subscription.ts'
 
 function release(seq: number): ReleaseInfo {
@@ -13,7 +13,7 @@ function admitted(seq: number): SubscriptionEvent {
 }
 
 test('a listener receives only its event type, until it unsubscribes', (t) => {
-  const events = new Events()
+  const events = new EventStream()
   const received: number[] = []
   const off = events.on('release', (event) => received.push(event.release.seq))
   events.emit(admitted(1))
@@ -25,7 +25,7 @@ test('a listener receives only its event type, until it unsubscribes', (t) => {
 })
 
 test('a listener added twice is called twice', (t) => {
-  const events = new Events()
+  const events = new EventStream()
   let received = 0
   const listener = (): void => {
     received += 1
@@ -39,7 +39,7 @@ test('a listener added twice is called twice', (t) => {
 })
 
 test('only the first iterator replays earlier events', async (t) => {
-  const events = new Events()
+  const events = new EventStream()
   events.emit(admitted(1))
   const first = events.iterate()
   events.emit(admitted(2))
@@ -50,7 +50,7 @@ test('only the first iterator replays earlier events', async (t) => {
 })
 
 test('pending next() calls resolve in order', async (t) => {
-  const events = new Events()
+  const events = new EventStream()
   const iterator = events.iterate()
   const waiting = Promise.all([iterator.next(), iterator.next()])
   events.emit(admitted(1))
@@ -62,7 +62,7 @@ test('pending next() calls resolve in order', async (t) => {
 })
 
 test('buffered events drain before the end, and an error is thrown once', async (t) => {
-  const events = new Events()
+  const events = new EventStream()
   const iterator = events.iterate()
   events.emit(admitted(1))
   events.end(new Error('no disk'))
@@ -74,7 +74,7 @@ test('buffered events drain before the end, and an error is thrown once', async 
 })
 
 test('once() resolves with the next matching event, or rejects on close', async (t) => {
-  const events = new Events()
+  const events = new EventStream()
   events.emit(admitted(1))
   const next = events.once('release')
   const other = events.once('fetched')
@@ -88,14 +88,14 @@ test('once() resolves with the next matching event, or rejects on close', async 
 })
 
 test('a pending iterator finishes on close', async (t) => {
-  const events = new Events()
+  const events = new EventStream()
   const next = events.iterate().next()
   events.end()
   t.is((await next).done, true)
 })
 
 test('a returned iterator discards its events', async (t) => {
-  const events = new Events()
+  const events = new EventStream()
   const iterator = events.iterate()
   events.emit(admitted(1))
   await iterator.return?.()
@@ -104,7 +104,7 @@ test('a returned iterator discards its events', async (t) => {
 })
 
 test('a slow iterator drops the oldest events', async (t) => {
-  const events = new Events()
+  const events = new EventStream()
   const slow = events.iterate()
   for (let seq = 1; seq <= 2_000; seq++) events.emit(admitted(seq))
   const [first] = await take(slow, 1)

@@ -7,16 +7,16 @@ import {
   type Subscription,
   type SubscriptionEvent
 } from '../../lib/index.ts'
-import type { World } from './world.ts'
+import type { LoopbackPublisher } from './world.ts'
 
 /** Allows for real sockets on a busy machine. */
-export const patient = { timeout: 120_000 }
+export const socketTimeout = { timeout: 120_000 }
 export const platform = 'linux-x64'
 
 /** Subscribes to the publisher's network, and closes at teardown. */
-export function follow(
+export function subscribeTo(
   t: TestContext,
-  publisher: World,
+  publisher: LoopbackPublisher,
   options: Partial<SubscribeOptions> = {}
 ): Subscription {
   const subscription = subscribe({
@@ -33,7 +33,7 @@ export function follow(
 }
 
 /** Returns the next event with this tag, skipping others. */
-export async function next<T extends SubscriptionEvent['tag']>(
+export async function nextEvent<T extends SubscriptionEvent['tag']>(
   events: AsyncIterator<SubscriptionEvent>,
   tag: T
 ): Promise<Extract<SubscriptionEvent, { tag: T }>> {

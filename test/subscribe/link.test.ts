@@ -4,25 +4,25 @@ import { HOUR } from '../../lib/base/units.ts'
 import { connect, type NodeEvent, type NodeStatus, type NodeWhy } from '../../lib/index.ts'
 import type { StatusView, WhyView } from '../../lib/node/views.ts'
 import { idOfStatement } from '../tools/people.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { second, served } from '../cli/served.ts'
-import { codeOf, patient } from './follower.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { second, serveNode } from '../cli/served.ts'
+import { codeOf, socketTimeout } from './follower.ts'
 
 /** Compile-time check that the daemon's responses satisfy the public types. */
-export const promised = {
+export const typeChecks = {
   status: (view: StatusView): NodeStatus => view,
   why: (view: WhyView): NodeWhy => view
 }
 
-test('a client queries the node, sends commands and receives events', patient, async (t) => {
+test('a client queries the node, sends commands and receives events', socketTimeout, async (t) => {
   const home = await t.tmp()
-  const box = await served(t, home)
+  const box = await serveNode(t, home)
   const client = connect({ home })
   t.teardown(() => client.close(), { order: -1 })
   const events = client[Symbol.asyncIterator]()
   t.alike((await events.next()).value, { tag: 'link', up: true })
 
-  const name = toName(idOfStatement(second))
+  const name = toZ32(idOfStatement(second))
   const { running, held, peers } = await client.status()
   t.alike([running?.label, held, peers], ['1.0.0', false, 0])
   const { first, sentence } = await client.why(name.slice(0, 8))
@@ -40,7 +40,7 @@ test('a client queries the node, sends commands and receives events', patient, a
   t.ok((await stateEvent).release !== null, 'the upgrade emits state events')
 })
 
-test('without a daemon, calls fail and abort ends the iterator', patient, async (t) => {
+test('without a daemon, calls fail and abort ends the iterator', socketTimeout, async (t) => {
   const controller = new AbortController()
   const client = connect({ home: await t.tmp(), signal: controller.signal })
   t.is(await codeOf(client.status()), 'NO_PEERS')

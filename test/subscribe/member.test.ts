@@ -1,50 +1,50 @@
 // A subscriber with an invite takes part in rollouts and reports its results like a node.
 import test from 'brittle'
-import { fromName } from '../../lib/trust/names.ts'
+import { fromZ32 } from '../../lib/trust/names.ts'
 import { afterFailed, afterRunning } from '../../lib/subscribe/trial.ts'
-import type { Remembered } from '../../lib/subscribe/memory.ts'
+import type { SubscriptionState } from '../../lib/subscribe/memory.ts'
 import { emptyMemory } from '../../lib/rollout/decide/memory.ts'
 import { noEras } from '../../lib/rollout/eras/step.ts'
-import { codeOf, follow, next, patient } from './follower.ts'
-import { atOnce, World } from './world.ts'
+import { codeOf, subscribeTo, nextEvent, socketTimeout } from './follower.ts'
+import { immediatePolicy, LoopbackPublisher } from './world.ts'
 
-test("a member's failure report reaches the fleet", patient, async (t) => {
-  const world = await World.found(t)
-  const first = await world.release(1, { 'index.html': 'one' }, { policy: atOnce })
-  const subscription = follow(t, world, { running: first.name, invite: world.invite() })
+test("a member's failure report reaches the fleet", socketTimeout, async (t) => {
+  const world = await LoopbackPublisher.create(t)
+  const first = await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
+  const subscription = subscribeTo(t, world, { running: first.name, invite: world.invite() })
   const events = subscription[Symbol.asyncIterator]()
   await subscription.ready()
-  const second = await world.release(2, { 'index.html': 'two' }, { policy: atOnce })
-  const turn = await next(events, 'turn')
+  const second = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+  const turn = await nextEvent(events, 'turn')
   t.is(turn.release.id, second.name)
-  await world.reported(second.id, () => true)
+  await world.waitForReport(second.id, () => true)
   t.pass('it enrolled before it switched')
 
   await subscription.fetch(second.name, world.folder('two'))
-  const progress = await next(events, 'progress')
+  const progress = await nextEvent(events, 'progress')
   t.is(progress.release.id, second.name)
   t.ok(progress.bytes > 0 && progress.bytes <= progress.bytesNeeded)
   subscription.running(second.name)
   subscription.failed(second.name, 'crash')
-  await world.reported(second.id, ({ result, tries }) => result === 'ok' && tries === 1)
+  await world.waitForReport(second.id, ({ result, tries }) => result === 'ok' && tries === 1)
   t.pass('when one node decides, the first failure is reported as a retry')
   subscription.failed(second.name, 'crash')
-  await world.reported(second.id, ({ result }) => result === 'fail')
+  await world.waitForReport(second.id, ({ result }) => result === 'fail')
   t.pass('the second one counts')
 })
 
-test('a malformed invite or out-of-range slot is rejected', patient, async (t) => {
-  const world = await World.found(t)
+test('a malformed invite or out-of-range slot is rejected', socketTimeout, async (t) => {
+  const world = await LoopbackPublisher.create(t)
   const invite = world.invite(2)
   const ready = (text: string, slot = 0) =>
-    codeOf(follow(t, world, { folder: world.folder(`${slot}`), invite: text, slot }).ready())
+    codeOf(subscribeTo(t, world, { folder: world.folder(`${slot}`), invite: text, slot }).ready())
   t.is(await ready('not an invite'), 'NOT_CANONICAL')
   t.is(await ready(invite.slice(0, -8)), 'NOT_CANONICAL')
   t.is(await ready(invite, 2), 'USAGE')
   t.is(await ready(invite, 1), 'none')
 })
 
-const emptyState: Remembered = {
+const emptyState: SubscriptionState = {
   running: null,
   previous: null,
   trial: null,
@@ -58,7 +58,7 @@ const [oldId, newId] = ['y'.repeat(52), `b${'y'.repeat(51)}`]
 const at = { nowMs: 5_000, resume: 0 }
 
 test('an upgrade starts a trial; a first install or rollback does not', (t) => {
-  t.is(fromName(newId).byteLength, 32)
+  t.is(fromZ32(newId).byteLength, 32)
   const first = { ...emptyState, ...afterRunning(emptyState, oldId, at) }
   t.alike([first.running, first.trial], [oldId, null], 'there was nothing to compare with')
   const second = { ...first, ...afterRunning(first, newId, at) }

@@ -3,12 +3,12 @@ import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { EvidenceBody, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
-import { Events } from '../../lib/subscribe/events.ts'
+import { EventStream } from '../../lib/subscribe/events.ts'
 import type { SubscriptionEvent } from '../../lib/subscribe/subscription.ts'
-import { freshnessOf, Outlook } from '../../lib/subscribe/outlook.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { currentFreshness, EvidenceEvents } from '../../lib/subscribe/outlook.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
 import { admittedReleases } from '../../lib/trust/belief/order.ts'
-import { toName } from '../../lib/trust/names.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
 import { nodeOf } from '../tools/authority.ts'
 import {
@@ -25,45 +25,45 @@ import {
 const roles = { build: { members: [5, 6], threshold: 1 }, beacon: { members: [8], threshold: 1 } }
 const network = foundNetwork({ roles })
 const release = signRelease(network.id, makeRelease(network.id))
-const name = toName(idOfStatement(release))
+const name = toZ32(idOfStatement(release))
 
 interface Fixture {
-  readonly believed: Believed
+  readonly trustState: TrustState
   readonly pool: Pool
   /** Signs evidence as signer `n` and offers it to the pool at `atMs`. */
-  readonly say: (
+  readonly offer: (
     n: number,
     body: EvidenceBody,
     atMs: number,
     fields?: Partial<EvidenceDraft>
   ) => void
   /** Polls at `atMs` and returns the new events. */
-  readonly look: (atMs: number) => readonly SubscriptionEvent[]
+  readonly poll: (atMs: number) => readonly SubscriptionEvent[]
 }
 
 async function setUp(): Promise<Fixture> {
   const node = await nodeOf(network)
   await node.take(release)
-  const { believed } = node.authority
-  const pool = new Pool(believed)
+  const { trustState } = node.authority
+  const pool = new Pool(trustState)
   pool.restore([], testNowMs)
-  const events = new Events()
+  const events = new EventStream()
   const received: SubscriptionEvent[] = []
   for (const tag of ['freshness', 'brake', 'attested'] as const) {
     events.on(tag, (event) => received.push(event))
   }
-  const emitter = new Outlook(events, 'linux-x64')
+  const emitter = new EvidenceEvents(events, 'linux-x64')
   return {
-    believed,
+    trustState,
     pool,
-    say: (n, body, atMs, fields = {}) => {
+    offer: (n, body, atMs, fields = {}) => {
       const subject = idOfStatement(release).slice(0, 16)
       const draft = { subject, stage: 0, interval: 0, seq: 1, ttlS: 86_400, body, ...fields }
       pool.offer(signEvidence(network.id, person(n), draft, Math.floor(atMs / 1_000)).wire, atMs)
     },
-    look: (atMs) => {
+    poll: (atMs) => {
       received.length = 0
-      emitter.look(pool, admittedReleases(believed, 'stable'), atMs)
+      emitter.update(pool, admittedReleases(trustState, 'stable'), atMs)
       return [...received]
     }
   }
@@ -80,7 +80,7 @@ const brake: EvidenceBody = {
 }
 
 test('S37 each freshness change is emitted once', async (t) => {
-  const { say: offer, look: poll, pool } = await setUp()
+  const { offer, poll, pool } = await setUp()
   const states = (atMs: number): readonly string[] =>
     poll(atMs).flatMap((event) => (event.tag === 'freshness' ? [event.freshness.state] : []))
   offer(8, beaconOf(), testNowMs, { subject: zeros })
@@ -90,18 +90,18 @@ test('S37 each freshness change is emitted once', async (t) => {
   t.alike(states(testNowMs + 25 * HOUR), ['frozen'])
   offer(8, beaconOf(), testNowMs + 26 * HOUR, { subject: zeros, seq: 2 })
   t.alike(states(testNowMs + 26 * HOUR), ['fresh'])
-  t.is(freshnessOf(pool, testNowMs + 27 * HOUR - 1).ageMs! >= HOUR - 1_000, true)
+  t.is(currentFreshness(pool, testNowMs + 27 * HOUR - 1).ageMs! >= HOUR - 1_000, true)
 })
 
 test('S40 statements that most beacons name but no peer serves count as withheld', async (t) => {
-  const { say: offer, look: poll, pool } = await setUp()
+  const { offer, poll, pool } = await setUp()
   offer(8, beaconOf(idOf(77)), testNowMs, { subject: zeros })
   const emitted = poll(testNowMs).find(({ tag }) => tag === 'freshness')
   t.is(emitted?.tag === 'freshness' && emitted.freshness.withheld, pool.claim(testNowMs)?.majority)
 })
 
 test('S104 an event is emitted when a brake starts and when it ends', async (t) => {
-  const { say: offer, look: poll } = await setUp()
+  const { offer, poll } = await setUp()
   const brakes = (atMs: number) =>
     poll(atMs).flatMap((event) =>
       event.tag === 'brake' ? [[event.release.id, event.untilMs] as const] : []
@@ -114,7 +114,7 @@ test('S104 an event is emitted when a brake starts and when it ends', async (t) 
 })
 
 test('a brake from a key without the role is ignored', async (t) => {
-  const { say: offer, look: poll } = await setUp()
+  const { offer, poll } = await setUp()
   offer(4, brake, testNowMs)
   t.alike(
     poll(testNowMs).filter(({ tag }) => tag === 'brake'),
@@ -123,7 +123,7 @@ test('a brake from a key without the role is ignored', async (t) => {
 })
 
 test('S54 S55 attestations are reported by organisation, with disputes flagged', async (t) => {
-  const { say: offer, look: poll } = await setUp()
+  const { offer, poll } = await setUp()
   const attest = (n: number, treeDigest: Uint8Array): void => {
     const attestation = { treeDigest, recipe: idOf(2), environment: idOf(3) }
     offer(n, { tag: 'attest', attest: attestation }, testNowMs)

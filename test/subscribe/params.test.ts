@@ -2,8 +2,8 @@
 // sets none.
 import { existsSync } from 'node:fs'
 import test from 'brittle'
-import { codeOf, follow, next, patient } from './follower.ts'
-import { atOnce, World } from './world.ts'
+import { codeOf, subscribeTo, nextEvent, socketTimeout } from './follower.ts'
+import { immediatePolicy, LoopbackPublisher } from './world.ts'
 
 const size = { type: 'integer', min: 1, max: 9, default: 2 }
 const otaJson = (params: object): string =>
@@ -11,14 +11,14 @@ const otaJson = (params: object): string =>
 
 test(
   'params() follows the running release and never violates the schema',
-  patient,
+  socketTimeout,
   async (t) => {
-    const world = await World.found(t)
-    const subscription = follow(t, world)
+    const world = await LoopbackPublisher.create(t)
+    const subscription = subscribeTo(t, world)
     const events = subscription[Symbol.asyncIterator]()
     const ship = async (seq: number, files: Record<string, string>): Promise<string> => {
-      const { name } = await world.release(seq, files, { policy: atOnce })
-      await next(events, 'turn')
+      const { name } = await world.release(seq, files, { policy: immediatePolicy })
+      await nextEvent(events, 'turn')
       return name
     }
     const schema = { 'ota.json': otaJson({ size }) }

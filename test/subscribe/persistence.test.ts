@@ -5,18 +5,18 @@ import { noop } from '../../lib/base/noop.ts'
 import type { Disk } from '../../lib/base/ports.ts'
 import { DAY, HOUR } from '../../lib/base/units.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { realDisk } from '../../lib/host/disk.ts'
-import { Events } from '../../lib/subscribe/events.ts'
-import { Follower } from '../../lib/subscribe/follower.ts'
-import { Memory } from '../../lib/subscribe/memory.ts'
+import { EventStream } from '../../lib/subscribe/events.ts'
+import { SubscriptionNode } from '../../lib/subscribe/follower.ts'
+import { SubscriptionStateFile } from '../../lib/subscribe/memory.ts'
 import { brake } from '../tools/acts.ts'
-import { follow, patient, platform } from './follower.ts'
-import { atOnce, World } from './world.ts'
+import { subscribeTo, socketTimeout, platform } from './follower.ts'
+import { immediatePolicy, LoopbackPublisher } from './world.ts'
 
-test('no evidence is signed until the decision is on disk', patient, async (t) => {
-  const world = await World.found(t)
-  const first = await world.release(1, { 'index.html': 'one' }, { policy: atOnce })
+test('no evidence is signed until the decision is on disk', socketTimeout, async (t) => {
+  const world = await LoopbackPublisher.create(t)
+  const first = await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
   const folder = world.folder('member')
   const real = realDisk()
   let isFull = true
@@ -31,17 +31,17 @@ test('no evidence is signed until the decision is on disk', patient, async (t) =
   const log = (event: string): void => {
     if (event === 'subscribe.write-failed') onWriteFailed()
   }
-  const events = new Events()
+  const events = new EventStream()
   const swarm = { host: '127.0.0.1', peers: [world.address], bootstrap: [] }
-  const follower = new Follower(
-    { clock: realClock(), dice: realDice(), disk, log },
+  const follower = new SubscriptionNode(
+    { clock: realClock(), random: realRandom(), disk, log },
     { ...swarm, network: world.join, folder, running: first.name, invite: world.invite() },
     { platform, events }
   )
   t.teardown(() => follower.close(), { order: 0 })
   const turn = events.once('turn')
   await follower.ready()
-  const second = await world.release(2, { 'index.html': 'two' }, { policy: atOnce })
+  const second = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
   await turn
   await new Promise<void>((resolve) => {
     onWriteFailed = resolve
@@ -51,20 +51,20 @@ test('no evidence is signed until the decision is on disk', patient, async (t) =
 
   isFull = false
   follower.count('step', 2)
-  await world.reported(second.id, () => true)
+  await world.waitForReport(second.id, () => true)
   t.not(await disk.read(`${folder}/said`), null, 'the delayed enrolment is signed')
 })
 
 test(
   'S104 a brake in memory.json keeps its receipt time in the evidence file',
-  patient,
+  socketTimeout,
   async (t) => {
-    const world = await World.found(t)
-    const { id: release } = await world.release(1, { 'index.html': 'one' }, { policy: atOnce })
-    const first = follow(t, world)
+    const world = await LoopbackPublisher.create(t)
+    const { id: release } = await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
+    const first = subscribeTo(t, world)
     await first.once('turn')
     await first.close()
-    const openMemory = () => Memory.open(realDisk(), noop, world.folder('follower'))
+    const openMemory = () => SubscriptionStateFile.open(realDisk(), noop, world.folder('follower'))
     const receivedMs = Math.floor(Date.now() / HOUR - 2) * HOUR
     const { wire } = brake({ network: world.network.id, release, by: 1, atMs: receivedMs })
     const memory = await openMemory()
@@ -72,7 +72,7 @@ test(
     await memory.close()
 
     for (const source of ['memory.json', 'evidence']) {
-      const subscription = follow(t, world, { peers: [] })
+      const subscription = subscribeTo(t, world, { peers: [] })
       t.is((await subscription.once('brake')).untilMs, receivedMs + DAY, `read from ${source}`)
       await subscription.close()
       t.alike((await openMemory()).value.kept, [])

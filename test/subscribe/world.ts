@@ -5,11 +5,11 @@ import { concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import type { Reporter } from '../../lib/crowd/sets/reporter.ts'
-import { Store } from '../../lib/feed/store.ts'
-import type { WireOptions } from '../../lib/gossip/options.ts'
-import { Wire } from '../../lib/gossip/wire.ts'
+import { ReleaseStore } from '../../lib/feed/store.ts'
+import type { GossipOptions } from '../../lib/gossip/options.ts'
+import { GossipNetwork } from '../../lib/gossip/wire.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { decodeInvite, encodeInvite } from '../../lib/records/authority/membership.ts'
 import type { Artifact, Release } from '../../lib/records/authority/release.ts'
@@ -17,8 +17,8 @@ import type { Statement } from '../../lib/records/authority/statement.ts'
 import { encodeInviteFile } from '../../lib/records/people.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
 import { keyPairFromSeed, sign } from '../../lib/trust/keys.ts'
-import { toName } from '../../lib/trust/names.ts'
-import { packFolder, writeTree, type Spec } from '../artifact/trees.ts'
+import { toZ32 } from '../../lib/trust/names.ts'
+import { packFolder, writeTree, type TreeSpec } from '../artifact/trees.ts'
 import {
   foundNetwork,
   headUnder,
@@ -39,7 +39,7 @@ const clock = realClock()
 const silent = (): void => {}
 
 /** A single-stage plan with immediate rollout and rollback, and no controls or shadow runs. */
-export const atOnce = testPolicy({
+export const immediatePolicy = testPolicy({
   plan: {
     nodes: 1,
     stages: [
@@ -63,14 +63,14 @@ export const atOnce = testPolicy({
 })
 
 /** A real peer on loopback that serves statements and releases signed with test keys. */
-export class World {
+export class LoopbackPublisher {
   readonly network: TestNetwork
   readonly #t: TestContext
   readonly #root: string
   readonly #authority: Authority
-  readonly #store: Store
+  readonly #store: ReleaseStore
   readonly #pool: Pool
-  readonly #gossip: Wire
+  readonly #gossip: GossipNetwork
   readonly #nowMs: number
 
   private constructor(t: TestContext, root: string, deps: Deps) {
@@ -84,7 +84,7 @@ export class World {
     this.#nowMs = deps.nowMs
   }
 
-  static async found(t: TestContext, bootstrap: WireOptions['bootstrap'] = 'none'): Promise<World> {
+  static async create(t: TestContext, bootstrap: GossipOptions['bootstrap'] = 'none'): Promise<LoopbackPublisher> {
     const root = await t.tmp()
     const nowMs = clock.wallMs() - DAY
     const network = foundNetwork({ issuedMs: nowMs, expiresMs: nowMs + 365 * DAY })
@@ -97,16 +97,16 @@ export class World {
       nowMs: () => clock.wallMs()
     })
     await authority.intake(bytesOf(network.first), 'test')
-    const pool = new Pool(authority.believed)
-    const store = new Store(clock, realDice(), silent, { disk, folder: join(folder, 'store') })
+    const pool = new Pool(authority.trustState)
+    const store = new ReleaseStore(clock, realRandom(), silent, { disk, folder: join(folder, 'store') })
     await store.ready()
     const wire = openGossip(authority, pool, bootstrap)
     await wire.ready()
     wire.onStream((stream, peer) => store.replicate(stream, peer))
-    authority.onChange((believed) => pool.setContext({ believed }))
+    authority.onChange((believed) => pool.setContext({ trustState: believed }))
     t.teardown(() => wire.close(), { order: 1 })
     t.teardown(() => store.close(), { order: 2 })
-    return new World(t, root, { network, authority, store, pool, wire, nowMs })
+    return new LoopbackPublisher(t, root, { network, authority, store, pool, wire, nowMs })
   }
 
   /** The join string. It has a checkpoint, so a first install needs no further sources. */
@@ -124,7 +124,7 @@ export class World {
   }
 
   /** Packs and seeds a tree, and publishes it signed by signers 1 and 2. */
-  async release(seq: number, files: Spec, fields: Partial<Release> = {}): Promise<Published> {
+  async release(seq: number, files: TreeSpec, fields: Partial<Release> = {}): Promise<Published> {
     const folder = await writeTree(this.folder(`tree-${seq}`), files)
     const { pack, artifact } = await packFolder(folder)
     await this.#store.buildTreeCore(pack)
@@ -140,8 +140,8 @@ export class World {
     const head = headUnder(1, id, this.#nowMs + seq * 1_000)
     const body = makeRelease(id, { seq, label: `1.0.${seq}`, head, artifacts, ...fields })
     const statement = signRelease(id, body)
-    await this.take(statement)
-    return { id: idOfStatement(statement), name: toName(idOfStatement(statement)) }
+    await this.admit(statement)
+    return { id: idOfStatement(statement), name: toZ32(idOfStatement(statement)) }
   }
 
   /** Returns the contents of an invite file, signed by signer 4. */
@@ -162,11 +162,11 @@ export class World {
       ext: []
     })
     const invite = decodeInvite(concat([canonical, sign(canonical, person(4))]))
-    return toName(encodeInviteFile({ invite, seed, join: { version: 1, trustId: id } }))
+    return toZ32(encodeInviteFile({ invite, seed, join: { version: 1, trustId: id } }))
   }
 
   /** Resolves once the report of the release's only reporter matches. */
-  async reported(release: Bytes, matches: (live: Reporter['live']) => boolean): Promise<void> {
+  async waitForReport(release: Bytes, matches: (live: Reporter['live']) => boolean): Promise<void> {
     await new Promise<void>((resolve) => {
       const check = (): void => {
         const [reporter] = this.#pool.reporters(toHex(release))
@@ -182,10 +182,10 @@ export class World {
   async abort(release: Bytes): Promise<void> {
     const { id } = this.network
     const head = headUnder(1, id, this.#nowMs + 60_000)
-    await this.take(signControl(id, makeControl(id, release, { action: 'abort', head })))
+    await this.admit(signControl(id, makeControl(id, release, { action: 'abort', head })))
   }
 
-  async take(statement: Statement): Promise<void> {
+  async admit(statement: Statement): Promise<void> {
     const verdict = await this.#authority.intake(bytesOf(statement), 'test')
     this.#t.is(verdict.tag, 'admitted', 'the publisher admits what was signed')
   }
@@ -199,18 +199,18 @@ export interface Published {
 interface Deps {
   readonly network: TestNetwork
   readonly authority: Authority
-  readonly store: Store
+  readonly store: ReleaseStore
   readonly pool: Pool
-  readonly wire: Wire
+  readonly wire: GossipNetwork
   readonly nowMs: number
 }
 
-function openGossip(authority: Authority, pool: Pool, bootstrap: WireOptions['bootstrap']): Wire {
-  return new Wire(clock, realDice(), silent, {
+function openGossip(authority: Authority, pool: Pool, bootstrap: GossipOptions['bootstrap']): GossipNetwork {
+  return new GossipNetwork(clock, realRandom(), silent, {
     authority,
     pool,
     options: {
-      network: authority.believed.network,
+      network: authority.trustState.network,
       keyPair: null,
       port: null,
       host: '127.0.0.1',

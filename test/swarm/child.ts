@@ -2,13 +2,13 @@ import { Authority } from '../../lib/authority/authority.ts'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Clock, Log } from '../../lib/base/ports.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import { Wire } from '../../lib/gossip/wire.ts'
+import { GossipNetwork } from '../../lib/gossip/wire.ts'
 import { realClock } from '../../lib/host/clock.ts'
-import { realDice } from '../../lib/host/dice.ts'
+import { realRandom } from '../../lib/host/dice.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { actNetwork, brakeBy } from '../net/acts.ts'
 import { person, testNowMs } from '../tools/people.ts'
-import type { Told, Order } from './talk.ts'
+import type { SwarmMessage, SwarmCommand } from './talk.ts'
 
 /**
  * One swarm node process with a real authority store, pool and gossip network. It reports its state
@@ -33,15 +33,15 @@ const authority = await Authority.open(realDisk(), log, {
   join: { network: network.id, checkpoint: null },
   nowMs: () => clock.wallMs()
 })
-const pool = new Pool(authority.believed)
+const pool = new Pool(authority.trustState)
 const follow = (): void =>
   pool.setContext({
-    believed: authority.believed,
+    trustState: authority.trustState,
     hadDigest: (digest: Bytes) => authority.hadDigest(digest)
   })
 follow()
 await authority.intake(first, 'test')
-const wire = new Wire(clock, realDice(), log, {
+const wire = new GossipNetwork(clock, realRandom(), log, {
   authority,
   pool,
   options: {
@@ -62,7 +62,7 @@ const reported = new Set<string>()
 /** Reports the arrival of the release and of the brake, once each. */
 function reportArrivals(): void {
   const state = {
-    release: authority.believed.releases.length > 0,
+    release: authority.trustState.releases.length > 0,
     brake: (pool.brakes(toHex(network.release), clock.wallMs()).live.length ?? 0) > 0
   }
   for (const [what, arrived] of Object.entries(state)) {
@@ -72,7 +72,7 @@ function reportArrivals(): void {
   }
 }
 
-function send(message: Told): void {
+function send(message: SwarmMessage): void {
   process.send?.(message)
 }
 
@@ -81,7 +81,7 @@ authority.onChange(() => {
   reportArrivals()
 })
 wire.onChange(reportArrivals)
-process.on('message', (command: Order) => {
+process.on('message', (command: SwarmCommand) => {
   if (command === 'look') {
     const peers = wire.peers().filter(({ ready }) => ready)
     send({

@@ -1,5 +1,5 @@
 import { peersInMax, peersOutMax } from '../../lib/base/limits.ts'
-import { isConnected, range, SwarmOfProcesses } from './swarm.ts'
+import { isConnected, range, ProcessSwarm } from './swarm.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
@@ -18,15 +18,15 @@ const failures: string[] = []
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
 const startMs = performance.now()
-const swarm = await SwarmOfProcesses.start(nodes)
+const swarm = await ProcessSwarm.start(nodes)
 try {
   print(`${nodes} nodes up after ${((performance.now() - startMs) / 1_000).toFixed(0)} s`)
   // Nodes repeat their lookup within 30 seconds of starting.
-  let snapshots = await swarm.look()
+  let snapshots = await swarm.snapshot()
   const deadline = performance.now() + 90_000
   while (performance.now() < deadline && !snapshots.every(({ peers }) => peers.length >= 4)) {
     await new Promise((resolve) => setTimeout(resolve, 2_000))
-    snapshots = await swarm.look()
+    snapshots = await swarm.snapshot()
   }
   const out = range(snapshots.map(({ peers }) => peers.filter(({ outbound }) => outbound).length))
   const into = range(snapshots.map(({ peers }) => peers.filter(({ outbound }) => !outbound).length))
@@ -36,7 +36,7 @@ try {
   for (const kind of ['release', 'brake'] as const) {
     const before = snapshots.map(({ traffic }) => traffic.bytesIn + traffic.bytesOut)
     const times = range(await swarm.spread(kind, kind === 'brake' ? nodes - 1 : 0, 60_000))
-    snapshots = await swarm.look()
+    snapshots = await swarm.snapshot()
     const bytes = snapshots.map(
       ({ traffic }, i) => traffic.bytesIn + traffic.bytesOut - (before[i] ?? 0)
     )

@@ -1,7 +1,7 @@
 /** A smaller version of `npm run test:swarm` for the regular suite. */
 import test from 'brittle'
 import { peersInMax, peersOutMax } from '../../lib/base/limits.ts'
-import { isConnected, range, SwarmOfProcesses } from './swarm.ts'
+import { isConnected, range, ProcessSwarm } from './swarm.ts'
 
 const nodes = 32
 
@@ -9,12 +9,12 @@ test(
   '32 processes connect and all receive a release and a brake',
   { timeout: 900_000 },
   async (t) => {
-    const swarm = await SwarmOfProcesses.start(nodes)
+    const swarm = await ProcessSwarm.start(nodes)
     t.teardown(() => swarm.close())
     const release = range(await swarm.spread('release', 0, 300_000))
     const brake = range(await swarm.spread('brake', nodes - 1, 300_000))
     t.comment(`release: last after ${release[2]} ms; brake: last after ${brake[2]} ms`)
-    const snapshots = await swarm.look()
+    const snapshots = await swarm.snapshot()
     t.is(snapshots.length, nodes)
     t.ok(isConnected(snapshots), 'the graph is connected')
     for (const { peers } of snapshots) {

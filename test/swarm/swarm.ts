@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Order, Seen, Told } from './talk.ts'
+import type { SwarmCommand, SwarmNodeSnapshot, SwarmMessage } from './talk.ts'
 
 /** Size of the private DHT. Lookups fail with fewer than four nodes. */
 const dhtNodes = 6
@@ -15,11 +15,11 @@ const startsAtOnce = 8
 interface Member {
   readonly child: ChildProcess
   readonly has: Map<string, number>
-  seen: Seen | null
+  seen: SwarmNodeSnapshot | null
 }
 
 /** A loopback network with one process per node. */
-export class SwarmOfProcesses {
+export class ProcessSwarm {
   readonly members: Member[] = []
   readonly #folder: string
   readonly #testnet: Awaited<ReturnType<typeof createTestnet>>
@@ -30,9 +30,9 @@ export class SwarmOfProcesses {
     this.#testnet = testnet
   }
 
-  static async start(nodes: number): Promise<SwarmOfProcesses> {
+  static async start(nodes: number): Promise<ProcessSwarm> {
     const folder = await mkdtemp(join(tmpdir(), 'upswell-swarm-'))
-    const swarm = new SwarmOfProcesses(folder, await createTestnet(dhtNodes))
+    const swarm = new ProcessSwarm(folder, await createTestnet(dhtNodes))
     for (let from = 0; from < nodes; from += startsAtOnce) {
       const batch = Math.min(startsAtOnce, nodes - from)
       await Promise.all(Array.from({ length: batch }, async (_, i) => await swarm.#add(from + i)))
@@ -58,10 +58,10 @@ export class SwarmOfProcesses {
   }
 
   /** Collects every node's peers and counters. */
-  async look(): Promise<readonly Seen[]> {
+  async snapshot(): Promise<readonly SwarmNodeSnapshot[]> {
     for (const member of this.members) {
       member.seen = null
-      member.child.send('look' satisfies Order)
+      member.child.send('look' satisfies SwarmCommand)
     }
     await this.until('snapshots', () => this.members.every(({ seen }) => seen !== null), 300_000)
     return this.members.flatMap(({ seen }) => (seen === null ? [] : [seen]))
@@ -70,7 +70,7 @@ export class SwarmOfProcesses {
   /** Publishes from one node and returns each node's delivery time in ms. */
   async spread(kind: 'release' | 'brake', from: number, withinMs: number): Promise<number[]> {
     const begunMs = Date.now()
-    this.members[from]?.child.send(kind satisfies Order)
+    this.members[from]?.child.send(kind satisfies SwarmCommand)
     await this.until(kind, () => this.members.every(({ has }) => has.has(kind)), withinMs)
     return this.members.map(({ has }) => (has.get(kind) ?? Infinity) - begunMs)
   }
@@ -81,7 +81,7 @@ export class SwarmOfProcesses {
         await new Promise<void>((resolve) => {
           if (child.exitCode !== null || child.signalCode !== null) return resolve()
           child.once('exit', () => resolve())
-          child.send('end' satisfies Order, () => undefined)
+          child.send('end' satisfies SwarmCommand, () => undefined)
           setTimeout(() => child.kill('SIGKILL'), 10_000).unref()
         })
     )
@@ -99,7 +99,7 @@ export class SwarmOfProcesses {
     this.members.push(member)
     await new Promise<void>((resolve, reject) => {
       child.once('exit', (code) => reject(new Error(`node ${number} ended with ${code}`)))
-      child.on('message', (message: Told) => {
+      child.on('message', (message: SwarmMessage) => {
         if (message.tag === 'up') resolve()
         else if (message.tag === 'has') member.has.set(message.what, message.atMs)
         else member.seen = message
@@ -110,7 +110,7 @@ export class SwarmOfProcesses {
 }
 
 /** Whether every node is reachable from the first. */
-export function isConnected(seen: readonly Seen[]): boolean {
+export function isConnected(seen: readonly SwarmNodeSnapshot[]): boolean {
   const byKey = new Map(seen.map((node) => [node.key, node]))
   const [first] = seen
   if (first === undefined) return false

@@ -1,20 +1,20 @@
-import type { Traffic } from '../../lib/gossip/traffic.ts'
+import type { TrafficCounters } from '../../lib/gossip/traffic.ts'
 
 /** An IPC command from the parent to a swarm node. */
-export type Order = 'look' | 'release' | 'brake' | 'end'
+export type SwarmCommand = 'look' | 'release' | 'brake' | 'end'
 
 /** An IPC message from a swarm node to the parent. */
-export type Told =
+export type SwarmMessage =
   | { readonly tag: 'up' }
   | { readonly tag: 'has'; readonly what: string; readonly atMs: number }
-  | Seen
+  | SwarmNodeSnapshot
 
-export interface Seen {
+export interface SwarmNodeSnapshot {
   readonly tag: 'seen'
   readonly key: string
   readonly peers: readonly { readonly key: string; readonly outbound: boolean }[]
   readonly rssBytes: number
   readonly cpuMs: number
-  readonly traffic: Traffic
+  readonly traffic: TrafficCounters
   readonly rejects: number
 }

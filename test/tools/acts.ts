@@ -1,8 +1,8 @@
 import { alloc, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
 import type { Beacon, Brake, Evidence, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { signEvidence } from '../../lib/trust/sign.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
@@ -12,13 +12,13 @@ import { idOf, person, testNowMs, type TestNetwork } from './people.ts'
 /** Builders for brakes, attestations and beacons. */
 
 /** The trust state after admitting the statements in order. */
-export function believing(network: TestNetwork, ...statements: readonly Statement[]): Believed {
-  return [network.first, ...statements].reduce(taking, believeNothing(network.id))
+export function trustStateWith(network: TestNetwork, ...statements: readonly Statement[]): TrustState {
+  return [network.first, ...statements].reduce(applyStatement, emptyTrustState(network.id))
 }
 
-export function taking(believed: Believed, statement: Statement): Believed {
+export function applyStatement(believed: TrustState, statement: Statement): TrustState {
   const verdict = admit(believed, statement, testNowMs)
-  return ('believed' in verdict ? verdict.believed : null) ?? believed
+  return ('trustState' in verdict ? verdict.trustState : null) ?? believed
 }
 
 interface RecordSpec {
@@ -41,14 +41,14 @@ export function brake(spec: ReleaseRecordSpec & Partial<Brake> & { readonly resu
   return sign(spec, { subject: spec.release.slice(0, 16), stage: 0, interval: spec.resume ?? 0, body })
 }
 
-export interface AttestWish extends ReleaseRecordSpec {
+export interface AttestSpec extends ReleaseRecordSpec {
   readonly treeDigest: Bytes
   readonly index?: number
   /** Number of the recipe, so that two statements differ. */
   readonly recipe?: number
 }
 
-export function attest(spec: AttestWish): Evidence {
+export function attest(spec: AttestSpec): Evidence {
   const attested = {
     treeDigest: spec.treeDigest,
     recipe: spec.recipe === undefined ? alloc(32) : idOf(spec.recipe),
@@ -59,12 +59,12 @@ export function attest(spec: AttestWish): Evidence {
 }
 
 /** A beacon that announces the given trust state, with optional overrides. */
-export function beacon(spec: RecordSpec & Partial<Beacon> & { readonly believed: Believed }): Evidence {
-  const { trust } = spec.believed
+export function beacon(spec: RecordSpec & Partial<Beacon> & { readonly trustState: TrustState }): Evidence {
+  const { trust } = spec.trustState
   const fields = {
     trustVersion: spec.trustVersion ?? trust?.body.version ?? 1,
     trustId: spec.trustId ?? trust?.id ?? spec.network,
-    digest: spec.digest ?? authorityDigest(spec.believed)
+    digest: spec.digest ?? authorityDigest(spec.trustState)
   }
   const body = { tag: 'beacon' as const, beacon: fields }
   return sign(spec, { subject: alloc(16), stage: 0, interval: 0, body })

@@ -2,7 +2,7 @@ import { Authority } from '../../lib/authority/authority.ts'
 import type { Facts } from '../../lib/base/errors.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import type { Checkpoint } from '../../lib/trust/belief/chain.ts'
-import type { Verdict } from '../../lib/trust/intake/admit.ts'
+import type { AdmissionVerdict } from '../../lib/trust/intake/admit.ts'
 import { formatJoin } from '../../lib/trust/join.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { testNowMs, wire, type TestNetwork } from './people.ts'
@@ -18,7 +18,7 @@ export interface TestNode {
   readonly disk: MemoryDisk
   readonly events: readonly Event[]
   /** Submits statements in order and returns the last verdict. */
-  take(...statements: readonly Statement[]): Promise<Verdict>
+  take(...statements: readonly Statement[]): Promise<AdmissionVerdict>
   /** Opens a new node on a copy of the disk. */
   restart(): Promise<TestNode>
 }
@@ -49,7 +49,7 @@ export async function bareNode(
     disk,
     events,
     take: async (...statements) => {
-      let verdict: Verdict = { tag: 'refused', code: 'INTERNAL', message: 'nothing', id: null }
+      let verdict: AdmissionVerdict = { tag: 'refused', code: 'INTERNAL', message: 'nothing', id: null }
       for (const statement of statements) verdict = await authority.intake(wire(statement), 'test')
       return verdict
     },
@@ -68,7 +68,7 @@ export async function nodeOf(
 }
 
 /** Formats a verdict, such as `refused NOT_CANONICAL` or `admitted`. */
-export function told(verdict: Verdict): string {
+export function verdictText(verdict: AdmissionVerdict): string {
   if (verdict.tag === 'admitted' && verdict.alarm !== null) return `admitted ${verdict.alarm}`
   return 'code' in verdict ? `${verdict.tag} ${verdict.code}` : verdict.tag
 }

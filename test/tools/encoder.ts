@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { packBytes } from '../../lib/artifact/encoder.ts'
+import { compress } from '../../lib/artifact/encoder.ts'
 import { packTree } from '../../lib/artifact/pack.ts'
 import { fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { realDisk } from '../../lib/host/disk.ts'
@@ -19,7 +19,7 @@ export interface Encoded {
 }
 
 /** Packs the corpus on this Node. */
-export async function encodeCorpus(encode = packBytes): Promise<Encoded> {
+export async function encodeCorpus(encode = compress): Promise<Encoded> {
   const folder = await mkdtemp(join(tmpdir(), 'corpus-'))
   try {
     for (const [path, bytes] of corpus()) {

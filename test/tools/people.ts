@@ -22,9 +22,9 @@ import {
 } from '../../lib/records/authority/statement.ts'
 import type { Trust } from '../../lib/records/authority/trust.ts'
 import { testPolicy } from './policy.ts'
-import { buildAnchor, proofAt, type Anchor } from '../../lib/trust/draw.ts'
+import { buildAnchor, proofAt, type DrawAnchor } from '../../lib/trust/draw.ts'
 import { hash } from '../../lib/trust/hash.ts'
-import { networkOfFirst, statementId } from '../../lib/trust/ids.ts'
+import { zeroNetworkId, statementId } from '../../lib/trust/ids.ts'
 import { keyPairFromSeed, sign, type KeyPair } from '../../lib/trust/keys.ts'
 import { signStatement } from '../../lib/trust/sign.ts'
 
@@ -67,7 +67,7 @@ export interface RoleSpec {
 export interface TrustSpec extends Partial<Omit<Trust, 'roles'>> {
   /** Role `draw` needs `anchors`. Role `build` defaults to one organisation per member. */
   readonly roles?: Partial<Record<RoleName, RoleSpec>>
-  readonly anchors?: readonly Anchor[]
+  readonly anchors?: readonly DrawAnchor[]
 }
 
 /** Signers 1 to 3: any two for root and release, any one for brake. Signer 4 enrols. */
@@ -99,7 +99,7 @@ export function makeTrust({ roles, anchors = [], ...fields }: TrustSpec = {}): T
 
 function makeRoles(
   specs: Partial<Record<RoleName, RoleSpec>>,
-  anchors: readonly Anchor[]
+  anchors: readonly DrawAnchor[]
 ): readonly Role[] {
   const roles: Role[] = []
   for (const [name, number] of Object.entries(ROLE) as [RoleName, number][]) {
@@ -118,7 +118,7 @@ function makeRoles(
   return roles
 }
 
-function makeMember(n: number, role: RoleName, anchors: readonly Anchor[]): Member {
+function makeMember(n: number, role: RoleName, anchors: readonly DrawAnchor[]): Member {
   const key = keyOf(n)
   const anchor = anchors.find((one) => equal(one.key, key))
   return {
@@ -130,7 +130,7 @@ function makeMember(n: number, role: RoleName, anchors: readonly Anchor[]): Memb
 }
 
 /** The anchor of drawer `n`; building one takes about 50 ms, so keep it. */
-export function makeAnchor(n: number): Anchor {
+export function makeAnchor(n: number): DrawAnchor {
   return buildAnchor(keyOf(n), hash([Uint8Array.of(3, n & 255)]))
 }
 
@@ -159,10 +159,10 @@ export interface TestNetwork {
 export function foundNetwork(spec: TrustSpec = {}): TestNetwork {
   const trust = makeTrust(spec)
   const { bytes } = encodeBody({ tag: 'trust', trust })
-  const canonical = encodeCanonical(networkOfFirst, 1, bytes)
+  const canonical = encodeCanonical(zeroNetworkId, 1, bytes)
   const listed = new Set(trust.roles.flatMap(({ members }) => members.map((one) => one.label)))
   const signers = [...listed].map((label) => Number(label.slice(1)))
-  const bare = { network: networkOfFirst, type: 1, body: bytes, canonical, entries: [] }
+  const bare = { network: zeroNetworkId, type: 1, body: bytes, canonical, entries: [] }
   return { id: statementId(canonical), trust, first: signed(bare, signers) }
 }
 
@@ -296,7 +296,7 @@ export function signRevoke(
 export function drawEntry(
   statement: Statement,
   n: number,
-  anchor: Anchor,
+  anchor: DrawAnchor,
   drawNumber: number
 ): Entry {
   return entryOf(statement, n, proofAt(anchor, drawNumber))

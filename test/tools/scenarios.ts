@@ -5,7 +5,7 @@ import { readCode, sourceFiles } from './sources.ts'
 export const attacksPage = 'docs/attacks.md'
 
 /** A test's file and title. */
-export interface Named {
+export interface ScenarioTest {
   readonly path: string
   readonly name: string
   /** Scenario numbers in the title, such as 41 for `S41`. */
@@ -13,8 +13,8 @@ export interface Named {
 }
 
 /** All tests with a scenario number in their title. */
-export function namedTests(): readonly Named[] {
-  const found: Named[] = []
+export function namedTests(): readonly ScenarioTest[] {
+  const found: ScenarioTest[] = []
   for (const path of sourceFiles('test').toSorted()) {
     if (!path.endsWith('.test.ts')) continue
     const code = readCode(path)
@@ -28,7 +28,7 @@ export function namedTests(): readonly Named[] {
 }
 
 /** Test files by scenario number. */
-export function shownBy(): ReadonlyMap<number, readonly string[]> {
+export function filesByScenario(): ReadonlyMap<number, readonly string[]> {
   const found = new Map<number, string[]>()
   for (const { path, scenarios } of namedTests()) {
     for (const number of scenarios) {
@@ -76,7 +76,7 @@ const upTo = (first: number, last: number): readonly number[] =>
   Array.from({ length: last - first + 1 }, (_, i) => first + i)
 
 /** Trust and authority scenarios, each of which must have a test. */
-export const ofTrust: readonly number[] = [
+export const trustScenarios: readonly number[] = [
   ...upTo(1, 48),
   ...upTo(54, 56),
   58,
@@ -100,7 +100,7 @@ export function rowsOf(page: string): ReadonlyMap<number, readonly string[]> {
 
 /** Returns the page with its test column updated. */
 export function withTests(page: string): string {
-  const shown = shownBy()
+  const shown = filesByScenario()
   return page.replaceAll(row, (_, start: string, number: string) => {
     const files = (shown.get(Number(number)) ?? []).map((path) => `\`${path.slice(5)}\``)
     return `${start} ${files.join(' ')} |`

@@ -1,8 +1,8 @@
 import test from 'brittle'
 import { alloc, concat, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
@@ -20,12 +20,12 @@ import {
 } from '../tools/people.ts'
 
 const network = foundNetwork()
-const empty = believeNothing(network.id)
+const empty = emptyTrustState(network.id)
 
-function after(...statements: readonly Statement[]): Believed {
+function after(...statements: readonly Statement[]): TrustState {
   return statements.reduce((believed, statement) => {
     const verdict = admit(believed, statement, testNowMs)
-    return 'believed' in verdict && verdict.believed !== null ? verdict.believed : believed
+    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
   }, empty)
 }
 

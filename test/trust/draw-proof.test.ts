@@ -2,10 +2,10 @@ import test from 'brittle'
 import { equal } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
 import { releaseSeed } from '../../lib/trust/belief/drawers.ts'
-import { believeNothing, releaseOf } from '../../lib/trust/belief/settle.ts'
-import { drawHash, seedOf } from '../../lib/trust/draw.ts'
+import { emptyTrustState, findHeldRelease } from '../../lib/trust/belief/settle.ts'
+import { drawHash, deriveSeed } from '../../lib/trust/draw.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { drawProof } from '../../lib/trust/views/draw-proof.ts'
 import {
@@ -34,16 +34,16 @@ const bare = unsigned(network.id, { tag: 'release', release })
 const entries = [drawEntry(bare, 1, anchors[0]!, 5), drawEntry(bare, 2, anchors[1]!, 5)]
 const drawn = { ...bare, entries }
 
-function after(...statements: readonly Statement[]): Believed {
+function after(...statements: readonly Statement[]): TrustState {
   return statements.reduce((believed, statement) => {
     const verdict = admit(believed, statement, testNowMs)
-    return 'believed' in verdict && verdict.believed !== null ? verdict.believed : believed
-  }, believeNothing(network.id))
+    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
+  }, emptyTrustState(network.id))
 }
 
 test('a draw proof can be verified with hashes alone', (t) => {
   const believed = after(network.first, drawn)
-  const known = releaseOf(believed, idOfStatement(bare))!
+  const known = findHeldRelease(believed, idOfStatement(bare))!
   const proof = drawProof(believed, known)!
   t.alike(proof.seed, releaseSeed(known))
   t.alike(
@@ -64,7 +64,7 @@ test('a draw proof can be verified with hashes alone', (t) => {
     t.alike(root, anchor.root, 'the root that the trust lists')
   }
   t.alike(
-    seedOf(
+    deriveSeed(
       known.id,
       proof.named.map(({ value }) => value)
     ),
@@ -75,10 +75,10 @@ test('a draw proof can be verified with hashes alone', (t) => {
 test('a proof requires drawers and all their values', (t) => {
   const plain = signRelease(network.id, makeRelease(network.id))
   const believed = after(network.first, plain, signed(bare, [1, 2]))
-  const known = releaseOf(believed, idOfStatement(plain))!
+  const known = findHeldRelease(believed, idOfStatement(plain))!
   t.is(drawProof(believed, known), null)
-  t.alike(releaseSeed(known), seedOf(known.id, []))
-  const waiting = releaseOf(believed, idOfStatement(bare))!
+  t.alike(releaseSeed(known), deriveSeed(known.id, []))
+  const waiting = findHeldRelease(believed, idOfStatement(bare))!
   try {
     drawProof(believed, waiting)
     t.fail('a value is missing')
@@ -94,7 +94,7 @@ test('rotating anchors does not change an existing draw', (t) => {
   const second = signTrust(network.id, makeTrust({ version: 2, roles, anchors: other }), [1, 2])
   const believed = after(network.first, drawn, second)
   t.is(believed.trust?.body.version, 2)
-  const known = releaseOf(believed, idOfStatement(bare))!
+  const known = findHeldRelease(believed, idOfStatement(bare))!
   t.alike(drawProof(believed, known), drawProof(before, known))
   t.absent(equal(keyOf(3), drawers[0]!))
 })

@@ -7,7 +7,7 @@ import {
   drawHash,
   drawValues,
   proofAt,
-  seedOf
+  deriveSeed
 } from '../../lib/trust/draw.ts'
 import { hash } from '../../lib/trust/hash.ts'
 
@@ -90,7 +90,7 @@ test('proofs across an anchor verify against its root', (t) => {
 
 test('the seed is over the release and exactly the named values, in key order', (t) => {
   const seeds = [[], [value(anchor1, 7)], [value(anchor1, 7), value(anchor2, 7)]].map((values) =>
-    toHex(seedOf(release, values))
+    toHex(deriveSeed(release, values))
   )
   t.alike(seeds, [
     '3d5d3f23de86f63f00aed59f882090477b6c479e6e51a3cf273be837a73508dc',
@@ -100,7 +100,7 @@ test('the seed is over the release and exactly the named values, in key order', 
 })
 
 test('places drawn from a seed are the published ones', (t) => {
-  const none = seedOf(release, [])
+  const none = deriveSeed(release, [])
   const cohort = [0, 1, 2].map((n) => draw64('cohort', [none, nodeKey(n)]).toString(16))
   t.alike(cohort, ['92a74fc35e01d06c', '9d7929e5dc623247', '1cd53e16001f9984'])
   const report = draw64('report', [none, 0, 1, nodeKey(0)]).toString(16)

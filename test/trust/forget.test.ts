@@ -4,17 +4,17 @@ import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import {
   authoritySetMax,
   channelsMax,
-  lastingMax,
+  permanentStatementsMax,
   releasesKeptMax,
-  rivalsMax
+  trustForksMax
 } from '../../lib/base/limits.ts'
 import type { Control } from '../../lib/records/authority/control.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
 import { admittedReleases } from '../../lib/trust/belief/order.ts'
-import { believeNothing, baseOf, settle } from '../../lib/trust/belief/settle.ts'
-import { Admission, type Ruling } from '../../lib/trust/intake/admission.ts'
+import { emptyTrustState, toStateInput, deriveTrustState } from '../../lib/trust/belief/settle.ts'
+import { Admission, type AdmissionResult } from '../../lib/trust/intake/admission.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import { isLifted, refusals, resumeNumber } from '../../lib/trust/views/permission.ts'
@@ -41,7 +41,7 @@ import {
 const singleSigner = { members: [1, 2, 3], threshold: 1 }
 const network = foundNetwork({ roles: { root: singleSigner, release: singleSigner } })
 const { id } = network
-const start = admitAll(believeNothing(id), [network.first])
+const start = admitAll(emptyTrustState(id), [network.first])
 
 function releaseOf(seq: number, fields: Partial<Release> = {}): Statement {
   const head = headUnder(1, id, testNowMs + seq)
@@ -57,34 +57,34 @@ function releases(count: number, from = 1, fields: Partial<Release> = {}): reado
 }
 
 interface BatchResult {
-  readonly believed: Believed
-  readonly rulings: readonly Ruling[]
+  readonly trustState: TrustState
+  readonly rulings: readonly AdmissionResult[]
 }
 
-function admitBatch(before: Believed, all: readonly Statement[], inUse: readonly Bytes[] = []): BatchResult {
+function admitBatch(before: TrustState, all: readonly Statement[], inUse: readonly Bytes[] = []): BatchResult {
   const admission = new Admission(before, { inUse })
   const rulings = all.map((item) => admission.take(item, testNowMs))
-  return { believed: admission.believed(), rulings }
+  return { trustState: admission.finish(), rulings }
 }
 
-function admitAll(before: Believed, all: readonly Statement[]): Believed {
-  return admitBatch(before, all).believed
+function admitAll(before: TrustState, all: readonly Statement[]): TrustState {
+  return admitBatch(before, all).trustState
 }
 
-function holds({ held }: Believed, statement: Statement): boolean {
+function holds({ held }: TrustState, statement: Statement): boolean {
   return held.has(toHex(idOfStatement(statement)))
 }
 
 /** The trust state that would result without eviction. */
-function withoutEviction(before: Believed, all: readonly Statement[]): Believed {
-  let items = new Map(baseOf(before).items)
+function withoutEviction(before: TrustState, all: readonly Statement[]): TrustState {
+  let items = new Map(toStateInput(before).items)
   for (const item of all) {
     const verdict = admit(start, item, testNowMs)
-    if (!('believed' in verdict) || verdict.believed === null) continue
+    if (!('trustState' in verdict) || verdict.trustState === null) continue
     const hex = toHex(idOfStatement(item))
-    items = new Map([...items, [hex, verdict.believed.held.get(hex)!]])
+    items = new Map([...items, [hex, verdict.trustState.held.get(hex)!]])
   }
-  return settle({ ...baseOf(before), items })
+  return deriveTrustState({ ...toStateInput(before), items })
 }
 
 test('evicts the oldest releases without changing the digest', (t) => {
@@ -119,28 +119,28 @@ test('a flood never evicts a pause, abort, floor or trust', (t) => {
     ...Array.from({ length: 300 }, (_, index) => wideningOf(target, index)),
     ...Array.from({ length: 200 }, (_, index) => eraOf(index + 1))
   ]
-  const { believed } = admitBatch(before, flood)
+  const { trustState } = admitBatch(before, flood)
   for (const item of [abort, pause, standing, second!, next, network.first]) {
-    t.ok(holds(believed, item))
+    t.ok(holds(trustState, item))
   }
   t.alike(
-    ids.map((item) => stops(believed, item)),
+    ids.map((item) => stops(trustState, item)),
     was,
     'the same refusals, by the same statements'
   )
   // The floor still blocks an old release that is replayed.
   const lower = releaseOf(3, { channel: 'stable', notes: 'late' })
-  const back = admitBatch(before, [...flood, lower], [idOfStatement(lower)]).believed
+  const back = admitBatch(before, [...flood, lower], [idOfStatement(lower)]).trustState
   t.alike(refusals(back, idOfStatement(lower)).floor?.by, idOfStatement(standing))
-  t.ok(believed.held.size <= authoritySetMax)
+  t.ok(trustState.held.size <= authoritySetMax)
   t.alike(
-    authorityDigest(believed),
+    authorityDigest(trustState),
     authorityDigest(withoutEviction(before, flood)),
     'the digest is unchanged'
   )
 })
 
-function stops(believed: Believed, release: Bytes): readonly string[] {
+function stops(believed: TrustState, release: Bytes): readonly string[] {
   const { paused, aborted } = refusals(believed, release)
   return [...paused, ...aborted].map(toHex)
 }
@@ -179,7 +179,7 @@ test('a release in use is never evicted', (t) => {
   const runningId = idOfStatement(running!)
   const before = admitAll(start, [running!])
   t.absent(holds(admitAll(before, releases(400, 10)), running!))
-  const kept = admitBatch(before, releases(400, 10), [runningId]).believed
+  const kept = admitBatch(before, releases(400, 10), [runningId]).trustState
   t.ok(holds(kept, running!))
   t.is(kept.held.size, authoritySetMax)
 })
@@ -198,41 +198,41 @@ test('stolen old keys exhaust only the abort quota of their own trust', (t) => {
   const target = releaseOf(1, { head: headUnder(2, idOfStatement(next)) })
   const genuine = controlOf(idOfStatement(releaseOf(2)), { action: 'abort' })
   const before = admitAll(start, [next, genuine])
-  const junk = Array.from({ length: lastingMax + 40 }, (_, index) =>
+  const junk = Array.from({ length: permanentStatementsMax + 40 }, (_, index) =>
     controlOf(idOf(index), { action: 'abort' })
   )
-  const { believed, rulings } = admitBatch(before, junk)
-  t.is(rulings.filter(({ tag }) => tag === 'admitted').length, lastingMax - 1)
+  const { trustState, rulings } = admitBatch(before, junk)
+  t.is(rulings.filter(({ tag }) => tag === 'admitted').length, permanentStatementsMax - 1)
   const last = rulings.at(-1)!
   t.is(last.tag === 'refused' && last.code, 'OVER_LIMIT')
-  t.ok(holds(believed, genuine), 'first come stays')
+  t.ok(holds(trustState, genuine), 'first come stays')
   const head = headUnder(2, idOfStatement(next))
   const honest = signControl(
     id,
     makeControl(id, idOfStatement(target), { action: 'abort', head }),
     [5]
   )
-  const { rulings: after, believed: stopped } = admitBatch(believed, [honest])
+  const { rulings: after, trustState: stopped } = admitBatch(trustState, [honest])
   t.is(after[0]!.tag, 'admitted', 'current signers have their own quota')
   t.is(refusals(stopped, idOfStatement(target)).aborted.length, 1)
-  const stolen = Array.from({ length: lastingMax + 5 }, (_, index) =>
+  const stolen = Array.from({ length: permanentStatementsMax + 5 }, (_, index) =>
     signRevoke(id, makeRevoke(id, nodePair(index).key), [4])
   )
-  const { believed: crowded, rulings: revoked } = admitBatch(before, stolen)
-  t.is(revoked.filter(({ tag }) => tag === 'admitted').length, lastingMax)
+  const { trustState: crowded, rulings: revoked } = admitBatch(before, stolen)
+  t.is(revoked.filter(({ tag }) => tag === 'admitted').length, permanentStatementsMax)
   t.is(admitBatch(crowded, [genuine, honest]).rulings[1]!.tag, 'admitted', 'an enrol key fills its own')
 })
 
 test('rejects a ninth channel and keeps the first eight', (t) => {
   const names = Array.from({ length: channelsMax + 1 }, (_, index) => `c${index}`)
   const all = names.map((channel) => releaseOf(1, { channel }))
-  const { believed, rulings } = admitBatch(start, all)
+  const { trustState, rulings } = admitBatch(start, all)
   t.is(rulings.filter(({ tag }) => tag === 'admitted').length, channelsMax)
   const last = rulings.at(-1)!
   t.is(last.tag === 'refused' && last.code, 'OVER_LIMIT')
-  t.is(admitBatch(believed, [releaseOf(2, { channel: 'c0' })]).rulings[0]!.tag, 'admitted')
+  t.is(admitBatch(trustState, [releaseOf(2, { channel: 'c0' })]).rulings[0]!.tag, 'admitted')
   const flood = names.slice(0, 8).flatMap((channel) => releases(60, 2, { channel }))
-  const full = admitAll(believed, flood)
+  const full = admitAll(trustState, flood)
   t.is(full.held.size, authoritySetMax)
   for (const channel of names.slice(0, 8)) {
     t.ok(admittedReleases(full, channel).length >= releasesKeptMax, channel)
@@ -240,14 +240,14 @@ test('rejects a ninth channel and keeps the first eight', (t) => {
 })
 
 test('S17 of a forked trust a few rivals are kept, the rest are refused', (t) => {
-  const rivals = Array.from({ length: rivalsMax + 4 }, (_, index) =>
+  const rivals = Array.from({ length: trustForksMax + 4 }, (_, index) =>
     signTrust(
       id,
       makeTrust({ version: 2, feeds: [idOf(index)], roles: { root: singleSigner, release: singleSigner } }),
       [1]
     )
   )
-  const { believed, rulings } = admitBatch(start, rivals)
-  t.is(believed.fork.length, rivalsMax)
+  const { trustState, rulings } = admitBatch(start, rivals)
+  t.is(trustState.fork.length, trustForksMax)
   t.is(rulings.filter(({ tag }) => tag === 'refused').length, 4)
 })

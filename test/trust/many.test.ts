@@ -1,7 +1,7 @@
 import { array, assert, property, uint8Array } from 'fast-check'
 import test from 'brittle'
 import { hash, hash128 } from '../../lib/trust/hash.ts'
-import { ManyHashes } from '../../lib/trust/many/hashes.ts'
+import { BatchHasher } from '../../lib/trust/many/hashes.ts'
 
 const bytes = (view: DataView, size: number) =>
   new Uint8Array(view.buffer, view.byteOffset, size).slice()
@@ -11,11 +11,11 @@ const before = uint8Array({ maxLength: 96 })
 test('interleaved batch hashers match libsodium', (t) => {
   assert(
     property(before, key32, array(key32, { maxLength: 4 }), (head, salt, keys) => {
-      const plain = new ManyHashes(head, { size: 32 })
-      const keyed = new ManyHashes(head, { size: 16, key: salt })
+      const plain = new BatchHasher(head, { size: 32 })
+      const keyed = new BatchHasher(head, { size: 16, key: salt })
       for (const key of keys) {
-        t.alike(bytes(plain.of(key), 32), hash([head, key]))
-        t.alike(bytes(keyed.of(key), 16), hash128([head, key], salt))
+        t.alike(bytes(plain.digest(key), 32), hash([head, key]))
+        t.alike(bytes(keyed.digest(key), 16), hash128([head, key], salt))
       }
     }),
     { numRuns: 100 }

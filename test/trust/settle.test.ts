@@ -3,8 +3,8 @@ import { assert, constantFrom, property, shuffledSubarray, tuple } from 'fast-ch
 import { equal, toHex } from '../../lib/base/bytes.ts'
 import type { Control } from '../../lib/records/authority/control.ts'
 import { encodeCanonical, type Statement } from '../../lib/records/authority/statement.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing, baseOf, settle } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState, toStateInput, deriveTrustState } from '../../lib/trust/belief/settle.ts'
 import { Admission } from '../../lib/trust/intake/admission.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { authorityDigest } from '../../lib/trust/views/digest.ts'
@@ -134,13 +134,13 @@ function ids(list: readonly { readonly id: Uint8Array }[]): string {
 }
 
 /** Serializes a trust state, ignoring insertion order. */
-function snapshot(believed: Believed): string {
+function snapshot(believed: TrustState): string {
   const { trust, trusts, fork, adopted, releases, controls, eras, revokes, lifted } = believed
   const held = [...believed.held]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([hex, item]) => {
-      const { signers } = item.any.known
-      return `${hex} ${item.settled} ${signers.length} ${JSON.stringify(item.standing)}`
+      const { signers } = item.parsed.known
+      return `${hex} ${item.settled} ${signers.length} ${JSON.stringify(item.status)}`
     })
   return [
     `${trust === null ? '-' : ids([trust])} ${adopted === null ? '-' : ids([adopted])}`,
@@ -151,10 +151,10 @@ function snapshot(believed: Believed): string {
   ].join('\n')
 }
 
-function start(): Believed {
-  const verdict = admit(believeNothing(id), network.first, testNowMs)
+function start(): TrustState {
+  const verdict = admit(emptyTrustState(id), network.first, testNowMs)
   if (verdict.tag !== 'admitted') throw new Error(verdict.tag)
-  return verdict.believed
+  return verdict.trustState
 }
 
 test('incremental admission matches full derivation at every step', (t) => {
@@ -166,10 +166,10 @@ test('incremental admission matches full derivation at every step', (t) => {
       for (const place of order) {
         const verdict = admit(believed, deliveries[place]!, testNowMs)
         tags.add('code' in verdict ? `${verdict.tag} ${verdict.code}` : verdict.tag)
-        if (!('believed' in verdict) || verdict.believed === null) continue
-        believed = verdict.believed
+        if (!('trustState' in verdict) || verdict.trustState === null) continue
+        believed = verdict.trustState
         steps++
-        const whole = snapshot(settle(baseOf(believed)))
+        const whole = snapshot(deriveTrustState(toStateInput(believed)))
         if (snapshot(believed) !== whole) {
           throw new Error(`after ${place}:\n${snapshot(believed)}\n---\n${whole}`)
         }
@@ -207,12 +207,12 @@ test('the result is independent of batch size', (t) => {
   t.pass('rounds of 1, 3, 8 and all')
 })
 
-function inBatches(order: readonly number[], size: number): Believed {
+function inBatches(order: readonly number[], size: number): TrustState {
   let believed = start()
   for (let at = 0; at < order.length; at += size) {
     const admission = new Admission(believed)
     for (const place of order.slice(at, at + size)) admission.take(deliveries[place]!, testNowMs)
-    believed = admission.believed()
+    believed = admission.finish()
   }
   return believed
 }
@@ -221,9 +221,9 @@ test('admission does not mutate earlier states', (t) => {
   const before = start()
   const was = snapshot(before)
   const admission = new Admission(before)
-  t.is(admission.believed(), before, 'nothing taken, nothing new')
+  t.is(admission.finish(), before, 'nothing taken, nothing new')
   admission.take(deliveries[0]!, testNowMs)
-  const between = admission.believed()
+  const between = admission.finish()
   const text = snapshot(between)
   for (const item of deliveries) admission.take(item, testNowMs)
   t.is(snapshot(before), was)

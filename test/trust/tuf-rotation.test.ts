@@ -1,8 +1,8 @@
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
+import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
@@ -88,7 +88,7 @@ function versionAfter(text: string): number {
   const network = foundNetwork({
     roles: { root: { members: first!.keys, threshold: first!.threshold } }
   })
-  let believed = taken(believeNothing(network.id), network.first)
+  let believed = taken(emptyTrustState(network.id), network.first)
   for (const [index, { keys, threshold, signers }] of later.entries()) {
     const roles = { root: { members: keys, threshold } }
     const next = makeTrust({ version: index + 2, roles })
@@ -105,14 +105,14 @@ function admitsRelease(text: string): boolean {
   const second = signTrust(network.id, next, [1, 2])
   const head = headUnder(2, idOfStatement(second))
   const release = signRelease(network.id, makeRelease(network.id, { head }), signers)
-  const before = taken(taken(believeNothing(network.id), network.first), second)
+  const before = taken(taken(emptyTrustState(network.id), network.first), second)
   return taken(before, release).releases.length === 1
 }
 
-function taken(believed: Believed, statement: Statement): Believed {
+function taken(believed: TrustState, statement: Statement): TrustState {
   const verdict = admit(believed, statement, testNowMs)
   if (isOtaError(verdict)) throw verdict
-  return 'believed' in verdict && verdict.believed !== null ? verdict.believed : believed
+  return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
 }
 
 function steps(text: string): readonly Step[] {

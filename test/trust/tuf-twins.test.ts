@@ -3,16 +3,16 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { DAY } from '../../lib/base/units.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import type { Trust } from '../../lib/records/authority/trust.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { TrustState } from '../../lib/trust/belief/believed.ts'
 import { admittedReleases } from '../../lib/trust/belief/order.ts'
 import { hasKey } from '../../lib/trust/belief/quorum.ts'
-import { believeNothing, expired } from '../../lib/trust/belief/settle.ts'
+import { emptyTrustState, isTrustExpired } from '../../lib/trust/belief/settle.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
 import { verifyMembership } from '../../lib/trust/membership.ts'
-import { Slots } from '../../lib/trust/slots.ts'
+import { SlotRegistry } from '../../lib/trust/slots.ts'
 import { permission } from '../../lib/trust/views/permission.ts'
 import { signedDateMs } from '../../lib/trust/views/signed-date.ts'
-import { bareNode, nodeOf, told } from '../tools/authority.ts'
+import { bareNode, nodeOf, verdictText } from '../tools/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -37,11 +37,11 @@ function trustOf(version: number, spec: TrustSpec = {}): Trust {
   return makeTrust({ version, ...spec })
 }
 
-function after(...statements: readonly Statement[]): Believed {
+function after(...statements: readonly Statement[]): TrustState {
   return statements.reduce((believed, statement) => {
     const verdict = admit(believed, statement, testNowMs)
-    return 'believed' in verdict && verdict.believed !== null ? verdict.believed : believed
-  }, believeNothing(network.id))
+    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
+  }, emptyTrustState(network.id))
 }
 
 /** Root keys change at every version, so that each trust is needed to reach the next. */
@@ -60,20 +60,20 @@ test('test_root_expired: intermediates that have expired are walked through', (t
   const [newest] = walkingChain(5).slice(-1)
   const believed = after(network.first, ...old)
   t.is(believed.trust?.body.version, 5)
-  t.ok(expired(believed, testNowMs), 'the latest trust has expired')
-  t.absent(expired(after(network.first, ...old, newest!), testNowMs))
-  t.absent(expired(believed, testNowMs - 2 * DAY), 'by the clock that is handed in')
+  t.ok(isTrustExpired(believed, testNowMs), 'the latest trust has expired')
+  t.absent(isTrustExpired(after(network.first, ...old, newest!), testNowMs))
+  t.absent(isTrustExpired(believed, testNowMs - 2 * DAY), 'by the clock that is handed in')
 })
 
 test('test_expired_local_root: an expired trust still leads to the next', async (t) => {
   const short = foundNetwork({ expiresMs: testNowMs - 1 })
   const node = await nodeOf(short)
-  t.ok(expired(node.authority.believed, testNowMs))
+  t.ok(isTrustExpired(node.authority.trustState, testNowMs))
   const next = signTrust(short.id, trustOf(2), [1, 2])
-  t.is(told(await node.take(next)), 'admitted')
-  t.absent(expired(node.authority.believed, testNowMs))
+  t.is(verdictText(await node.take(next)), 'admitted')
+  t.absent(isTrustExpired(node.authority.trustState, testNowMs))
   const again = await node.restart()
-  t.absent(expired(again.authority.believed, testNowMs))
+  t.absent(isTrustExpired(again.authority.trustState, testNowMs))
 })
 
 test('test_targets_fast_forward_recovery: a raised epoch undoes 999999.0.0', async (t) => {
@@ -84,17 +84,17 @@ test('test_targets_fast_forward_recovery: a raised epoch undoes 999999.0.0', asy
     makeRelease(network.id, { seq: 2 ** 32 - 1, label, floor: { tag: 'self' } }),
     [1, 2]
   )
-  t.is(told(await node.take(stolen)), 'admitted')
+  t.is(verdictText(await node.take(stolen)), 'admitted')
   const roles = { release: { members: [3, 31, 32], threshold: 2 } }
   const second = signTrust(network.id, trustOf(2, { epoch: 2, roles }), [1, 3])
   await node.take(second)
-  t.is(admittedReleases(node.authority.believed, 'stable').length, 0)
+  t.is(admittedReleases(node.authority.trustState, 'stable').length, 0)
   const head = headUnder(2, idOfStatement(second))
   const recovered = makeRelease(network.id, { head, epoch: 2, seq: 1, label: '1.0.1' })
-  t.is(told(await node.take(signRelease(network.id, recovered, [3, 31]))), 'admitted')
+  t.is(verdictText(await node.take(signRelease(network.id, recovered, [3, 31]))), 'admitted')
   t.alike(node.authority.height('stable'), { epoch: 2, seq: 1 })
-  t.is(told(await node.take(stolen)), 'known', 'its replay changes nothing')
-  t.is(admittedReleases(node.authority.believed, 'stable').length, 1)
+  t.is(verdictText(await node.take(stolen)), 'known', 'its replay changes nothing')
+  t.is(admittedReleases(node.authority.trustState, 'stable').length, 1)
 })
 
 test('test_targets_fast_forward_recovery: without a raise the numbering goes on', async (t) => {
@@ -113,12 +113,12 @@ test('test_targets_404: progress before a gap is kept', async (t) => {
   const chain = walkingChain(4)
   const node = await nodeOf(network)
   await node.take(chain[0]!, chain[1]!)
-  t.is(told(await node.take(chain[3]!)), 'refused TRUST_GAP', 'version 4 is missing')
-  t.is(node.authority.believed.trust?.body.version, 3)
+  t.is(verdictText(await node.take(chain[3]!)), 'refused TRUST_GAP', 'version 4 is missing')
+  t.is(node.authority.trustState.trust?.body.version, 3)
   const again = await node.restart()
-  t.is(again.authority.believed.trust?.body.version, 3, 'also after a restart')
+  t.is(again.authority.trustState.trust?.body.version, 3, 'also after a restart')
   await again.take(chain[2]!, chain[3]!)
-  t.is(again.authority.believed.trust?.body.version, 5)
+  t.is(again.authority.trustState.trust?.body.version, 5)
 })
 
 test('test_cached_role_is_verified_against_current_delegator: permission is recounted', (t) => {
@@ -129,7 +129,7 @@ test('test_cached_role_is_verified_against_current_delegator: permission is reco
   const second = signTrust(network.id, trustOf(2, { roles }), [1, 2])
   const believed = after(network.first, release, second)
   t.is(believed.releases.length, 0)
-  const held = believed.held.get(toHex(idOfStatement(release)))!.any
+  const held = believed.held.get(toHex(idOfStatement(release)))!.parsed
   t.alike(held.tag === 'release' && permission(believed, held.known), {
     have: 1,
     need: 2,
@@ -178,8 +178,8 @@ test('unlisted delegate: rejects unauthorized and future-dated memberships', (t)
 test('revoked delegate: revoke ends a slot, an invite, or all of an enroller', async (t) => {
   const node = await bareNode(network)
   await node.take(network.first)
-  const seats = (invite: number): Slots => {
-    const slots = new Slots(node.authority.believed)
+  const seats = (invite: number): SlotRegistry => {
+    const slots = new SlotRegistry(node.authority.trustState)
     for (const slot of [1, 2]) {
       slots.addMembership(
         makeMembership({ network: network.id, invite, slot, node: 10 * invite + slot }),
@@ -196,7 +196,7 @@ test('revoked delegate: revoke ends a slot, an invite, or all of an enroller', a
   t.is(seats(1).seats().length, 0)
   t.is(seats(2).seats().length, 2, 'other invites are unaffected')
   const stranger = signRevoke(network.id, makeRevoke(network.id, nodePair(1_000_002).key), [5])
-  t.is(told(await node.take(stranger)), 'refused THRESHOLD_NOT_MET')
+  t.is(verdictText(await node.take(stranger)), 'refused THRESHOLD_NOT_MET')
   t.is(seats(2).seats().length, 2)
   const roles = { enrol: { members: [14] } }
   await node.take(signTrust(network.id, trustOf(2, { roles }), [1, 2]))

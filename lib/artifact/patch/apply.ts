@@ -2,7 +2,7 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { ByteReader } from '../varint.ts'
 import type { Literals } from './literals.ts'
-import { Pages, type ReadSource } from './pages.ts'
+import { PageCache, type ReadSource } from './pages.ts'
 import { badPatch, unzigzag } from './sink.ts'
 
 /** The decompressed streams of a window. Their output is bounded by `targetSize`. */
@@ -31,7 +31,7 @@ export async function* applyWindow(
   const differences = new ByteReader(streams.differences, 'the stream of differences')
   const { targetSize, sourceSize, extra } = streams
   const out = new Uint8Array(pieceBytes)
-  const source = new Pages(readSource, sourceSize)
+  const source = new PageCache(readSource, sourceSize)
   let sourceOffset = 0
   let produced = 0
   let buffered = 0
@@ -109,7 +109,7 @@ class DifferenceRuns {
       const changedBytes = Math.min(this.#different, piece.byteLength - offset)
       if (this.#equal > 0 || changedBytes === 0) continue
       const { reader, bytes } = this.#differences
-      const from = reader.pass(changedBytes)
+      const from = reader.skip(changedBytes)
       for (let i = 0; i < changedBytes; i += 1) {
         const add = bytes[from + i] as number
         if (add === 0) throw badPatch('has a zero difference')
@@ -138,6 +138,6 @@ class DifferenceRuns {
 }
 
 /** Compares a digest with its prefix in the patch header. Catches mix-ups, not tampering. */
-export function isFor(prefix: Bytes, digest: Bytes | null): boolean {
+export function matchesDigestPrefix(prefix: Bytes, digest: Bytes | null): boolean {
   return equal(prefix, digest === null ? new Uint8Array(8) : digest.subarray(0, 8))
 }

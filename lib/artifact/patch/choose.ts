@@ -1,11 +1,11 @@
 /** Tries several sets of alignment parameters and keeps the one that gives the smallest patch. */
 import type { Bytes } from '../../base/bytes.ts'
 import { KIB, MIB } from '../../base/units.ts'
-import { Matches } from './match.ts'
-import { parse } from './parse.ts'
-import { sampleOf } from './sample.ts'
-import { sizeOf } from './stream-coder.ts'
-import { encodeStreams, streamNames, type Streams } from './streams.ts'
+import { MatchFinder } from './match.ts'
+import { alignTarget } from './parse.ts'
+import { sampleNewBytes } from './sample.ts'
+import { compressedSize } from './stream-coder.ts'
+import { encodeStreams, streamNames, type PatchStreams } from './streams.ts'
 import { suffixArray } from './suffix.ts'
 
 /**
@@ -53,29 +53,29 @@ const defaultMaxTrialBytes = 4 * MIB
  * Returns the smallest streams found that produce `target` from `source`. With more than
  * `maxTrialBytes` new bytes, parameters are chosen on a sample.
  */
-export async function bestOf(
+export async function findBestStreams(
   source: Bytes,
   target: Bytes,
   maxTrialBytes = defaultMaxTrialBytes
-): Promise<Streams> {
+): Promise<PatchStreams> {
   const order = suffixArray(source, source.byteLength < sparseIndexMinBytes ? 1 : 2)
-  const matches = new Matches(source, target, order, false)
-  const sample = sampleOf(matches, maxTrialBytes)
+  const matches = new MatchFinder(source, target, order, false)
+  const sample = sampleNewBytes(matches, maxTrialBytes)
   const choices = sample === null ? defaultCandidates : largeCandidates
-  const best = await bestTrial(matches.of(sample ?? target, true), choices)
+  const best = await bestTrial(matches.withTarget(sample ?? target, true), choices)
   return sample === null ? best.streams : buildStreams(matches, best.choice)
 }
 
 interface Trial {
   readonly choice: AlignmentParams
-  readonly streams: Streams
+  readonly streams: PatchStreams
   /** Estimated compressed size. */
   readonly size: number
 }
 
 /** Detects whether the data is binary or text, then tries each parameter set for that kind. */
 async function bestTrial(
-  matches: Matches,
+  matches: MatchFinder,
   { programs: [program, ...programs], texts: [text, ...texts] }: Readonly<typeof defaultCandidates>
 ): Promise<Trial> {
   const asProgram = await runTrial(matches, program)
@@ -89,17 +89,17 @@ async function bestTrial(
   return best
 }
 
-async function runTrial(matches: Matches, choice: AlignmentParams): Promise<Trial> {
+async function runTrial(matches: MatchFinder, choice: AlignmentParams): Promise<Trial> {
   const streams = buildStreams(matches, choice)
   const raw = streamNames.reduce((sum, name) => sum + streams[name].byteLength, 0)
   let size = 0
   for (const name of streamNames) {
-    size += await sizeOf(streams[name], raw <= maxExactBytes ? exactQuality : fastQuality)
+    size += await compressedSize(streams[name], raw <= maxExactBytes ? exactQuality : fastQuality)
   }
   return { choice, streams, size }
 }
 
-function buildStreams(matches: Matches, { threshold, perBit }: AlignmentParams): Streams {
+function buildStreams(matches: MatchFinder, { threshold, perBit }: AlignmentParams): PatchStreams {
   const { source, target } = matches
-  return encodeStreams(source, target, parse(matches, threshold, perBit))
+  return encodeStreams(source, target, alignTarget(matches, threshold, perBit))
 }

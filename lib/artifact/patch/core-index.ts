@@ -2,7 +2,7 @@
 import { equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { KIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
-import { badPatch, Sink } from './sink.ts'
+import { badPatch, ByteSink } from './sink.ts'
 
 const magic = fromText('OPC1')
 const indexBytesMax = 4 * KIB
@@ -11,26 +11,26 @@ export const routeBlockBytes = 256 * KIB
 const itemsMax = 9
 
 /** Location of a route in the patch core. */
-export interface Place {
+export interface RouteLocation {
   readonly startBlock: number
   readonly bytes: number
   /** Required decoder window, in bits. */
   readonly lgwin: number
 }
 
-export type IndexItem =
+export type PatchIndexItem =
   /** `chunkBytes`: tree core bytes that a node with this base would fetch, including the head. */
   | {
       readonly kind: 'patch'
       readonly from: Bytes
       readonly chunkBytes: number
-      readonly place: Place
+      readonly place: RouteLocation
     }
-  | { readonly kind: 'solid'; readonly place: Place }
+  | { readonly kind: 'solid'; readonly place: RouteLocation }
   | { readonly kind: 'base'; readonly from: Bytes; readonly chunkBytes: number }
 
-export function encodeIndex(items: readonly IndexItem[]): Bytes {
-  const out = new Sink()
+export function encodePatchIndex(items: readonly PatchIndexItem[]): Bytes {
+  const out = new ByteSink()
   out.bytes(magic)
   out.varint(items.length)
   for (const item of items) {
@@ -41,26 +41,26 @@ export function encodeIndex(items: readonly IndexItem[]): Bytes {
     }
     if (item.kind !== 'base') writeLocation(out, item.place)
   }
-  return out.done()
+  return out.toBytes()
 }
 
 /**
  * Decodes block 0 of a patch core. Routes must be contiguous and end at the signed block count.
  * Throws `PATCH_FAILED` or `BAD_TREE`.
  */
-export function decodeIndex(bytes: Bytes, blocks: number): readonly IndexItem[] {
+export function decodePatchIndex(bytes: Bytes, blocks: number): readonly PatchIndexItem[] {
   if (bytes.byteLength > indexBytesMax) throw badPatch('has an index that is too long')
   const reader = new ByteReader(bytes, 'the patch index')
   if (!equal(reader.bytes(4), magic)) throw badPatch('does not begin with "OPC1"')
   const count = reader.varint(itemsMax)
   if (count === 0) throw badPatch('has an empty index')
-  const items: IndexItem[] = []
+  const items: PatchIndexItem[] = []
   let nextBlock = 1
   for (let i = 0; i < count; i += 1) {
     const item = readItem(reader)
     if (item.kind !== 'base') {
       if (item.place.startBlock !== nextBlock) throw badPatch('has routes that are not contiguous')
-      nextBlock += blocksOf(item.place.bytes)
+      nextBlock += routeBlockCount(item.place.bytes)
     }
     items.push(item)
   }
@@ -69,11 +69,11 @@ export function decodeIndex(bytes: Bytes, blocks: number): readonly IndexItem[] 
   return items
 }
 
-export function blocksOf(bytes: number): number {
+export function routeBlockCount(bytes: number): number {
   return Math.ceil(bytes / routeBlockBytes)
 }
 
-function readItem(reader: ByteReader): IndexItem {
+function readItem(reader: ByteReader): PatchIndexItem {
   const kind = reader.u8()
   if (kind === 1) return { kind: 'solid', place: readLocation(reader) }
   if (kind !== 0 && kind !== 2) throw badPatch(`has a route of unknown kind ${kind}`)
@@ -84,13 +84,13 @@ function readItem(reader: ByteReader): IndexItem {
     : { kind: 'patch', from, chunkBytes, place: readLocation(reader) }
 }
 
-function writeLocation(out: Sink, { startBlock, bytes, lgwin }: Place): void {
+function writeLocation(out: ByteSink, { startBlock, bytes, lgwin }: RouteLocation): void {
   out.varint(startBlock)
   out.varint(bytes)
   out.u8(lgwin)
 }
 
-function readLocation(reader: ByteReader): Place {
+function readLocation(reader: ByteReader): RouteLocation {
   const startBlock = reader.varint()
   const bytes = reader.varint()
   const lgwin = reader.u8()

@@ -10,15 +10,15 @@ import type { Artifact, CoreRef } from '../../records/authority/release.ts'
 import { ContentReader } from '../content.ts'
 import { CoreHasher } from '../corekey.ts'
 import { decodeHead } from '../head.ts'
-import { LocalTrees } from '../local.ts'
+import { LocalTreeIndex } from '../local.ts'
 import { encodeManifest, treeDigest } from '../manifest.ts'
 import type { Pack } from '../pack.ts'
 import { unpackPatch } from '../unpack-patch.ts'
-import { blocksOf, encodeIndex, routeBlockBytes, type IndexItem } from './core-index.ts'
-import { makePatch, type MakeOptions, type Patch, type TreeAt } from './make.ts'
+import { routeBlockCount, encodePatchIndex, routeBlockBytes, type PatchIndexItem } from './core-index.ts'
+import { makePatch, type MakePatchOptions, type Patch, type TreeOnDisk } from './make.ts'
 
 /** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
-export const basesMax = 8
+export const maxPatchBases = 8
 
 /** Download size of an update from one earlier release. */
 export interface BaseCost {
@@ -44,7 +44,7 @@ export interface PatchPackOptions {
   /** The new tree and its `packTree` result. */
   readonly to: { readonly folder: string; readonly pack: Pack; readonly platform: string }
   /** Earlier trees, newest first. */
-  readonly bases: readonly TreeAt[]
+  readonly bases: readonly TreeOnDisk[]
   /** Temporary folder for verifying patches. Created and removed as needed. */
   readonly scratch: string
   readonly memoryBytes?: number
@@ -87,12 +87,12 @@ export async function packPatches(
   options: PatchPackOptions
 ): Promise<PatchPack | null> {
   const { pack, folder } = options.to
-  const to: TreeAt = { folder, manifest: pack.manifest }
+  const to: TreeOnDisk = { folder, manifest: pack.manifest }
   const routes: { item: PendingItem; bytes: Bytes | null }[] = []
   const costs: BaseCost[] = []
-  for (const [index, base] of options.bases.slice(0, basesMax).entries()) {
+  for (const [index, base] of options.bases.slice(0, maxPatchBases).entries()) {
     const digest = treeDigest(encodeManifest(base.manifest))
-    const chunkBytes = await lackingBytes(disk, options, base)
+    const chunkBytes = await chunkDownloadBytes(disk, options, base)
     const generated = await makePatch(disk, base, to, patchOptions(options, 'patch', index))
     const patch = await verifyPatch(disk, options, base, generated)
     const madeBytes = patch?.bytes.byteLength ?? null
@@ -127,7 +127,7 @@ function patchOptions(
   { memoryBytes, quality, onStep }: PatchPackOptions,
   what: PackStep['what'],
   index: number
-): MakeOptions {
+): MakePatchOptions {
   const onWindow = (done: number, of: number): void => onStep?.({ what, index, done, of })
   return {
     onWindow,
@@ -140,7 +140,7 @@ function patchOptions(
 async function verifyPatch(
   disk: Disk,
   { to, scratch }: PatchPackOptions,
-  from: TreeAt | null,
+  from: TreeOnDisk | null,
   patch: Patch | null
 ): Promise<Patch | null> {
   if (patch === null) return null
@@ -166,7 +166,7 @@ async function verifyPatch(
   }
 }
 
-async function makeSolidStream(disk: Disk, options: PatchPackOptions, to: TreeAt): Promise<Patch | null> {
+async function makeSolidStream(disk: Disk, options: PatchPackOptions, to: TreeOnDisk): Promise<Patch | null> {
   const { pack } = options.to
   if (pack.bytes > (options.solidMax ?? solidBytesMax)) return null
   const solid = await makePatch(disk, null, to, patchOptions(options, 'solid', 0))
@@ -180,17 +180,17 @@ async function rejectRead(): Promise<Bytes> {
 }
 
 /** Tree core bytes that a node with `base` must fetch, including the head. */
-export async function lackingBytes(
+export async function chunkDownloadBytes(
   disk: Disk,
   { to }: Pick<PatchPackOptions, 'to'>,
-  base: TreeAt
+  base: TreeOnDisk
 ): Promise<number> {
   const { pack, platform } = to
   const artifact = toArtifact(pack, platform)
   const head = await decodeHead(pack.head, artifact)
-  const local = await LocalTrees.open(disk, [base.folder])
-  const missing = head.sequence.contents.filter(({ hash }) => local.content(hash) === null)
-  if (missing.length > 0) await local.cut()
+  const local = await LocalTreeIndex.open(disk, [base.folder])
+  const missing = head.sequence.contents.filter(({ hash }) => local.findFile(hash) === null)
+  if (missing.length > 0) await local.indexChunks()
   const reader = new ContentReader({ artifact, head, local, readBlock: rejectRead })
   const blocks = reader.blocksFor(missing)
   return blocks.reduce((sum, index) => sum + (pack.blockSizes[index] ?? 0), pack.head.byteLength)
@@ -206,15 +206,15 @@ function layOutBlocks(
   routes: readonly { readonly item: PendingItem; readonly bytes: Bytes | null }[]
 ): readonly Bytes[] {
   let nextBlock = 1
-  const items = routes.map(({ item }): IndexItem => {
+  const items = routes.map(({ item }): PatchIndexItem => {
     if (item.kind === 'base') return item
     const { bytes, lgwin } = item.patch
     const place = { startBlock: nextBlock, bytes: bytes.byteLength, lgwin }
-    nextBlock += blocksOf(bytes.byteLength)
+    nextBlock += routeBlockCount(bytes.byteLength)
     if (item.kind === 'solid') return { kind: 'solid', place }
     return { kind: 'patch', from: item.from, chunkBytes: item.chunkBytes, place }
   })
-  const blocks: Bytes[] = [encodeIndex(items)]
+  const blocks: Bytes[] = [encodePatchIndex(items)]
   for (const { bytes } of routes) {
     if (bytes === null) continue
     for (let at = 0; at < bytes.byteLength; at += routeBlockBytes) {

@@ -4,7 +4,7 @@ import { fileBytesMax, pathBytesMax, treeEntriesMax } from '../../base/limits.ts
 import type { Manifest, TreeEntry } from '../manifest.ts'
 import { pathFromBytes } from '../paths.ts'
 import { ByteReader } from '../varint.ts'
-import { DROP, EDIT, KEEP, PUT, sourcesOf, type FileEntry } from './delta.ts'
+import { DROP, EDIT, KEEP, PUT, deltaSources, type FileEntry } from './delta.ts'
 import { badPatch, unzigzag } from './sink.ts'
 
 /** An entry of the new tree. A target's hash is unknown until its content has been produced. */
@@ -35,7 +35,7 @@ export function decodeDelta(bytes: Bytes, from: Manifest): NewTree {
 }
 
 /** Builds the new manifest once the hash of every target is known. */
-export function complete({ entries, sizes }: NewTree, hashes: readonly Bytes[]): Manifest {
+export function completeManifest({ entries, sizes }: NewTree, hashes: readonly Bytes[]): Manifest {
   return {
     entries: entries.map((item): TreeEntry => {
       if (item.tag === 'known') return item.entry
@@ -63,7 +63,7 @@ class DeltaReader {
 
   read(): NewTree {
     let lastOp: number | null = null
-    while (this.#reader.left > 0) {
+    while (this.#reader.remaining > 0) {
       const value = this.#reader.varint()
       const op = value % 4
       const count = Math.floor(value / 4)
@@ -80,7 +80,7 @@ class DeltaReader {
     return {
       entries: this.#entries,
       sizes: this.#sizes,
-      sources: sourcesOf(this.#from, this.#used)
+      sources: deltaSources(this.#from, this.#used)
     }
   }
 

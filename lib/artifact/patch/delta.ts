@@ -1,7 +1,7 @@
 /** Encodes the changes to the file list between two trees. */
 import { compare, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Manifest, TreeEntry } from '../manifest.ts'
-import { Sink } from './sink.ts'
+import { ByteSink } from './sink.ts'
 
 export const KEEP = 0
 export const DROP = 1
@@ -29,7 +29,7 @@ export function encodeDelta(from: Manifest, to: Manifest): TreeDelta {
 class DeltaWriter {
   readonly #from: readonly TreeEntry[]
   readonly #to: readonly TreeEntry[]
-  readonly #out = new Sink()
+  readonly #out = new ByteSink()
   readonly #targets: FileEntry[] = []
   readonly #partners: (FileEntry | null)[] = []
   /** Index of the first old entry with each content hash. */
@@ -59,7 +59,7 @@ class DeltaWriter {
     }
     this.#flush()
     return {
-      bytes: this.#out.done(),
+      bytes: this.#out.toBytes(),
       targets: this.#targets,
       sources: this.#sources(),
       partners: this.#partners
@@ -148,12 +148,12 @@ class DeltaWriter {
   }
 
   #sources(): readonly FileEntry[] {
-    return sourcesOf(this.#from, this.#used)
+    return deltaSources(this.#from, this.#used)
   }
 }
 
 /** The distinct contents of the old tree that are not in `used`. Shared by writer and reader. */
-export function sourcesOf(
+export function deltaSources(
   entries: readonly TreeEntry[],
   used: ReadonlySet<string>
 ): readonly FileEntry[] {

@@ -1,18 +1,18 @@
 /** Encodes the codec and sizes of one stream in a patch. */
 import type { Bytes } from '../../base/bytes.ts'
-import { badPatch, type Sink } from './sink.ts'
+import { badPatch, type ByteSink } from './sink.ts'
 import type { ByteReader } from '../varint.ts'
 
 /** 0: raw. 1: brotli, window up to 2^24. 2: large-window brotli, up to 2^27. */
 export type StreamCodec = 0 | 1 | 2
 
-export interface Desc {
+export interface StreamDescriptor {
   readonly rawSize: number
   readonly codec: StreamCodec
   readonly packedSize: number
 }
 
-export function writeDesc(out: Sink, { rawSize, codec, packedSize }: Desc): void {
+export function writeStreamDescriptor(out: ByteSink, { rawSize, codec, packedSize }: StreamDescriptor): void {
   out.varint(rawSize)
   if (rawSize === 0) return
   out.u8(codec)
@@ -20,7 +20,7 @@ export function writeDesc(out: Sink, { rawSize, codec, packedSize }: Desc): void
 }
 
 /** Throws `BAD_TREE` or `PATCH_FAILED` if malformed or if the raw size exceeds `rawMax`. */
-export function readDesc(reader: ByteReader, rawMax: number): Desc {
+export function readStreamDescriptor(reader: ByteReader, rawMax: number): StreamDescriptor {
   const rawSize = reader.varint(rawMax)
   if (rawSize === 0) return { rawSize, codec: 0, packedSize: 0 }
   const codec = reader.u8()
@@ -29,6 +29,6 @@ export function readDesc(reader: ByteReader, rawMax: number): Desc {
 }
 
 export interface PackedStream {
-  readonly desc: Desc
+  readonly desc: StreamDescriptor
   readonly bytes: Bytes
 }

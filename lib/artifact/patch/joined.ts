@@ -5,7 +5,7 @@ import { readExactly } from '../sequence.ts'
 import type { FileEntry } from './delta.ts'
 
 /** Presents a list of files as one contiguous byte range. */
-export class Joined {
+export class ConcatenatedFiles {
   readonly size: number
   readonly starts: readonly number[]
   readonly #disk: Disk

@@ -5,11 +5,11 @@ import { OtaError } from '../../base/errors.ts'
 import { noop } from '../../base/noop.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
-import type { Desc } from './desc.ts'
+import type { StreamDescriptor } from './desc.ts'
 import { badPatch } from './sink.ts'
 
 /** Streams up to this size are decompressed at once, which is faster for many short steps. */
-export const heldBytesMax = 2 * MIB
+export const maxBufferedLiteralBytes = 2 * MIB
 const pieceBytes = 256 * KIB
 
 /** Reads compressed bytes at an offset within one stream. */
@@ -23,7 +23,7 @@ export interface Literals {
   end(): Promise<void>
 }
 
-export function heldLiterals(bytes: Bytes): Literals {
+export function bufferedLiterals(bytes: Bytes): Literals {
   const reader = new ByteReader(bytes, 'the stream of literals')
   return {
     next: (size) => reader.bytes(size),
@@ -34,7 +34,7 @@ export function heldLiterals(bytes: Bytes): Literals {
 }
 
 /** Reads uncompressed literals from the patch on demand. */
-export function plainLiterals(read: ReadPacked, size: number): Literals {
+export function uncompressedLiterals(read: ReadPacked, size: number): Literals {
   let position = 0
   return {
     next: async (maxBytes) => {
@@ -63,7 +63,7 @@ export class StreamedLiterals implements Literals {
   #remaining: number
   #readFailed: { readonly error: unknown } | null = null
 
-  constructor(read: ReadPacked, desc: Desc) {
+  constructor(read: ReadPacked, desc: StreamDescriptor) {
     this.#remaining = desc.rawSize
     const params = { [constants.BROTLI_DECODER_PARAM_LARGE_WINDOW]: true }
     this.#decoder = createBrotliDecompress({ params, chunkSize: pieceBytes })

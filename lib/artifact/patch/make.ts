@@ -8,20 +8,20 @@ import { encodeDelta, type TreeDelta } from './delta.ts'
 import {
   deltaBytesMax,
   encodePatch,
-  prefixBytesMax,
+  maxPatchHeaderBytes,
   windowBytesMax,
   windowsMax,
-  type MadePatch,
-  type MadeWindow
+  type PatchContents,
+  type EncodedWindow
 } from './file.ts'
-import { bestOf } from './choose.ts'
-import { packStream, windowOf } from './stream-coder.ts'
-import { encodeStreams, type Streams } from './streams.ts'
-import { Joined } from './joined.ts'
-import { windowsOf, type Piece, type Window } from './windows.ts'
+import { findBestStreams } from './choose.ts'
+import { packStream, requiredWindowBits } from './stream-coder.ts'
+import { encodeStreams, type PatchStreams } from './streams.ts'
+import { ConcatenatedFiles } from './joined.ts'
+import { splitIntoWindows, type FilePair, type PatchWindow } from './windows.ts'
 
 /** A tree on disk and its manifest. */
-export interface TreeAt {
+export interface TreeOnDisk {
   readonly folder: string
   readonly manifest: Manifest
 }
@@ -33,7 +33,7 @@ const windowBytes = 64 * MIB
 const bytesPerSolidByte = 16
 const minWindowBytes = MIB
 
-export interface MakeOptions {
+export interface MakePatchOptions {
   /** Memory limit in bytes (`--patch-memory`). A lower limit means smaller windows. */
   readonly memoryBytes?: number
   /** Brotli quality, 0 to 11 (default). Lower is faster but larger; decoding is unaffected. */
@@ -54,9 +54,9 @@ export interface Patch {
  */
 export async function makePatch(
   disk: Disk,
-  from: TreeAt | null,
-  to: TreeAt,
-  options: MakeOptions = {}
+  from: TreeOnDisk | null,
+  to: TreeOnDisk,
+  options: MakePatchOptions = {}
 ): Promise<Patch | null> {
   const delta = encodeDelta(from?.manifest ?? { entries: [] }, to.manifest)
   if (delta.bytes.byteLength > deltaBytesMax) return null
@@ -65,16 +65,16 @@ export async function makePatch(
     from === null
       ? windowSizeFor(memoryBytes, bytesPerSolidByte, windowBytesMax)
       : windowSizeFor(memoryBytes, bytesPerWindowByte, windowBytes)
-  const source = new Joined(disk, from?.folder ?? '', delta.sources)
-  const target = new Joined(disk, to.folder, delta.targets)
-  const windows = windowsOf(pairFiles(delta, source, target), source.size, maxSize)
+  const source = new ConcatenatedFiles(disk, from?.folder ?? '', delta.sources)
+  const target = new ConcatenatedFiles(disk, to.folder, delta.targets)
+  const windows = splitIntoWindows(pairFiles(delta, source, target), source.size, maxSize)
   if (windows.length > windowsMax) return null
-  const encoded: MadeWindow[] = []
+  const encoded: EncodedWindow[] = []
   for (const [index, window] of windows.entries()) {
     options.onWindow?.(index, windows.length)
     encoded.push(await makeWindow(window, { source, target }, options.quality))
   }
-  const patch: MadePatch = {
+  const patch: PatchContents = {
     from: from === null ? new Uint8Array(8) : treeDigest(encodeManifest(from.manifest)),
     to: treeDigest(encodeManifest(to.manifest)),
     delta: await packStream(delta.bytes),
@@ -85,8 +85,8 @@ export async function makePatch(
   const streams = [patch.delta, ...encoded.flatMap((window) => window.streams)]
   const packed = streams.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
   const bytes = encodePatch(patch)
-  if (bytes.byteLength - packed > prefixBytesMax) return null
-  return { bytes, lgwin: windowOf(streams) }
+  if (bytes.byteLength - packed > maxPatchHeaderBytes) return null
+  return { bytes, lgwin: requiredWindowBits(streams) }
 }
 
 /**
@@ -102,13 +102,13 @@ function windowSizeFor(memoryBytes: number | undefined, perByte: number, maxSize
 }
 
 async function makeWindow(
-  window: Window,
-  { source, target }: { readonly source: Joined; readonly target: Joined },
+  window: PatchWindow,
+  { source, target }: { readonly source: ConcatenatedFiles; readonly target: ConcatenatedFiles },
   quality?: number
-): Promise<MadeWindow> {
+): Promise<EncodedWindow> {
   const from = await source.read(window.source.start, window.source.end - window.source.start)
   const to = await target.read(window.target.start, window.target.end - window.target.start)
-  const best = from.byteLength === 0 ? literalStreams(to) : await bestOf(from, to)
+  const best = from.byteLength === 0 ? literalStreams(to) : await findBestStreams(from, to)
   const streams = {
     control: await packStream(best.control, quality),
     zeros: await packStream(best.zeros, quality),
@@ -123,11 +123,11 @@ async function makeWindow(
 }
 
 /** Encodes a target that has no source as a single literal operation. */
-function literalStreams(target: Bytes): Streams {
+function literalStreams(target: Bytes): PatchStreams {
   return encodeStreams(target, target, [{ copy: 0, extra: target.byteLength, seek: 0 }])
 }
 
-function pairFiles(delta: TreeDelta, source: Joined, target: Joined): readonly Piece[] {
+function pairFiles(delta: TreeDelta, source: ConcatenatedFiles, target: ConcatenatedFiles): readonly FilePair[] {
   return delta.targets.map((entry, index) => {
     const partner = delta.partners[index] ?? null
     const start = target.starts[index] ?? 0

@@ -20,7 +20,7 @@ interface SourceIndex {
  * Finds the longest matches of the target in the source, using 4 to 8 bytes of memory per source
  * byte. The optional cache makes repeated alignment much faster and costs 8 bytes per target byte.
  */
-export class Matches {
+export class MatchFinder {
   readonly source: Bytes
   readonly target: Bytes
   readonly #index: SourceIndex
@@ -46,8 +46,8 @@ export class Matches {
   }
 
   /** Returns a finder for another target that shares this source index. */
-  of(target: Bytes, useCache: boolean): Matches {
-    return new Matches(this.source, target, this.#index, useCache)
+  withTarget(target: Bytes, useCache: boolean): MatchFinder {
+    return new MatchFinder(this.source, target, this.#index, useCache)
   }
 
   /** Size of the longest match at `k`. */

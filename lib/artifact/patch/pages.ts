@@ -9,7 +9,7 @@ const pageBytes = 128 * KIB
 const maxCacheBytes = 32 * MIB
 
 /** An LRU page cache over the source of a patch window. */
-export class Pages {
+export class PageCache {
   readonly #read: ReadSource
   readonly #size: number
   /** Pages by number, most recently used last. */

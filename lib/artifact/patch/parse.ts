@@ -1,8 +1,8 @@
 /** Computes the copy and literal operations of a patch, in the style of bsdiff. */
-import type { Matches } from './match.ts'
+import type { MatchFinder } from './match.ts'
 
 /** One patch step: copy with differences, append literals, then seek in the source. */
-export interface Op {
+export interface PatchOp {
   readonly copy: number
   readonly extra: number
   readonly seek: number
@@ -26,7 +26,7 @@ const strideSparse = 3
  * plus `perBit` per bit of seek distance, since long seeks cost more to encode. The operations
  * cover the whole target, and each produces at least one byte.
  */
-export function parse(matches: Matches, threshold: number, perBit = 0): readonly Op[] {
+export function alignTarget(matches: MatchFinder, threshold: number, perBit = 0): readonly PatchOp[] {
   const { source, target } = matches
   const [n, end] = [source.byteLength, target.byteLength]
   const alignment = new Alignment(matches)
@@ -101,13 +101,13 @@ function isSmall(change: number): boolean {
 
 /** The current alignment and the operations emitted so far. */
 class Alignment {
-  readonly ops: Op[] = []
-  readonly #matches: Matches
+  readonly ops: PatchOp[] = []
+  readonly #matches: MatchFinder
   #lastScan = 0
   #lastSourcePos = 0
   #offset = 0
 
-  constructor(matches: Matches) {
+  constructor(matches: MatchFinder) {
     this.#matches = matches
   }
 
@@ -151,7 +151,7 @@ class Alignment {
   }
 
   /** Every operation must produce output, so an empty one is merged into the previous seek. */
-  #push(op: Op): void {
+  #push(op: PatchOp): void {
     if (op.copy + op.extra > 0) {
       this.ops.push(op)
       return

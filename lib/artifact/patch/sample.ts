@@ -1,6 +1,6 @@
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { KIB } from '../../base/units.ts'
-import type { Matches } from './match.ts'
+import type { MatchFinder } from './match.ts'
 
 const blockBytes = 4 * KIB
 /**
@@ -13,7 +13,7 @@ const parts = 16
  * Returns a deterministic sample of `maxBytes / 2`, spread over the target blocks that do not occur
  * in the source. Returns null if at most `maxBytes` are new.
  */
-export function sampleOf(matches: Matches, maxBytes: number): Bytes | null {
+export function sampleNewBytes(matches: MatchFinder, maxBytes: number): Bytes | null {
   const { target } = matches
   const blocks: Bytes[] = []
   for (let offset = 0; offset < target.byteLength; offset += blockBytes) {

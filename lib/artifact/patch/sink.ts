@@ -3,7 +3,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 
 /** A growable buffer for streams that are written a few bytes at a time. */
-export class Sink {
+export class ByteSink {
   #bytes: Uint8Array = new Uint8Array(1_024)
   #size = 0
 
@@ -39,7 +39,7 @@ export class Sink {
   }
 
   /** Returns a view of the bytes written. */
-  done(): Bytes {
+  toBytes(): Bytes {
     return this.#bytes.subarray(0, this.#size)
   }
 

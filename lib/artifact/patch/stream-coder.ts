@@ -3,7 +3,7 @@ import { brotliCompress, brotliDecompress, constants, type BrotliOptions } from 
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { MIB } from '../../base/units.ts'
-import type { Desc, PackedStream, StreamCodec } from './desc.ts'
+import type { StreamDescriptor, PackedStream, StreamCodec } from './desc.ts'
 import { badPatch } from './sink.ts'
 
 /** The large window (codec 2) is tried above this size. */
@@ -21,7 +21,7 @@ const declaredBits = { 1: 24, 2: 27 } as const
 const usedBits = { 1: 24, 2: 26 } as const
 
 /** Compressed size at the given quality, used to compare alignments. */
-export async function sizeOf(raw: Bytes, quality: number): Promise<number> {
+export async function compressedSize(raw: Bytes, quality: number): Promise<number> {
   if (raw.byteLength === 0) return 0
   return (await brotli(raw, quality, 1)).byteLength
 }
@@ -49,12 +49,12 @@ async function qualityFor(raw: Bytes): Promise<number> {
 }
 
 /** Largest decoder window these streams require, in bits: 24 or 27. */
-export function windowOf(streams: readonly PackedStream[]): number {
+export function requiredWindowBits(streams: readonly PackedStream[]): number {
   return streams.some(({ desc }) => desc.codec === 2) ? declaredBits[2] : declaredBits[1]
 }
 
 /** Returns exactly the declared size or throws `PATCH_FAILED`. Output is capped up front (S34). */
-export async function unpackStream(bytes: Bytes, { rawSize, codec }: Desc): Promise<Bytes> {
+export async function unpackStream(bytes: Bytes, { rawSize, codec }: StreamDescriptor): Promise<Bytes> {
   if (rawSize === 0) return new Uint8Array(0)
   const raw = codec === 0 ? bytes : await inflate(bytes, rawSize)
   if (raw.byteLength !== rawSize) throw badPatch('has a stream with the wrong length')

@@ -1,10 +1,10 @@
 /** Serialises patch operations into four streams. */
 import type { Bytes } from '../../base/bytes.ts'
-import { Sink } from './sink.ts'
-import type { Op } from './parse.ts'
+import { ByteSink } from './sink.ts'
+import type { PatchOp } from './parse.ts'
 
 /** The streams of one window. Each is compressed separately. */
-export interface Streams {
+export interface PatchStreams {
   /** Per operation: copy length, literal length and source seek. */
   readonly control: Bytes
   /** Per copy: alternating run lengths of equal and differing bytes. */
@@ -17,11 +17,11 @@ export interface Streams {
 export const streamNames = ['control', 'zeros', 'differences', 'extra'] as const
 
 /** Encodes `ops`, which must produce all of `target` from `source`. */
-export function encodeStreams(source: Bytes, target: Bytes, ops: readonly Op[]): Streams {
-  const control = new Sink()
-  const zeros = new Sink()
-  const differences = new Sink()
-  const extra = new Sink()
+export function encodeStreams(source: Bytes, target: Bytes, ops: readonly PatchOp[]): PatchStreams {
+  const control = new ByteSink()
+  const zeros = new ByteSink()
+  const differences = new ByteSink()
+  const extra = new ByteSink()
   let sourceOffset = 0
   let offset = 0
   for (const op of ops) {
@@ -37,10 +37,10 @@ export function encodeStreams(source: Bytes, target: Bytes, ops: readonly Op[]):
     sourceOffset += op.copy + op.seek
   }
   return {
-    control: control.done(),
-    zeros: zeros.done(),
-    differences: differences.done(),
-    extra: extra.done()
+    control: control.toBytes(),
+    zeros: zeros.toBytes(),
+    differences: differences.toBytes(),
+    extra: extra.toBytes()
   }
 }
 
@@ -48,7 +48,7 @@ export function encodeStreams(source: Bytes, target: Bytes, ops: readonly Op[]):
 function encodeCopy(
   source: Bytes,
   target: Bytes,
-  { zeros, differences }: { readonly zeros: Sink; readonly differences: Sink }
+  { zeros, differences }: { readonly zeros: ByteSink; readonly differences: ByteSink }
 ): void {
   const size = target.byteLength
   for (let offset = 0; offset < size;) {

@@ -44,30 +44,30 @@ function sort(text: Text, symbols: number, array: Int32Array): void {
 
 /** Start or end offsets of each symbol's bucket. */
 class Buckets {
-  readonly places: Int32Array
+  readonly offsets: Int32Array
   readonly #counts: Int32Array
 
   constructor(counts: Int32Array) {
     this.#counts = counts
-    this.places = new Int32Array(counts.length)
+    this.offsets = new Int32Array(counts.length)
   }
 
   begins(): Int32Array {
     let sum = 0
-    for (let i = 0; i < this.places.length; i += 1) {
-      this.places[i] = sum
+    for (let i = 0; i < this.offsets.length; i += 1) {
+      this.offsets[i] = sum
       sum += this.#counts[i] as number
     }
-    return this.places
+    return this.offsets
   }
 
   ends(): Int32Array {
     let sum = 0
-    for (let i = 0; i < this.places.length; i += 1) {
+    for (let i = 0; i < this.offsets.length; i += 1) {
       sum += this.#counts[i] as number
-      this.places[i] = sum
+      this.offsets[i] = sum
     }
-    return this.places
+    return this.offsets
   }
 }
 

@@ -1,39 +1,39 @@
 /** Splits a patch into windows, so that memory use is independent of the tree's size. */
 
 /** A byte range of the concatenated files. */
-export interface Range {
+export interface ByteRange {
   readonly start: number
   readonly end: number
 }
 
 /** A target range and the source range it is patched from. */
-export interface Window {
-  readonly target: Range
-  readonly source: Range
+export interface PatchWindow {
+  readonly target: ByteRange
+  readonly source: ByteRange
 }
 
 /** The range of a target file, and that of the source file with the same path, if any. */
-export interface Piece {
-  readonly target: Range
-  readonly partner: Range | null
+export interface FilePair {
+  readonly target: ByteRange
+  readonly partner: ByteRange | null
 }
 
 /**
  * Splits the target into windows whose source and target are each at most `max` bytes. `pieces`
  * must be in order and cover the target. `sourceSize` is the total size of all source files.
  */
-export function windowsOf(
-  pieces: readonly Piece[],
+export function splitIntoWindows(
+  pieces: readonly FilePair[],
   sourceSize: number,
   max: number
-): readonly Window[] {
+): readonly PatchWindow[] {
   const end = pieces[pieces.length - 1]?.target.end ?? 0
   if (end === 0) return []
   if (end <= max && sourceSize <= max) {
     return [{ target: { start: 0, end }, source: { start: 0, end: sourceSize } }]
   }
-  const windows: Window[] = []
-  let group: Piece[] = []
+  const windows: PatchWindow[] = []
+  let group: FilePair[] = []
   const closeWindow = (): void => {
     const [first, last] = [group[0], group[group.length - 1]]
     if (first === undefined || last === undefined) return
@@ -51,7 +51,7 @@ export function windowsOf(
   return windows
 }
 
-function fits(group: readonly Piece[], max: number): boolean {
+function fits(group: readonly FilePair[], max: number): boolean {
   const [first, last] = [group[0], group[group.length - 1]]
   if (first === undefined || last === undefined) return true
   const hull = sourceHull(group)
@@ -61,13 +61,13 @@ function fits(group: readonly Piece[], max: number): boolean {
 }
 
 /** Splits a large file into half-window slices, each paired with a padded part of its source. */
-function sliceLargeFile({ target, partner }: Piece, max: number): readonly Piece[] {
+function sliceLargeFile({ target, partner }: FilePair, max: number): readonly FilePair[] {
   const size = target.end - target.start
   const partnerSize = partner === null ? 0 : partner.end - partner.start
   if (size <= max && partnerSize <= max) return [{ target, partner }]
   const step = Math.max(1, Math.floor(max / 2))
   const margin = Math.floor(max / 4)
-  const slices: Piece[] = []
+  const slices: FilePair[] = []
   for (let from = 0; from < size; from += step) {
     const to = Math.min(size, from + step)
     slices.push({
@@ -79,7 +79,7 @@ function sliceLargeFile({ target, partner }: Piece, max: number): readonly Piece
 }
 
 function proportionalRange(
-  partner: Range,
+  partner: ByteRange,
   slice: {
     readonly from: number
     readonly to: number
@@ -87,7 +87,7 @@ function proportionalRange(
     readonly margin: number
     readonly most: number
   }
-): Range {
+): ByteRange {
   const { from, to, size, margin, most: max } = slice
   const partnerSize = partner.end - partner.start
   const start = Math.max(0, Math.floor((from * partnerSize) / size) - margin)
@@ -95,8 +95,8 @@ function proportionalRange(
   return { start: partner.start + start, end: partner.start + Math.min(end, start + max) }
 }
 
-function sourceHull(group: readonly Piece[]): Range | null {
-  let hull: Range | null = null
+function sourceHull(group: readonly FilePair[]): ByteRange | null {
+  let hull: ByteRange | null = null
   for (const { partner } of group) {
     if (partner === null) continue
     hull =
@@ -109,10 +109,10 @@ function sourceHull(group: readonly Piece[]): Range | null {
 
 /** Expands `hull` evenly to a full window. Without a hull, centres the window on `previousEnd`. */
 function expandToWindow(
-  hull: Range | null,
+  hull: ByteRange | null,
   previousEnd: number,
   { sourceSize, most: max }: { readonly sourceSize: number; readonly most: number }
-): Range {
+): ByteRange {
   const centre = hull ?? { start: Math.min(previousEnd, sourceSize), end: Math.min(previousEnd, sourceSize) }
   const size = Math.min(max, sourceSize)
   const spare = size - (centre.end - centre.start)

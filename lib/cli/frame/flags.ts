@@ -14,7 +14,7 @@ interface FlagSpec {
 export type FlagTable = Readonly<Record<string, FlagSpec>>
 
 /** Flags every command of both programs takes. */
-export const COMMON: FlagTable = {
+export const COMMON_FLAGS: FlagTable = {
   json: { type: 'switch' },
   long: { type: 'switch' },
   quiet: { type: 'switch', short: 'q' },
@@ -54,7 +54,7 @@ export class Flags {
   }
 
   /** Returns the value of a required flag, or throws `USAGE`. */
-  need(name: string): string {
+  required(name: string): string {
     const value = this.text(name)
     if (value !== null) return value
     throw new OtaError('USAGE', `--${name} is missing`, { hint: this.#help })
@@ -97,7 +97,7 @@ export class Flags {
   }
 }
 
-export interface Parsed {
+export interface ParsedArgs {
   readonly flags: Flags
   readonly args: readonly string[]
   /** The arguments after `--`, or null if there is no `--`. */
@@ -108,8 +108,8 @@ export interface Parsed {
  * Parses the arguments of one command. Throws `USAGE` with a suggestion for a misspelled flag, and
  * with `help` as the hint otherwise.
  */
-export function parseFlags(argv: readonly string[], table: FlagTable, help: string): Parsed {
-  const all: FlagTable = { ...COMMON, ...table }
+export function parseFlags(argv: readonly string[], table: FlagTable, help: string): ParsedArgs {
+  const all: FlagTable = { ...COMMON_FLAGS, ...table }
   const terminator = argv.indexOf('--')
   const beforeTerminator = terminator < 0 ? argv : argv.slice(0, terminator)
   const rest = terminator < 0 ? null : argv.slice(terminator + 1)
@@ -126,7 +126,7 @@ export function parseFlags(argv: readonly string[], table: FlagTable, help: stri
       rest
     }
   } catch (cause) {
-    throw toUsageError(cause, { words: beforeTerminator, table: all, help })
+    throw toUsageError(cause, { argv: beforeTerminator, table: all, help })
   }
 }
 
@@ -153,7 +153,7 @@ function rejectRepeats(argv: readonly string[], table: FlagTable, values: Values
 }
 
 interface ParseInput {
-  readonly words: readonly string[]
+  readonly argv: readonly string[]
   readonly table: FlagTable
   readonly help: string
 }
@@ -169,7 +169,7 @@ function toUsageError(cause: unknown, input: ParseInput): unknown {
   return new OtaError('USAGE', message, { hint, cause })
 }
 
-function unknownFlag(cause: Error, { words: argv, table, help }: ParseInput): OtaError {
+function unknownFlag(cause: Error, { argv, table, help }: ParseInput): OtaError {
   const flag = /'(--?[^' ]*)/.exec(cause.message)?.[1] ?? argv.join(' ')
   const suggestion = suggest(
     flag,

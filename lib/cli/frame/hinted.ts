@@ -7,7 +7,7 @@ const homeFlagNames = ['--home', '--config'] as const
  * Returns the home flags in `argv` as shell text, such as ` --home /srv/demo`, or "". Use it only
  * in hints for the local operator: other machines have other paths.
  */
-export function placeTyped(argv: readonly string[]): string {
+export function formatHomeFlags(argv: readonly string[]): string {
   const end = argv.indexOf('--')
   const args = end < 0 ? argv : argv.slice(0, end)
   return homeFlagNames
@@ -24,7 +24,7 @@ export function placeTyped(argv: readonly string[]): string {
  * Inserts `place` after each command of `program` in `text`, replacing a `--home DIR` placeholder.
  * Commands that already name an absolute home are left unchanged.
  */
-export function hinted(
+export function insertHomeFlags(
   text: string,
   { program, names, place }: { program: string; names: readonly string[]; place: string }
 ): string {
@@ -50,7 +50,7 @@ export function withoutFlags(
 }
 
 /** Joins arguments into a shell command line. */
-export function typed(args: readonly string[]): string {
+export function shellJoin(args: readonly string[]): string {
   return args.map(shellQuote).join(' ')
 }
 

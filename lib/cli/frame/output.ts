@@ -1,18 +1,18 @@
 import type { Bytes } from '../../base/bytes.ts'
-import { toName, toShortName } from '../../trust/names.ts'
+import { toZ32, toShortZ32 } from '../../trust/names.ts'
 
 /** The `data` of an NDJSON line. Bytes are written as z-base-32. */
-export type Value =
+export type OutputValue =
   | null
   | boolean
   | number
   | string
   | Bytes
-  | readonly Value[]
-  | { readonly [key: string]: Value | undefined }
+  | readonly OutputValue[]
+  | { readonly [key: string]: OutputValue | undefined }
 
 /** The part of stdout or stderr that the CLI uses. */
-export interface Sink {
+export interface OutputStream {
   write(text: string): unknown
   once?(event: 'error', listener: () => void): unknown
   readonly isTTY?: boolean | undefined
@@ -33,13 +33,13 @@ export interface OutputOptions {
 }
 
 /** The last line of every `--json` command. */
-export interface Final {
+export interface FinalResult {
   readonly ok: boolean
   readonly code: string | null
   readonly exit: number
   readonly message: string
   readonly hint: string | null
-  readonly data: Value
+  readonly data: OutputValue
 }
 
 const FRAME_MS = 250
@@ -49,21 +49,21 @@ const FRAME_MS = 250
  * stdout carries only NDJSON: one `{"tag","data"}` per line, ending with `final`.
  */
 export class Output {
-  readonly #out: Sink
-  readonly #err: Sink
+  readonly #out: OutputStream
+  readonly #err: OutputStream
   readonly options: OutputOptions
   #lineShown = false
   #shownAtMs = 0
   #phase = ''
 
-  constructor(out: Sink, err: Sink, options: OutputOptions) {
+  constructor(out: OutputStream, err: OutputStream, options: OutputOptions) {
     this.#out = out
     this.#err = err
     this.options = options
   }
 
   /** Prints `text`, or `{tag, data}` with `--json`. Pass null text for a JSON-only result. */
-  result(tag: string, data: Value, text: string | readonly string[] | null): void {
+  result(tag: string, data: OutputValue, text: string | readonly string[] | null): void {
     this.clear()
     if (this.options.json) this.#out.write(`${stringify({ tag, data })}\n`)
     else if (text !== null) for (const line of asLines(text)) this.#out.write(`${line}\n`)
@@ -118,18 +118,18 @@ export class Output {
 
   /** Formats an id: eight characters, or in full with `--long`. */
   id(bytes: Bytes): string {
-    return this.options.long ? toName(bytes) : toShortName(bytes)
+    return this.options.long ? toZ32(bytes) : toShortZ32(bytes)
   }
 
   /** Adds the current home flags to the commands in `text`. */
-  typed(text: string): string {
+  withHomeFlags(text: string): string {
     return this.options.hinted?.(text) ?? text
   }
 
   /** Ends the command: the error and its hint on stderr, and the `final` line with `--json`. */
-  end(result: Final): void {
+  end(result: FinalResult): void {
     this.clear()
-    const final = { ...result, hint: result.hint === null ? null : this.typed(result.hint) }
+    const final = { ...result, hint: result.hint === null ? null : this.withHomeFlags(result.hint) }
     const { program, json } = this.options
     if (final.code !== null && final.message !== '') {
       this.#err.write(`${program}: error: ${final.message}\n`)
@@ -144,17 +144,17 @@ function asLines(text: string | readonly string[]): readonly string[] {
 }
 
 /** Encodes bytes up front, because `Buffer.toJSON` would run before a replacer. */
-function toJsonValue(value: Value | undefined): unknown {
-  if (value instanceof Uint8Array) return toName(value)
+function toJsonValue(value: OutputValue | undefined): unknown {
+  if (value instanceof Uint8Array) return toZ32(value)
   if (typeof value !== 'object' || value === null) return value
   if (isList(value)) return value.map(toJsonValue)
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, toJsonValue(item)]))
 }
 
-function isList(value: object): value is readonly Value[] {
+function isList(value: object): value is readonly OutputValue[] {
   return Array.isArray(value)
 }
 
-function stringify(value: { readonly [key: string]: Value | undefined }): string {
+function stringify(value: { readonly [key: string]: OutputValue | undefined }): string {
   return JSON.stringify(toJsonValue(value))
 }

@@ -10,7 +10,7 @@ interface Paragraph {
 }
 
 /** Rewraps a help page, written for up to 100 columns, to `columns`. Examples are not wrapped. */
-export function fitPage(page: string, columns: number): string {
+export function wrapHelp(page: string, columns: number): string {
   const paragraphs: (Paragraph | string)[] = []
   for (const line of page.trimEnd().split('\n')) {
     const last = paragraphs.at(-1)

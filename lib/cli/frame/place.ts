@@ -5,7 +5,7 @@ import type { Disk } from '../../base/ports.ts'
  * Checks an absolute output path before any work is done. Throws `USAGE` if it is a folder or its
  * parent is missing.
  */
-export async function checkOutput(disk: Disk, path: string): Promise<void> {
+export async function checkOutputPath(disk: Disk, path: string): Promise<void> {
   if (path.endsWith('/-')) return
   if ((await disk.stat(path))?.type === 'folder') {
     throw new OtaError('USAGE', `"${path}" is a folder, expected a file`, {

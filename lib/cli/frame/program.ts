@@ -1,26 +1,26 @@
 /** Command dispatch for both programs: finds the command, runs it and reports the result. */
 import { EXIT, type Code } from '../../base/codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
-import { COMMON, parseFlags, type Flags, type FlagTable } from './flags.ts'
-import { hinted, placeTyped } from './hinted.ts'
-import { fitPage } from './page.ts'
-import { Output, type Final, type Sink, type Value } from './output.ts'
-import { askSecret, askYes, type Keyboard } from './prompt.ts'
+import { COMMON_FLAGS, parseFlags, type Flags, type FlagTable } from './flags.ts'
+import { insertHomeFlags, formatHomeFlags } from './hinted.ts'
+import { wrapHelp } from './page.ts'
+import { Output, type FinalResult, type OutputStream, type OutputValue } from './output.ts'
+import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
 import { suggest } from './suggest.ts'
 
 /** The process environment of a program. Tests supply their own. */
 export interface Terminal {
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string | undefined>>
-  readonly stdin: Keyboard
-  readonly stdout: Sink
-  readonly stderr: Sink
+  readonly stdin: InputStream
+  readonly stdout: OutputStream
+  readonly stderr: OutputStream
   /** Aborted with the signal's name as reason. */
   readonly signal: AbortSignal
 }
 
 /** The arguments, output and abort signal passed to a command. */
-export interface Context {
+export interface CommandContext {
   readonly terminal: Terminal
   readonly flags: Flags
   readonly args: readonly string[]
@@ -43,8 +43,8 @@ export interface Context {
 }
 
 /** A command's result. `data` goes into the `final` line; `code` fails without throwing. */
-export interface Outcome {
-  readonly data?: Value
+export interface CommandResult {
+  readonly data?: OutputValue
   readonly code?: Code
   readonly message?: string
 }
@@ -59,7 +59,7 @@ export interface Command {
   readonly args: { readonly min: number; readonly max: number; readonly what: string }
   /** Whether arguments after `--` are accepted. */
   readonly rest?: boolean
-  readonly run: (context: Context) => Promise<Outcome | void>
+  readonly run: (context: CommandContext) => Promise<CommandResult | void>
 }
 
 export interface Program {
@@ -139,7 +139,7 @@ function leadingFlags(argv: readonly string[]): { before: string[]; words: strin
     const word = argv[index] ?? ''
     if (!word.startsWith('-') || word === '-' || word === '--') break
     before.push(word)
-    const spec = COMMON[word.slice(2)]
+    const spec = COMMON_FLAGS[word.slice(2)]
     if (spec?.type === 'text' && index + 1 < argv.length) before.push(argv[++index] ?? '')
   }
   return { before, words: argv.slice(index) }
@@ -193,7 +193,7 @@ function createContext(
   { command, words }: Extract<Invocation, { tag: 'run' }>,
   terminal: Terminal,
   out: Output
-): Context {
+): CommandContext {
   const hint = `see: ${name} help ${command.name}`
   const { flags, args, rest } = parseFlags(words, command.flags, hint)
   const { min, max, what } = command.args
@@ -221,7 +221,7 @@ function createContext(
     config: flags.text('config'),
     confirm: async (question) => {
       out.clear()
-      return yes || askYes(terminal.stdin, terminal.stderr, question)
+      return yes || askConfirmation(terminal.stdin, terminal.stderr, question)
     },
     secret: async (question, flag) => {
       if (terminal.stdin.isTTY !== true) {
@@ -240,11 +240,11 @@ function createOutput(program: Program, terminal: Terminal): Output {
   const end = terminal.argv.indexOf('--')
   const words = end < 0 ? terminal.argv : terminal.argv.slice(0, end)
   const has = (...names: readonly string[]): boolean => names.some((name) => words.includes(name))
-  const place = program.hasHomes === true ? placeTyped(terminal.argv) : ''
+  const place = program.hasHomes === true ? formatHomeFlags(terminal.argv) : ''
   const names = program.commands.map(({ name }) => name)
   return new Output(terminal.stdout, terminal.stderr, {
     program: program.name,
-    hinted: (text) => hinted(text, { program: program.name, names, place }),
+    hinted: (text) => insertHomeFlags(text, { program: program.name, names, place }),
     json: has('--json'),
     long: has('--long'),
     quiet: has('-q', '--quiet'),
@@ -253,11 +253,11 @@ function createOutput(program: Program, terminal: Terminal): Output {
   })
 }
 
-function wrapForStream({ columns }: Sink, text: string): string {
-  return fitPage(text, Math.min(columns ?? DEFAULT_COLUMNS, MAX_COLUMNS))
+function wrapForStream({ columns }: OutputStream, text: string): string {
+  return wrapHelp(text, Math.min(columns ?? DEFAULT_COLUMNS, MAX_COLUMNS))
 }
 
-function finish(out: Output, outcome: Outcome): number {
+function finish(out: Output, outcome: CommandResult): number {
   const code = outcome.code ?? null
   const exit = code === null ? 0 : EXIT[code]
   const message = outcome.message ?? (code === null ? 'done' : '')
@@ -269,7 +269,7 @@ function finish(out: Output, outcome: Outcome): number {
 function reportSignal(out: Output, signal: AbortSignal): number {
   const name = String(signal.reason)
   const exit = name === 'SIGTERM' ? TERMINATED : INTERRUPTED
-  const final: Final = { ok: false, code: null, exit, message: name, hint: null, data: {} }
+  const final: FinalResult = { ok: false, code: null, exit, message: name, hint: null, data: {} }
   out.end(final)
   return exit
 }

@@ -1,10 +1,10 @@
 /** Interactive prompts for confirmations and pass phrases. */
 import { alloc, concat, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import type { Sink } from './output.ts'
+import type { OutputStream } from './output.ts'
 
 /** The part of stdin that prompts use. */
-export interface Keyboard {
+export interface InputStream {
   readonly isTTY?: boolean | undefined
   setRawMode?(on: boolean): unknown
   on(event: 'data', fn: (chunk: Uint8Array) => void): unknown
@@ -21,7 +21,7 @@ const INTERRUPT = 0x03
 const BACKSPACE = [0x08, 0x7f]
 
 /** Returns true only for "y" or "yes". Throws `USAGE` without a terminal. */
-export async function askYes(input: Keyboard, err: Sink, question: string): Promise<boolean> {
+export async function askConfirmation(input: InputStream, err: OutputStream, question: string): Promise<boolean> {
   if (input.isTTY !== true) {
     throw new OtaError('USAGE', 'confirmation is required but there is no terminal', {
       hint: 'review the output, then pass --yes'
@@ -33,7 +33,7 @@ export async function askYes(input: Keyboard, err: Sink, question: string): Prom
 }
 
 /** Reads a secret without echoing it. The caller must zero the result. */
-export async function askSecret(input: Keyboard, err: Sink, question: string): Promise<Bytes> {
+export async function askSecret(input: InputStream, err: OutputStream, question: string): Promise<Bytes> {
   err.write(question)
   try {
     return await readLine(input, () => err.write(''))
@@ -43,7 +43,7 @@ export async function askSecret(input: Keyboard, err: Sink, question: string): P
 }
 
 /** Reads one line. A non-null `hidden` turns echo off. */
-function readLine(input: Keyboard, hidden: (() => void) | null): Promise<Bytes> {
+function readLine(input: InputStream, hidden: (() => void) | null): Promise<Bytes> {
   return new Promise((resolve, reject) => {
     let line = alloc(0)
     if (hidden !== null) input.setRawMode?.(true)

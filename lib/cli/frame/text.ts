@@ -21,7 +21,7 @@ export function escapeText(text: string): string {
 }
 
 /** Aligns rows in columns two spaces apart. The last column is not padded. */
-export function table(rows: readonly (readonly string[])[]): string[] {
+export function formatTable(rows: readonly (readonly string[])[]): string[] {
   const widths: number[] = []
   for (const row of rows) {
     for (const [index, cell] of row.entries()) {
@@ -36,7 +36,7 @@ export function table(rows: readonly (readonly string[])[]): string[] {
 }
 
 /** Formats a count with its noun: `1 file`, `3 files`. */
-export function amount(count: number, noun: string, plural = `${noun}s`): string {
+export function pluralize(count: number, noun: string, plural = `${noun}s`): string {
   return `${count} ${count === 1 ? noun : plural}`
 }
 

@@ -1,7 +1,7 @@
 /** Parses TOML and suggests fixes for common syntax errors. */
 import { parse, TomlError } from 'smol-toml'
 import type { Bytes } from '../../base/bytes.ts'
-import { mendCharacter, typedText, type Slip } from '../../base/typed.ts'
+import { lookAlikeHint, decodeUserText, type ParseError } from '../../base/typed.ts'
 
 /** The parsed values, and the source text for finding line numbers. */
 export interface Toml {
@@ -10,8 +10,8 @@ export interface Toml {
 }
 
 /** Parses a TOML file in any supported encoding. Returns a parse error if it is invalid. */
-export function readToml(bytes: Bytes): Toml | Slip {
-  const text = typedText(bytes)
+export function readToml(bytes: Bytes): Toml | ParseError {
+  const text = decodeUserText(bytes)
   if (typeof text !== 'string') return text
   try {
     return { values: parse(text), text }
@@ -42,5 +42,5 @@ const commonMistakes: readonly (readonly [is: RegExp, hint: string])[] = [
 
 function suggestLineFix(line: string): string {
   const known = commonMistakes.find(([pattern]) => pattern.test(line))?.[1]
-  return mendCharacter(line) ?? known ?? 'write KEY = VALUE, with strings in quotes'
+  return lookAlikeHint(line) ?? known ?? 'write KEY = VALUE, with strings in quotes'
 }

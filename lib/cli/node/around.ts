@@ -1,29 +1,29 @@
 import type { Authority } from '../../authority/authority.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Pool } from '../../crowd/pool.ts'
-import type { Mirrors } from '../../feed/mirror/mirrors.ts'
-import type { Store } from '../../feed/store.ts'
-import type { Wire } from '../../gossip/wire.ts'
+import type { MirrorSet } from '../../feed/mirror/mirrors.ts'
+import type { ReleaseStore } from '../../feed/store.ts'
+import type { GossipNetwork } from '../../gossip/wire.ts'
 import type { Identity } from '../../replica/identity.ts'
-import type { MachineNames, MachineView } from './machine.ts'
+import type { DeploymentReleases, DeploymentView } from './machine.ts'
 import type { ParamsChange } from './params.ts'
-import type { OwnView } from './own/view.ts'
+import type { SelfUpdateView } from './own/view.ts'
 
 /** The dependencies of the control socket handlers, apart from the `Node`. */
-export interface Around {
+export interface ControlDeps {
   readonly clock: Clock
   readonly identity: Identity
-  readonly authority: Pick<Authority, 'believed' | 'height'>
+  readonly authority: Pick<Authority, 'trustState' | 'height'>
   readonly pool: Pool
-  readonly store: Pick<Store, 'feeds'>
-  readonly wire: Pick<Wire, 'peers' | 'search' | 'rung' | 'behind'>
-  readonly mirrors: Pick<Mirrors, 'views'>
+  readonly store: Pick<ReleaseStore, 'feeds'>
+  readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind'>
+  readonly mirrors: Pick<MirrorSet, 'views'>
   /** Reports the app's isolation, limits, shadow result and failures. */
-  readonly machine: (names: MachineNames) => Promise<MachineView>
+  readonly machine: (names: DeploymentReleases) => Promise<DeploymentView>
   /** Stops launcher and daemon. With `keep`, leaves the app running and returns its pid. */
   readonly quit: (options: { readonly keep: boolean }) => Promise<number | null>
   /** Compares a release's parameters with those of the running release. */
   readonly params: (release: string | null, running: string | null) => Promise<ParamsChange | null>
   /** The self-update status, or null if self-update is not configured. */
-  readonly self: () => Promise<OwnView | null>
+  readonly self: () => Promise<SelfUpdateView | null>
 }

@@ -4,13 +4,13 @@ import { OtaError } from '../../base/errors.ts'
 import type { Clock } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
 import type { Node } from '../../node/node.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
-import type { AnyKnown } from '../../trust/belief/known.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
+import type { ParsedStatement } from '../../trust/belief/known.ts'
 import { admittedReleases, compareOrder } from '../../trust/belief/order.ts'
-import { toName, toShortName } from '../../trust/names.ts'
+import { toZ32, toShortZ32 } from '../../trust/names.ts'
 import { authorityDigest } from '../../trust/views/digest.ts'
-import { amount } from '../frame/text.ts'
-import type { Around } from './around.ts'
+import { pluralize } from '../frame/text.ts'
+import type { ControlDeps } from './around.ts'
 
 /** Peers answer within a round trip. Later answers are still handled by normal gossip. */
 const minWaitMs = SECOND
@@ -18,7 +18,7 @@ const maxWaitMs = 6 * SECOND
 const pollMs = SECOND / 4
 
 /** Ids are z-base-32. */
-export interface CheckView {
+export interface UpdateCheckResult {
   /** `asked` peers were queried; `agree` of them now have this node's authority digest. */
   readonly asked: number
   readonly agree: number
@@ -33,11 +33,11 @@ export interface CheckView {
  * Queries all peers and waits for their answers. Throws `NO_PEERS` if none is connected, and
  * `NOTHING_TO_DO` if there is neither a new statement nor a newer release.
  */
-export async function checkNow(
+export async function checkForUpdates(
   node: Pick<Node, 'status'>,
-  { clock, authority, pool, wire }: Pick<Around, 'clock' | 'authority' | 'pool' | 'wire'>
-): Promise<CheckView> {
-  const before = authority.believed
+  { clock, authority, pool, wire }: Pick<ControlDeps, 'clock' | 'authority' | 'pool' | 'wire'>
+): Promise<UpdateCheckResult> {
+  const before = authority.trustState
   if (readyPeers(wire).length === 0) {
     throw new OtaError('NO_PEERS', 'no peer is connected', {
       hint: 'see the peers with: ota-node status'
@@ -46,38 +46,38 @@ export async function checkNow(
   // Starting a search queries all peers at once. A search already in progress is left running.
   const isSearching = wire.rung > 0
   wire.search(true)
-  await waitForAnswers(clock, () => countAgreeing(wire, authority.believed) === readyPeers(wire).length)
+  await waitForAnswers(clock, () => countAgreeing(wire, authority.trustState) === readyPeers(wire).length)
   if (!isSearching && isUpToDate(pool, clock.wallMs())) wire.search(false)
-  const { believed } = authority
-  const news = newlyAdmitted(before, believed)
-  const newest = findNewerRelease(believed, await node.status())
+  const { trustState } = authority
+  const news = newlyAdmitted(before, trustState)
+  const newest = findNewerRelease(trustState, await node.status())
   const asked = readyPeers(wire).length
-  const peersText = `${amount(asked, 'peer')} asked`
+  const peersText = `${pluralize(asked, 'peer')} asked`
   if (news.length === 0 && newest === null) {
     throw new OtaError('NOTHING_TO_DO', `${peersText}, there is nothing new`)
   }
-  const received = news.length === 0 ? 'no new statements' : `${amount(news.length, 'statement')} received`
-  const next = newest === null ? 'no newer release' : `newest release ${toShortName(newest)}`
+  const received = news.length === 0 ? 'no new statements' : `${pluralize(news.length, 'statement')} received`
+  const next = newest === null ? 'no newer release' : `newest release ${toShortZ32(newest)}`
   return {
     asked,
-    agree: countAgreeing(wire, believed),
+    agree: countAgreeing(wire, trustState),
     news,
-    newest: newest && toName(newest),
+    newest: newest && toZ32(newest),
     message: `${peersText}: ${received}, ${next}`
   }
 }
 
 /** Whether the node has no reason of its own to keep searching. */
-function isUpToDate(pool: Around['pool'], nowMs: number): boolean {
+function isUpToDate(pool: ControlDeps['pool'], nowMs: number): boolean {
   const { state } = pool.freshness(nowMs)
   return (state === 'none' || state === 'fresh') && pool.claim(nowMs) === null
 }
 
-function readyPeers(wire: Around['wire']): ReturnType<Around['wire']['peers']> {
+function readyPeers(wire: ControlDeps['wire']): ReturnType<ControlDeps['wire']['peers']> {
   return wire.peers().filter((peer) => peer.ready)
 }
 
-function countAgreeing(wire: Around['wire'], believed: Believed): number {
+function countAgreeing(wire: ControlDeps['wire'], believed: TrustState): number {
   const digest = authorityDigest(believed)
   return readyPeers(wire).filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
 }
@@ -95,20 +95,20 @@ function waitForAnswers(clock: Clock, agree: () => boolean): Promise<void> {
   })
 }
 
-function newlyAdmitted(before: Believed, after: Believed): CheckView['news'] {
-  return [...after.held.values()].flatMap(({ any, standing }) => {
-    const previous = before.held.get(toHex(any.known.id))?.standing.tag
-    const isNew = standing.tag === 'admitted' && previous !== 'admitted'
-    return isNew ? [{ id: toName(any.known.id), type: typeOf(any) }] : []
+function newlyAdmitted(before: TrustState, after: TrustState): UpdateCheckResult['news'] {
+  return [...after.held.values()].flatMap(({ parsed, status }) => {
+    const previous = before.held.get(toHex(parsed.known.id))?.status.tag
+    const isNew = status.tag === 'admitted' && previous !== 'admitted'
+    return isNew ? [{ id: toZ32(parsed.known.id), type: typeOf(parsed) }] : []
   })
 }
 
-function typeOf(any: AnyKnown): string {
+function typeOf(any: ParsedStatement): string {
   return any.tag === 'other' ? `type ${any.known.body.type}` : any.tag
 }
 
 function findNewerRelease(
-  believed: Believed,
+  believed: TrustState,
   { channel, running }: Awaited<ReturnType<Node['status']>>
 ): Uint8Array | null {
   const [newest] = admittedReleases(believed, channel)

@@ -1,24 +1,24 @@
 import { OtaError } from '../../base/errors.ts'
-import type { Controlled } from '../../control/api.ts'
+import type { ControlApi } from '../../control/api.ts'
 import type { Failure } from '../../host/diagnostics/failures.ts'
 import type { StatusView } from '../../node/views.ts'
 import type { Node } from '../../node/node.ts'
 import { parseChoice } from '../../rollout/assent/ballot.ts'
-import { fromName, toShortName } from '../../trust/names.ts'
+import { fromZ32, toShortZ32 } from '../../trust/names.ts'
 import { formatTime } from '../../host/date-time.ts'
-import type { Around } from './around.ts'
-import { behindOf } from './fleet/behind.ts'
-import type { Bundles } from './bundle/daemon.ts'
-import { checkNow } from './check.ts'
+import type { ControlDeps } from './around.ts'
+import { findNewerFleetRelease } from './fleet/behind.ts'
+import type { BundleService } from './bundle/daemon.ts'
+import { checkForUpdates } from './check.ts'
 import { fleetView } from './fleet/versions.ts'
-import { slotOf, type SlotView } from './slot.ts'
+import { inviteSlotStatus, type SlotView } from './slot.ts'
 
 /** Creates the control socket handlers, which pass operator commands to the `Node`. */
-export function controlledBy(
+export function createControlHandlers(
   node: Node,
-  deps: Around,
-  bundles: Pick<Bundles, 'take' | 'give'>
-): Controlled {
+  deps: ControlDeps,
+  bundles: Pick<BundleService, 'exportBundle' | 'importBundle'>
+): ControlApi {
   return {
     status: async () => {
       const mirrors = deps.mirrors.views()
@@ -26,7 +26,7 @@ export function controlledBy(
       const names = { running: node.runs(), next: status.next?.release ?? null }
       const { failures: all = [], ...machine } = await deps.machine(names)
       const failures = currentFailures(all, status)
-      const behind = behindOf(deps)
+      const behind = findNewerFleetRelease(deps)
       const self = await deps.self()
       return { ...status, slot: ownSlot(deps), mirrors, behind, machine, self, failures }
     },
@@ -41,11 +41,11 @@ export function controlledBy(
     onEvent: (fn) => node.onEvent(fn),
     trust: async () => await dumpTrust(deps),
     command: async (command, args) => {
-      if (command === 'check') return await checkNow(node, deps)
+      if (command === 'check') return await checkForUpdates(node, deps)
       if (command === 'quit') return await quit(deps, args)
       if (command === 'versions') return fleetView(deps)
-      if (command === 'import') return await bundles.take(args)
-      if (command === 'export') return await bundles.give(args)
+      if (command === 'import') return await bundles.importBundle(args)
+      if (command === 'export') return await bundles.exportBundle(args)
       return await dispatch(node, command, args)
     }
   }
@@ -58,15 +58,15 @@ function currentFailures(all: readonly Failure[], status: StatusView): readonly 
   return all.filter(({ release }) => [running, next, last].some((entry) => entry?.release === release))
 }
 
-function ownSlot({ identity, authority, pool, clock }: Around): SlotView | null {
-  return slotOf(identity, { believed: authority.believed, pool }, clock.wallMs())
+function ownSlot({ identity, authority, pool, clock }: ControlDeps): SlotView | null {
+  return inviteSlotStatus(identity, { trustState: authority.trustState, pool }, clock.wallMs())
 }
 
-async function dumpTrust({ authority, pool, store, clock }: Around): Promise<object> {
-  const { dumpOf } = await import('./dump/dump.ts')
-  return dumpOf({
+async function dumpTrust({ authority, pool, store, clock }: ControlDeps): Promise<object> {
+  const { createTrustDump } = await import('./dump/dump.ts')
+  return createTrustDump({
     source: 'daemon',
-    believed: authority.believed,
+    trustState: authority.trustState,
     height: (channel) => authority.height(channel),
     pool,
     feeds: store.feeds(),
@@ -146,7 +146,7 @@ async function dispatch(node: Node, command: string, args: Args): Promise<object
   return await handler(node, args)
 }
 
-async function quit(deps: Around, args: Args): Promise<object> {
+async function quit(deps: ControlDeps, args: Args): Promise<object> {
   const pid = await deps.quit({ keep: args['keep-app'] === 'yes' })
   if (pid === null) return { pid, message: 'stopping the app, daemon and launcher' }
   const until = 'until the next ota-node run restarts it'
@@ -195,5 +195,5 @@ function formatLabels(labels: Readonly<Record<string, string>>): string {
 }
 
 function shortId(name: string | null): string {
-  return name === null ? 'none' : toShortName(fromName(name))
+  return name === null ? 'none' : toShortZ32(fromZ32(name))
 }

@@ -2,9 +2,9 @@ import type { Log } from '../../base/ports.ts'
 import { launchedUser } from './config/launched-user.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { localApp } from './config/local.ts'
-import { Parts, readGround } from './ground.ts'
-import { OwnNetwork } from './own/network.ts'
-import { openParts } from './parts/open.ts'
+import { ResourceGroup, openDaemonContext } from './ground.ts'
+import { SelfUpdater } from './own/network.ts'
+import { openNode } from './parts/open.ts'
 
 /**
  * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
@@ -22,17 +22,17 @@ export async function runDaemon(
   }
 ): Promise<void> {
   const { log, signal, rest } = options
-  const context = await readGround(home, config, log)
+  const context = await openDaemonContext(home, config, log)
   const fatal = new AbortController()
   const onFatal = (error: unknown): void => fatal.abort(error)
   const local = localApp(config, rest, options.origins)
-  const selfUpdate = new OwnNetwork(home, config, log)
+  const selfUpdate = new SelfUpdater(home, config, log)
   const user = await launchedUser(home, config.app.user)
-  const resources = new Parts(async (own) => {
-    await openParts(context, {
+  const resources = new ResourceGroup(async (own) => {
+    await openNode(context, {
       own,
       local,
-      end: onFatal,
+      onFatal,
       machine: { user },
       self: async () => await selfUpdate.view()
     })
@@ -41,7 +41,7 @@ export async function runDaemon(
   })
   try {
     await resources.ready()
-    await Promise.race([aborted(fatal.signal), aborted(signal)])
+    await Promise.race([waitForAbort(fatal.signal), waitForAbort(signal)])
     fatal.signal.throwIfAborted()
   } finally {
     await resources.close()
@@ -49,7 +49,7 @@ export async function runDaemon(
 }
 
 /** Resolves when `signal` aborts. */
-export async function aborted(signal: AbortSignal): Promise<void> {
+export async function waitForAbort(signal: AbortSignal): Promise<void> {
   if (signal.aborted) return
   await new Promise<void>((resolve) => {
     signal.addEventListener('abort', () => resolve(), { once: true })

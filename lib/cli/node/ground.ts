@@ -1,33 +1,33 @@
 /** Opens the state of a home, and creates the store and network that depend on it. */
 import { join } from 'node:path'
-import type { Clock, Dice, Disk, Log } from '../../base/ports.ts'
-import { Life } from '../../base/life.ts'
+import type { Clock, Random, Disk, Log } from '../../base/ports.ts'
+import { Resource } from '../../base/life.ts'
 import { Authority } from '../../authority/authority.ts'
 import { Pool } from '../../crowd/pool.ts'
-import { Mirrors } from '../../feed/mirror/mirrors.ts'
-import { Store } from '../../feed/store.ts'
+import { MirrorSet } from '../../feed/mirror/mirrors.ts'
+import { ReleaseStore } from '../../feed/store.ts'
 import { parseHostPort } from '../../gossip/door/address.ts'
-import type { Wire } from '../../gossip/wire.ts'
+import type { GossipNetwork } from '../../gossip/wire.ts'
 import { realClock } from '../../host/clock.ts'
-import { realDice } from '../../host/dice.ts'
+import { realRandom } from '../../host/dice.ts'
 import { realDisk } from '../../host/disk.ts'
 import { compileLess } from '../../host/engine.ts'
-import { workAside } from '../../host/work/aside.ts'
+import { threadedTreeWork } from '../../host/work/aside.ts'
 import { windowBits } from '../../host/work/memory.ts'
 import type { Running } from '../../records/frames/hello.ts'
 import { openIdentity, openKeyPair, type Identity } from '../../replica/identity.ts'
 import { createNetwork } from '../../replica/network.ts'
 import type { Join } from '../../trust/join.ts'
 import type { NodeConfig } from './config/schema.ts'
-import { passiveOf } from './passive.ts'
-import { readTold } from './told.ts'
+import { openPeerCache } from './passive.ts'
+import { resolveNetwork } from './told.ts'
 
 /** The configuration, identity and trust state that a daemon or seeder starts from. */
-export interface Ground {
+export interface DaemonContext {
   readonly home: string
   readonly config: NodeConfig
   readonly clock: Clock
-  readonly dice: Dice
+  readonly random: Random
   readonly disk: Disk
   readonly log: Log
   readonly join: Join
@@ -35,43 +35,43 @@ export interface Ground {
   readonly authority: Authority
   readonly pool: Pool
   /** Not open yet. */
-  readonly mirrors: Mirrors
+  readonly mirrors: MirrorSet
 }
 
 /** Reads a home's keys and statements. Throws the errors of `resolveNetwork`. */
-export async function readGround(home: string, config: NodeConfig, log: Log): Promise<Ground> {
+export async function openDaemonContext(home: string, config: NodeConfig, log: Log): Promise<DaemonContext> {
   compileLess()
   const clock = realClock()
-  const dice = realDice()
+  const dice = realRandom()
   const disk = realDisk()
   await disk.makeFolder(home, 0o711)
   const nowMs = clock.wallMs()
-  const { join: networkJoin, invite } = await readTold(disk, home, { config, nowMs })
+  const { join: networkJoin, invite } = await resolveNetwork(disk, home, { config, nowMs })
   await disk.makeFolder(join(home, 'daemon'), 0o700)
   const keys = join(home, 'daemon', 'keys')
   const enrolment = { invite, slot: config.slot }
-  const identity = await openIdentity({ disk, dice, nowMs }, keys, enrolment)
+  const identity = await openIdentity({ disk, random: dice, nowMs }, keys, enrolment)
   const authority = await Authority.open(disk, log, {
     folder: home,
     join: networkJoin,
     nowMs: () => clock.wallMs()
   })
-  const pool = new Pool(authority.believed, { channel: config.channel, own: identity.pair.key })
+  const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
   const { urls } = config.mirrors
-  const mirrors = new Mirrors({ clock, dice, disk, log }, { urls, network: networkJoin.network })
-  return { home, config, clock, dice, disk, log, join: networkJoin, identity, authority, pool, mirrors }
+  const mirrors = new MirrorSet({ clock, random: dice, disk, log }, { urls, network: networkJoin.network })
+  return { home, config, clock, random: dice, disk, log, join: networkJoin, identity, authority, pool, mirrors }
 }
 
 /** Creates the core store. It is only a cache, and is deleted if it fails to open. */
-export function storeOf(context: Ground): Store {
-  const { clock, dice, disk, log, home, config, identity, mirrors } = context
+export function createNodeStore(context: DaemonContext): ReleaseStore {
+  const { clock, random, disk, log, home, config, identity, mirrors } = context
   const { upload, seeds } = config.limits
-  return new Store(clock, dice, log, {
+  return new ReleaseStore(clock, random, log, {
     disk,
     folder: join(home, 'daemon'),
     cache: true,
     mirrors,
-    work: workAside(disk),
+    work: threadedTreeWork(disk),
     lgwinMax: windowBits(),
     seed: config.swarm.seed,
     ticket: identity.pair.key,
@@ -81,18 +81,18 @@ export function storeOf(context: Ground): Store {
 }
 
 /** Creates the gossip network without opening it. */
-export async function wireOf(
-  context: Ground,
+export async function createNodeNetwork(
+  context: DaemonContext,
   options: { readonly running: () => Running | null }
-): Promise<Wire> {
-  const { dice, disk, log, home, authority, pool, identity } = context
+): Promise<GossipNetwork> {
+  const { random, disk, log, home, authority, pool, identity } = context
   const { swarm, channel } = context.config
   const needsStableKey = swarm.port !== 0 || swarm.rendezvous
   const path = join(home, 'daemon', 'keys', 'swarm')
-  const passive = await passiveOf(disk, log, join(home, 'daemon', 'peers'))
+  const passive = await openPeerCache(disk, log, join(home, 'daemon', 'peers'))
   const state = { authority, pool, identity, channel }
   return createNetwork(context, state, {
-    keyPair: needsStableKey ? await openKeyPair(disk, dice, path) : null,
+    keyPair: needsStableKey ? await openKeyPair(disk, random, path) : null,
     port: swarm.port === 0 ? null : swarm.port,
     host: swarm.host,
     dataPort: swarm.dataPort,
@@ -108,7 +108,7 @@ export async function wireOf(
 }
 
 /** Owns the resources that `open` registers, and closes them in reverse order. */
-export class Parts extends Life {
+export class ResourceGroup extends Resource {
   readonly #open: () => Promise<void>
 
   constructor(open: (own: <T extends { close(): unknown }>(resource: T) => T) => Promise<void>) {

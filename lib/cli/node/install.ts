@@ -3,15 +3,15 @@ import { fileURLToPath } from 'node:url'
 import { fromText, toText } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import type { UnitFile, UnitOf } from '../../host/unit/unit.ts'
-import type { Command, Context, Outcome } from '../frame/program.ts'
+import type { UnitFile, UnitOptions } from '../../host/unit/unit.ts'
+import type { Command, CommandContext, CommandResult } from '../frame/program.ts'
 import type { NodeConfig } from './config/schema.ts'
-import { configFileOf, homeOf } from './home.ts'
+import { resolveConfigFile, resolveHome } from './home.ts'
 
 const unitFolder = '/etc/systemd/system'
 
 /** `ota-node install` and `uninstall`, which manage a home's systemd units. */
-export const services: readonly Command[] = [
+export const serviceCommands: readonly Command[] = [
   {
     name: 'install',
     usage: `Usage: ota-node install [--home DIR] [--config FILE] [--name NAME] [--socket]
@@ -53,14 +53,14 @@ Example:
 interface Target {
   readonly name: string
   readonly folder: string
-  readonly isHere: boolean
+  readonly isLiveSystem: boolean
 }
 
-function resolveTarget({ flags, ...context }: Context): Target {
+function resolveTarget({ flags, ...context }: CommandContext): Target {
   const root = flags.text('root')
-  const name = flags.text('name') ?? serviceName(homeOf({ flags, ...context }))
+  const name = flags.text('name') ?? serviceName(resolveHome({ flags, ...context }))
   const folder = root === null ? unitFolder : join(resolve(root), unitFolder)
-  return { name, folder, isHere: root === null }
+  return { name, folder, isLiveSystem: root === null }
 }
 
 /** Derives a valid service name from the home's folder name. */
@@ -69,17 +69,17 @@ function serviceName(home: string): string {
   return name.replace(/^[.-]+/, '').slice(0, 64)
 }
 
-async function install(context: Context): Promise<Outcome> {
+async function install(context: CommandContext): Promise<CommandResult> {
   const { realDisk } = await import('../../host/disk.ts')
   const { unitFiles } = await import('../../host/unit/unit.ts')
   const config = await requireValidConfig(context)
-  const { name, folder, isHere: isLiveSystem } = resolveTarget(context)
+  const { name, folder, isLiveSystem } = resolveTarget(context)
   const script = fileURLToPath(new URL('../../../bin/ota-node.js', import.meta.url))
   const files = unitFiles({
     name,
-    home: homeOf(context),
+    home: resolveHome(context),
     // With --home alone, the service would not find a configuration outside the home.
-    config: context.config === null && context.home !== null ? null : configFileOf(context).file,
+    config: context.config === null && context.home !== null ? null : resolveConfigFile(context).file,
     program: [process.execPath, script],
     sockets: context.flags.has('socket') ? await resolveSockets(config) : []
   })
@@ -99,10 +99,10 @@ async function install(context: Context): Promise<Outcome> {
   return { data }
 }
 
-async function uninstall(context: Context): Promise<Outcome> {
+async function uninstall(context: CommandContext): Promise<CommandResult> {
   const { isUnitOf } = await import('../../host/unit/unit.ts')
   const { realDisk } = await import('../../host/disk.ts')
-  const { name, folder, isHere: isLiveSystem } = resolveTarget(context)
+  const { name, folder, isLiveSystem } = resolveTarget(context)
   const disk = realDisk()
   const files = (await disk.list(folder)).filter((file) => isUnitOf(file, name))
   if (files.length === 0) {
@@ -117,18 +117,18 @@ async function uninstall(context: Context): Promise<Outcome> {
   const nextSteps = isLiveSystem
     ? [`stop it with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`]
     : []
-  const homeNote = `the home ${homeOf(context)} is unchanged`
+  const homeNote = `the home ${resolveHome(context)} is unchanged`
   context.out.result('uninstall', data, [`removed ${list}; ${homeNote}`, ...nextSteps])
   return { data }
 }
 
 /** Validates the configuration, to avoid installing a service that exits immediately. */
-async function requireValidConfig(context: Context): Promise<NodeConfig> {
-  const { faultText, judgeConfig } = await import('./config/read.ts')
-  const { file, named } = configFileOf(context)
-  const { found: loaded, faults: errors } = await judgeConfig({ file, named, env: {}, flags: {} })
+async function requireValidConfig(context: CommandContext): Promise<NodeConfig> {
+  const { formatConfigError, validateConfig } = await import('./config/read.ts')
+  const { file, named } = resolveConfigFile(context)
+  const { loaded, errors } = await validateConfig({ file, named, env: {}, flags: {} })
   if (loaded === null) {
-    throw new OtaError('CONFIG_INVALID', errors.map(faultText).join('; '), {
+    throw new OtaError('CONFIG_INVALID', errors.map(formatConfigError).join('; '), {
       hint: 'for details, run: ota-node config check'
     })
   }
@@ -138,7 +138,7 @@ async function requireValidConfig(context: Context): Promise<NodeConfig> {
   })
 }
 
-async function resolveSockets({ app }: NodeConfig): Promise<UnitOf['sockets']> {
+async function resolveSockets({ app }: NodeConfig): Promise<UnitOptions['sockets']> {
   if (app.listen.length === 0) {
     throw new OtaError('USAGE', '--socket needs an address in [app] listen', {
       hint: 'write it as: listen = ["http=tcp:0.0.0.0:8080"]'
@@ -188,7 +188,7 @@ async function writeUnit(disk: Disk, folder: string, { file, text }: UnitFile): 
   }
 }
 
-function printUnit({ out }: Context, folder: string, { file, text }: UnitFile): void {
+function printUnit({ out }: CommandContext, folder: string, { file, text }: UnitFile): void {
   const path = join(folder, file)
   out.result('unit', { path, text }, [`# ${path}`, ...text.trimEnd().split('\n')])
 }

@@ -1,7 +1,7 @@
 import type { Command } from '../frame/program.ts'
 
 /** Help and flags of `join`. */
-export const join: Command = {
+export const joinCommand: Command = {
   name: 'join',
   usage: `Usage: ota-node join JOIN [--invite FILE] | FILE [--slot N] [--home DIR]
 

@@ -1,9 +1,9 @@
 import type { Facts } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { shadowOutcome } from '../../host/shadow/report.ts'
-import type { Sink } from '../frame/output.ts'
+import type { OutputStream } from '../frame/output.ts'
 import { escapeText } from '../frame/text.ts'
-import { edgeText } from './looks/history.ts'
+import { describeEdge } from './looks/history.ts'
 
 /** Formatters for the events shown on a terminal. Other events appear only in the JSON log. */
 const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
@@ -11,7 +11,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
   'client-address-hidden': ({ text }) => `warning: ${text}`,
   'drop-in-ignored': ({ text }) => `warning: ${text}`,
-  edge: ({ edge, state, release }) => `${shortId(release)} ${edgeText(Number(edge)) ?? state}`,
+  edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
   built: ({ release, commit }) => `${shortId(release)} was built here, from commit ${shortId(commit)}`,
   'not-built': ({ release, message }) =>
     `${shortId(release)} was not built locally; using the signed build: ${message}`,
@@ -35,7 +35,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
 }
 
 /** Creates a log that prints each notable event as a readable line with the time of day. */
-export function terminalLog(out: Sink, wallMs: () => number): Log {
+export function terminalLog(out: OutputStream, wallMs: () => number): Log {
   return (event, facts = {}) => {
     const format = Object.hasOwn(formatters, event) ? formatters[event] : undefined
     if (format === undefined) return

@@ -2,17 +2,17 @@
 import type { Disk } from '../../base/ports.ts'
 import { readRunSpec } from '../../host/app/runspec.ts'
 import type { Failure } from '../../host/diagnostics/failures.ts'
-import { isGrouped } from '../../host/doctor/examine.ts'
+import { managesCgroup } from '../../host/doctor/examine.ts'
 import type { Home } from '../../host/files/home.ts'
-import { findMeans } from '../../host/rights/drop.ts'
-import { limitsOf, type LimitsView } from '../../host/rights/limits.ts'
+import { detectConfinement } from '../../host/rights/drop.ts'
+import { enforcedLimits, type LimitsView } from '../../host/rights/limits.ts'
 import type { AppUser } from '../../host/rights/user.ts'
-import { readShadowReport, showShadowReport } from '../../host/shadow/report.ts'
-import { paramsInForce, type ParamsInForce } from './params.ts'
+import { readShadowReport, formatShadowReport } from '../../host/shadow/report.ts'
+import { readActiveParams, type ActiveParams } from './params.ts'
 import { detailLines } from './failure-details.ts'
 
 /** The `machine` field of the status response. */
-export interface MachineView {
+export interface DeploymentView {
   /** The app's user. Null if it runs as the daemon's user, without isolation. */
   readonly user: string | null
   /** Whether the operator's command overrides the release's. */
@@ -26,10 +26,10 @@ export interface MachineView {
   /** Recent failures on this machine, oldest first. */
   readonly failures?: readonly Failure[]
   /** The active parameters, or null if the app has none. */
-  readonly params: ParamsInForce | null
+  readonly params: ActiveParams | null
 }
 
-export interface MachineParts {
+export interface DeploymentViewDeps {
   readonly disk: Disk
   readonly home: Home
   readonly user: AppUser | null
@@ -38,31 +38,31 @@ export interface MachineParts {
   readonly configFault: () => string | null
 }
 
-export interface MachineNames {
+export interface DeploymentReleases {
   readonly running: string | null
   readonly next: string | null
 }
 
 /** Probed once, because capabilities do not change while the daemon runs. */
-let cachedCapabilities: ReturnType<typeof findMeans> | null = null
+let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
 
-export async function machineView(
-  { disk, home, user, launcherPid, configFault, failures }: MachineParts,
-  releases: MachineNames
-): Promise<MachineView> {
+export async function readDeploymentView(
+  { disk, home, user, launcherPid, configFault, failures }: DeploymentViewDeps,
+  releases: DeploymentReleases
+): Promise<DeploymentView> {
   const { running, next } = releases
   const subject = next ?? running
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
-  const capabilities = await (cachedCapabilities ??= findMeans({ look: true }))
-  const group = (await isGrouped(launcherPid)) ? home.path : null
+  const capabilities = await (cachedCapabilities ??= detectConfinement({ look: true }))
+  const group = (await managesCgroup(launcherPid)) ? home.path : null
   return {
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
     configFault: configFault(),
-    limits: spec === null ? null : limitsOf(spec.limits, { ...capabilities, cgroup: group }, user),
+    limits: spec === null ? null : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
     failures: failures(),
-    params: await paramsInForce(disk, home, running)
+    params: await readActiveParams(disk, home, running)
   }
 }
 
@@ -74,7 +74,7 @@ async function shadowLines(disk: Disk, home: Home, release: string, detailed: bo
     return isOff ? ['shadow skipped: the release turns it off'] : []
   }
   const details = detailed && report.shadow === 'unavailable' ? detailLines(report) : []
-  return [...showShadowReport(report), ...details]
+  return [...formatShadowReport(report), ...details]
 }
 
 async function readSpecIfPresent(disk: Disk, home: Home, release: string) {

@@ -1,18 +1,18 @@
 import { isPeerFault } from '../../authority/fault.ts'
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
-import type { Offer } from '../../crowd/ports.ts'
-import type { MirrorTaker } from '../../feed/mirror/mirrors.ts'
-import type { Wire } from '../../gossip/wire.ts'
-import type { Ground } from './ground.ts'
+import type { OfferResult } from '../../crowd/ports.ts'
+import type { MirrorConsumer } from '../../feed/mirror/mirrors.ts'
+import type { GossipNetwork } from '../../gossip/wire.ts'
+import type { DaemonContext } from './ground.ts'
 
 /** The set of ignored evidence is cleared at this size, which only costs repeat requests. */
 const ignoredMax = 4_096
 
 /** Passes records from mirrors through the same validation as records from peers. */
-export function takerOf(
-  { authority, pool }: Pick<Ground, 'authority' | 'pool'>,
-  network: Pick<Wire, 'publish' | 'peers'>
-): MirrorTaker {
+export function createMirrorReceiver(
+  { authority, pool }: Pick<DaemonContext, 'authority' | 'pool'>,
+  network: Pick<GossipNetwork, 'publish' | 'peers'>
+): MirrorConsumer {
   const ignored = new Set<string>()
   return {
     wants: (ids) => authority.wants(ids),
@@ -38,6 +38,6 @@ function matchesId(actual: Bytes | null, id: Bytes): boolean {
   return actual === null || equal(actual, id)
 }
 
-function isValidOffer({ answer, id: actual }: Offer, id: Bytes): boolean {
+function isValidOffer({ answer, id: actual }: OfferResult, id: Bytes): boolean {
   return answer !== 'rejected' && matchesId(actual, id)
 }

@@ -1,14 +1,14 @@
 /** Reports the app's active parameters and how a release would change them. */
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { comingParams, paramsOf } from '../../host/app/params.ts'
+import { resolveParams, paramsOf } from '../../host/app/params.ts'
 import { readOtaJson } from '../../host/app/runspec.ts'
 import type { Home } from '../../host/files/home.ts'
 import { changedParams, showParam } from '../../records/ota-json/params.ts'
 import type { ParamValue, ParamValues } from '../../records/ota-json/types.ts'
 
 /** Parameters of the app by name. */
-export type ParamsInForce = Readonly<Record<string, ParamValue>>
+export type ActiveParams = Readonly<Record<string, ParamValue>>
 
 export interface ParamsChange {
   readonly changes: readonly { readonly name: string; readonly from: string; readonly to: string }[]
@@ -17,17 +17,17 @@ export interface ParamsChange {
 }
 
 /** Returns null if no release is running or it has no parameters. */
-export async function paramsInForce(
+export async function readActiveParams(
   disk: Disk,
   home: Home,
   running: string | null
-): Promise<ParamsInForce | null> {
+): Promise<ActiveParams | null> {
   const values = running === null ? null : await paramsOf(disk, home, running)
   return values === null ? null : Object.fromEntries(values)
 }
 
 /** Returns null if the release is not downloaded, is already running, or has no parameters. */
-export async function paramsChange(
+export async function previewParamsChange(
   disk: Disk,
   home: Home,
   { about, running }: { readonly about: string | null; readonly running: string | null }
@@ -38,7 +38,7 @@ export async function paramsChange(
     const ota = await readOtaJson(disk, home.tree(about))
     if (ota.params.size === 0) return null
     const before = running === null ? null : await paramsOf(disk, home, running)
-    const next = await comingParams(disk, home, { release: about, ota, from: running })
+    const next = await resolveParams(disk, home, { release: about, ota, from: running })
     return { changes: describeChanges(before ?? new Map(), next), refused: null }
   } catch (error) {
     if (isOtaError(error)) return { changes: [], refused: error.message }

@@ -1,7 +1,7 @@
 import { fromText, toText } from '../../base/bytes.ts'
 import type { Disk, Log } from '../../base/ports.ts'
 import { SerialQueue } from '../../base/queue.ts'
-import type { PassiveStore } from '../../gossip/door/passive.ts'
+import type { PeerCacheStore } from '../../gossip/door/passive.ts'
 
 /** Far more than 256 addresses need. A larger file is ignored. */
 const bytesMax = 65_536
@@ -10,7 +10,7 @@ const bytesMax = 65_536
  * Opens the cache of known peers, one `HOST:PORT#KEY` per line. Read and write errors are only
  * logged, because the node can start without it.
  */
-export async function passiveOf(disk: Disk, log: Log, path: string): Promise<PassiveStore> {
+export async function openPeerCache(disk: Disk, log: Log, path: string): Promise<PeerCacheStore> {
   const logError = (error: unknown): void => log('peers-file', { path, error: String(error) })
   const bytes = await disk.read(path).catch((error: unknown) => {
     logError(error)

@@ -5,23 +5,23 @@ import { EXIT } from '../../base/codes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { withoutFlags } from '../frame/hinted.ts'
-import type { Context, Outcome } from '../frame/program.ts'
-import { hasOwn } from './config/own.ts'
-import { readConfig, type Configured } from './config/read.ts'
+import type { CommandContext, CommandResult } from '../frame/program.ts'
+import { hasSelfUpdate } from './config/own.ts'
+import { readConfig, type LoadedConfig } from './config/read.ts'
 import { VERSION } from '../version.ts'
-import { configFileOf, homeOf } from './home.ts'
-import { dropInWarnings, type Layer } from './config/layers.ts'
+import { resolveConfigFile, resolveHome } from './home.ts'
+import { dropInWarnings, type ConfigLayer } from './config/layers.ts'
 import type { NodeConfig } from './config/schema.ts'
 import type { LaunchConfig } from '../../host/launcher/config.ts'
 
 /** Flags override the environment, which overrides files. */
-async function loadConfig(context: Context): Promise<Configured> {
-  const { file, named } = configFileOf(context)
+async function loadConfig(context: CommandContext): Promise<LoadedConfig> {
+  const { file, named } = resolveConfigFile(context)
   const { env } = context.terminal
   return await readConfig({ file, named, env, flags: flagsToLayer(context) })
 }
 
-function flagsToLayer({ flags }: Context): Layer {
+function flagsToLayer({ flags }: CommandContext): ConfigLayer {
   const bootstrap = flags.text('bootstrap')
   const isKeyword = bootstrap === 'public' || bootstrap === 'none'
   const peers = flags.list('peers').flatMap((list) => list.split(','))
@@ -47,8 +47,8 @@ function flagsToLayer({ flags }: Context): Layer {
 }
 
 /** `ota-node run`: this process becomes the launcher. */
-export async function run(context: Context): Promise<Outcome> {
-  const home = homeOf(context)
+export async function run(context: CommandContext): Promise<CommandResult> {
+  const home = resolveHome(context)
   const { config } = await loadConfig(context)
   if (config.network === null && config.invite === null) {
     throw new OtaError('CONFIG_INVALID', 'no network is configured', {
@@ -63,7 +63,7 @@ export async function run(context: Context): Promise<Outcome> {
   await logIgnoredDropIns(context, log)
   const program = [process.execPath, ...daemonFlags, ...args]
   const { user, addresses } = await resolveLaunchPolicy(config, home)
-  const selfUpdate = hasOwn(config) ? { script, version: VERSION } : null
+  const selfUpdate = hasSelfUpdate(config) ? { script, version: VERSION } : null
   const exit = await runLauncher({ home, daemon: program, user, addresses, own: selfUpdate }, log)
   if (exit === 0) return {}
   // The daemon has already printed the error to the shared stderr.
@@ -94,7 +94,7 @@ async function resolveLaunchPolicy({ app }: NodeConfig, home: string): Promise<L
 const pathFlags = ['--home', '--config', '--invite']
 
 /** Converts the arguments of `run` to those of `daemon`. */
-function daemonArgs(context: Context, home: string): readonly string[] {
+function daemonArgs(context: CommandContext, home: string): readonly string[] {
   const { argv } = context.terminal
   const end = argv.indexOf('--')
   const args = end < 0 ? argv : argv.slice(0, end)
@@ -108,22 +108,22 @@ function daemonArgs(context: Context, home: string): readonly string[] {
 }
 
 /** `ota-node daemon`. */
-export async function daemon(context: Context): Promise<Outcome> {
+export async function daemon(context: CommandContext): Promise<CommandResult> {
   const { config, origins } = await loadConfig(context)
   const { runDaemon } = await import('./daemon.ts')
   const { signal, rest } = context
-  await runDaemon(homeOf(context), config, { log: await createLog(context), signal, rest, origins })
+  await runDaemon(resolveHome(context), config, { log: await createLog(context), signal, rest, origins })
   return {}
 }
 
 /** `ota-node seed`. */
-export async function seed(context: Context): Promise<Outcome> {
+export async function seed(context: CommandContext): Promise<CommandResult> {
   const { config } = await loadConfig(context)
   const { runSeeder } = await import('./seed.ts')
   const { signal, out } = context
   const log = await createLog(context)
   await logIgnoredDropIns(context, log)
-  await runSeeder(homeOf(context), config, {
+  await runSeeder(resolveHome(context), config, {
     log,
     signal,
     onOpen: (address) =>
@@ -133,7 +133,7 @@ export async function seed(context: Context): Promise<Outcome> {
 }
 
 /** Logs to stderr: readable lines on a terminal, JSON lines otherwise. */
-async function createLog({ terminal, out }: Context): Promise<Log> {
+async function createLog({ terminal, out }: CommandContext): Promise<Log> {
   const { realClock } = await import('../../host/clock.ts')
   const clock = realClock()
   if (terminal.stderr.isTTY === true && !out.options.json && !out.options.verbose) {
@@ -145,7 +145,7 @@ async function createLog({ terminal, out }: Context): Promise<Log> {
   }
 }
 
-async function logIgnoredDropIns(context: Context, log: Log): Promise<void> {
-  const warnings = await dropInWarnings(configFileOf(context).file)
+async function logIgnoredDropIns(context: CommandContext, log: Log): Promise<void> {
+  const warnings = await dropInWarnings(resolveConfigFile(context).file)
   for (const text of warnings) log('drop-in-ignored', { text })
 }

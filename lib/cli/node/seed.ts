@@ -3,15 +3,15 @@ import { isOtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
 import { SerialQueue } from '../../base/queue.ts'
-import type { Store } from '../../feed/store.ts'
+import type { ReleaseStore } from '../../feed/store.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import { EvidenceStore } from '../../replica/evidence-store.ts'
 import { Replication, trackAuthority } from '../../replica/replication.ts'
-import { toName } from '../../trust/names.ts'
+import { toZ32 } from '../../trust/names.ts'
 import type { NodeConfig } from './config/schema.ts'
-import { aborted } from './daemon.ts'
-import { takerOf } from './mirrors.ts'
-import { Parts, readGround, storeOf, wireOf, type Ground } from './ground.ts'
+import { waitForAbort } from './daemon.ts'
+import { createMirrorReceiver } from './mirrors.ts'
+import { ResourceGroup, openDaemonContext, createNodeStore, createNodeNetwork, type DaemonContext } from './ground.ts'
 
 /** Number of releases per channel that a seeder stores in full. */
 const releasesPerChannel = 3
@@ -30,15 +30,15 @@ export async function runSeeder(
   }
 ): Promise<void> {
   const { log, signal, onOpen } = options
-  const context = await readGround(home, config, log)
-  const resources = new Parts(async (own) => {
+  const context = await openDaemonContext(home, config, log)
+  const resources = new ResourceGroup(async (own) => {
     const { clock, disk, authority, pool } = context
     own(trackAuthority(pool, authority))
     const path = join(home, 'evidence')
     const evidence = own(await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() }))
-    const store = own(storeOf(context))
+    const store = own(createNodeStore(context))
     await store.ready()
-    const wire = own(await wireOf(context, { running: () => null }))
+    const wire = own(await createNodeNetwork(context, { running: () => null }))
     const downloader = own(new ReleaseDownloader(context, store))
     const onChange = (): void => void evidence.write().catch(inBackground)
     await own(new Replication({ clock, authority, pool, store, wire }, { onChange })).ready()
@@ -47,11 +47,11 @@ export async function runSeeder(
     downloader.open()
     own(context.mirrors)
     await context.mirrors.ready()
-    context.mirrors.follow(takerOf(context, wire))
+    context.mirrors.follow(createMirrorReceiver(context, wire))
   })
   try {
     await resources.ready()
-    await aborted(signal)
+    await waitForAbort(signal)
   } finally {
     await resources.close()
   }
@@ -59,14 +59,14 @@ export async function runSeeder(
 
 /** Downloads the newest releases of every channel. */
 class ReleaseDownloader {
-  readonly #context: Ground
-  readonly #store: Store
+  readonly #context: DaemonContext
+  readonly #store: ReleaseStore
   readonly #stop = new AbortController()
   readonly #scheduled = new Set<string>()
   readonly #downloads = new SerialQueue()
   #unsubscribe: () => void = () => undefined
 
-  constructor(context: Ground, store: Store) {
+  constructor(context: DaemonContext, store: ReleaseStore) {
     this.#context = context
     this.#store = store
   }
@@ -84,9 +84,9 @@ class ReleaseDownloader {
 
   #scheduleLatest(): void {
     if (this.#stop.signal.aborted) return
-    const { believed } = this.#context.authority
+    const { trustState } = this.#context.authority
     const perChannel = new Map<string, number>()
-    for (const { body } of believed.releases) {
+    for (const { body } of trustState.releases) {
       const count = (perChannel.get(body.channel) ?? 0) + 1
       perChannel.set(body.channel, count)
       if (count <= releasesPerChannel) for (const artifact of body.artifacts) this.#schedule(artifact)
@@ -94,7 +94,7 @@ class ReleaseDownloader {
   }
 
   #schedule(artifact: Artifact): void {
-    const name = toName(artifact.tree.key)
+    const name = toZ32(artifact.tree.key)
     if (this.#scheduled.has(name)) return
     this.#scheduled.add(name)
     // Expected failures are retried by `#fetch`; any other ends the process.

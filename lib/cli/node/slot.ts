@@ -1,9 +1,9 @@
 import type { Pool } from '../../crowd/pool.ts'
 import { decodeMembership } from '../../records/authority/membership.ts'
 import type { Identity } from '../../replica/identity.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { verifyMembership } from '../../trust/membership.ts'
-import { toName } from '../../trust/names.ts'
+import { toZ32 } from '../../trust/names.ts'
 
 /** The invite slot named in this node's certificate. */
 export interface SlotView {
@@ -19,17 +19,17 @@ export interface SlotView {
  * Reports whether this node is counted in its slot. Two nodes that claim one slot, such as clones
  * of an image, are both excluded (S103), and neither can detect that locally.
  */
-export function slotOf(
+export function inviteSlotStatus(
   { pair, membership }: Identity,
-  { believed, pool }: { readonly believed: Believed; readonly pool: Pick<Pool, PoolMethods> },
+  { trustState, pool }: { readonly trustState: TrustState; readonly pool: Pick<Pool, PoolMethods> },
   nowMs: number
 ): SlotView | null {
   if (membership === null) return null
   const decoded = decodeMembership(membership)
   const { slot, invite } = decoded.certificate
-  const base = { slot, invite: toName(invite) }
-  if (believed.trust === null) return { ...base, state: 'waiting', reason: 'no trust received yet' }
-  const seat = verifyMembership(believed, decoded, nowMs)
+  const base = { slot, invite: toZ32(invite) }
+  if (trustState.trust === null) return { ...base, state: 'waiting', reason: 'no trust received yet' }
+  const seat = verifyMembership(trustState, decoded, nowMs)
   if (seat.tag === 'refused') return { ...base, state: 'refused', reason: seat.message }
   if (pool.seatOf(pair.key) !== null) return { ...base, state: 'held', reason: '' }
   if (pool.doubledSlots() > 0) return { ...base, state: 'doubled', reason: 'two nodes claim it' }

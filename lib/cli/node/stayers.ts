@@ -26,7 +26,7 @@ const networkFlagsHelp = `
   --mirror URL|DIR           fallback when no peer has the data; repeatable`
 
 /** Help and flags of the long-running commands: launcher, daemon and seeder. */
-export const stayers: readonly Command[] = [
+export const longRunningCommands: readonly Command[] = [
   {
     name: 'run',
     usage: `Usage: ota-node run [--network JOIN | --invite FILE] [FLAG]... [-- COMMAND [ARG]...]

@@ -1,14 +1,14 @@
 import type { Command, Program } from '../frame/program.ts'
 import { VERSION } from '../version.ts'
-import { bundles } from './bundle/index.ts'
-import { configs } from './config/index.ts'
-import { doctor } from './doctor/index.ts'
-import { services } from './install.ts'
-import { join } from './join.ts'
-import { offline } from './offline/index.ts'
-import { stayers } from './stayers.ts'
+import { bundleCommands } from './bundle/index.ts'
+import { configCommands } from './config/index.ts'
+import { doctorCommand } from './doctor/index.ts'
+import { serviceCommands } from './install.ts'
+import { joinCommand } from './join.ts'
+import { offlineCommands } from './offline/index.ts'
+import { longRunningCommands } from './stayers.ts'
 import { usage } from './usage.ts'
-import { words } from './words/index.ts'
+import { controlCommands } from './words/index.ts'
 
 const versionCommand: Command = {
   name: 'version',
@@ -24,14 +24,14 @@ const versionCommand: Command = {
 /** The `ota-node` command table, used for dispatch, help and suggestions. */
 export function nodeProgram(): Program {
   const commands = [
-    join,
-    ...stayers,
-    ...words,
-    ...bundles,
-    ...offline,
-    ...configs,
-    ...services,
-    doctor,
+    joinCommand,
+    ...longRunningCommands,
+    ...controlCommands,
+    ...bundleCommands,
+    ...offlineCommands,
+    ...configCommands,
+    ...serviceCommands,
+    doctorCommand,
     versionCommand
   ]
   return { name: 'ota-node', version: VERSION, usage, commands, hasHomes: true }

@@ -7,12 +7,12 @@ import { checkInvite } from '../../trust/invites.ts'
 import { parseJoin, type Join } from '../../trust/join.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { joinOfInvite, readInvite } from './invite.ts'
-import { networkOf } from './offline/belief.ts'
+import { readHomeNetwork } from './offline/belief.ts'
 
 type NetworkSettings = Pick<NodeConfig, 'network' | 'invite' | 'slot'>
 
 /** The network a home follows, and the invite it enrols with. */
-export interface Told {
+export interface ResolvedNetwork {
   readonly join: Join
   readonly invite: InviteFile | null
 }
@@ -21,11 +21,11 @@ export interface Told {
  * Determines the network from the configuration. Throws `CONFIG_INVALID` if there is none or the
  * invite is unusable, and `WRONG_NETWORK` if invite and join string disagree.
  */
-export async function readTold(
+export async function resolveNetwork(
   disk: Disk,
   home: string,
   { config, nowMs }: { readonly config: NetworkSettings; readonly nowMs: number }
-): Promise<Told> {
+): Promise<ResolvedNetwork> {
   const invite = await loadInvite(disk, home, { config, nowMs })
   const configured = config.network === null ? null : parseJoin(config.network)
   const join = configured ?? (invite === null ? await joinFromHome(disk, home, config) : joinOfInvite(invite))
@@ -64,6 +64,6 @@ async function loadInvite(
 
 /** Once the invite is deleted, the home's stored statements identify the network. */
 async function joinFromHome(disk: Disk, home: string, { invite }: NetworkSettings): Promise<Join | null> {
-  const network = invite === null ? null : await networkOf(disk, home)
+  const network = invite === null ? null : await readHomeNetwork(disk, home)
   return network === null ? null : { network, checkpoint: null }
 }

@@ -1,29 +1,29 @@
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { comingParams } from '../../host/app/params.ts'
-import { makeRunSpec, readOtaJson, type Facts, type LocalApp } from '../../host/app/runspec.ts'
+import { resolveParams } from '../../host/app/params.ts'
+import { makeRunSpec, readOtaJson, type HostFacts, type LocalApp } from '../../host/app/runspec.ts'
 import type { Home } from '../../host/files/home.ts'
 
-export interface UnfitParts {
+export interface IncompatibilityDeps {
   readonly disk: Disk
   readonly home: Home
   readonly local: LocalApp
-  readonly facts: Facts
+  readonly facts: HostFacts
 }
 
 /**
  * Explains why an unpacked release cannot run on this machine. Returns "" if its requirements,
  * parameters and state schema give no reason.
  */
-export async function unfitText(
+export async function explainIncompatibility(
   release: string,
-  { disk, home, local, facts }: UnfitParts
+  { disk, home, local, facts }: IncompatibilityDeps
 ): Promise<string> {
   try {
     const ota = await readOtaJson(disk, home.tree(release))
     makeRunSpec({ release, ota, deadlines: null }, local, facts)
     const pointer = await home.pointer()
-    await comingParams(disk, home, { release, ota, from: pointer?.release ?? null })
+    await resolveParams(disk, home, { release, ota, from: pointer?.release ?? null })
     const { schema, from } = ota.state
     const current = Number(pointer?.gen.split('-')[0])
     if (Number.isSafeInteger(current) && current !== schema && !from.includes(current)) {

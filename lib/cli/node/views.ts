@@ -1,22 +1,22 @@
 import { DAY } from '../../base/units.ts'
-import type { AssentView, ReleaseView, StatusView } from '../../node/views.ts'
-import { amount, escapeText, table } from '../frame/text.ts'
+import type { ApprovalsView, ReleaseView, StatusView } from '../../node/views.ts'
+import { pluralize, escapeText, formatTable } from '../frame/text.ts'
 import { formatTime } from '../../host/date-time.ts'
 import { formatDuration } from '../frame/units.ts'
 import { failureRows } from './words/failures.ts'
-import { fetchText } from './words/fetch.ts'
-import { queuedText } from './words/queued.ts'
-import { sentenceOf } from './words/alarms.ts'
-import { eraLine } from './eras/line.ts'
-import { behindLine } from './words/behind.ts'
-import { machineRows } from './words/machine.ts'
-import { ownRows } from './words/self-update.ts'
+import { formatDownloadProgress } from './words/fetch.ts'
+import { formatQueuedRelease } from './words/queued.ts'
+import { describeAlarm } from './words/alarms.ts'
+import { formatEra } from './eras/line.ts'
+import { formatNewerRelease } from './words/behind.ts'
+import { deploymentRows } from './words/machine.ts'
+import { selfUpdateRows } from './words/self-update.ts'
 import type { NodeStatus } from './node-status.ts'
 import type { SlotView } from './slot.ts'
-import { reasonText } from './words/reasons.ts'
+import { describeFailureReason } from './words/reasons.ts'
 
 /** Formats the output of `ota-node status`, one fact per line. */
-export function statusLines(view: NodeStatus, nowMs: number): readonly string[] {
+export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
   const rows: (readonly [string, string])[] = [
     [
       'network',
@@ -26,7 +26,7 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
   ]
   if (view.next !== null) rows.push(['next', formatRelease(view.next)])
-  if (view.fetch) rows.push(['fetching', fetchText(view.fetch)])
+  if (view.fetch) rows.push(['fetching', formatDownloadProgress(view.fetch)])
   if (view.previous !== null) rows.push(['rollback', formatRollback(view.previous, view.wayBack)])
   else if (view.running !== null) rows.push(['rollback', 'none: no previous version is kept'])
   if (view.gen !== null) {
@@ -44,8 +44,8 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
     rows.push(['app', appText(view.app)])
     if (view.app.says) rows.push(['', `says: ${escapeText(view.app.says)}`])
   }
-  if (view.machine !== undefined) rows.push(...machineRows(view.machine))
-  if (view.self) rows.push(...ownRows(view.self))
+  if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
+  if (view.self) rows.push(...selfUpdateRows(view.self))
   if (view.rollout !== null) {
     const { label, phase, treated, good, failed, controls, reasons } = view.rollout
     const counts = `${treated} treated, ${good} good, ${failed} failed, ${controls} controls`
@@ -53,7 +53,7 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
     for (const reason of reasons) rows.push(['', escapeText(reason)])
     rows.push(...assentRows(view.rollout))
   }
-  if (view.queued) rows.push(['queued', queuedText(view.queued)])
+  if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
   if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])
   if (view.skipped.length > 0) rows.push(['skipped', view.skipped.map(shortId).join(', ')])
@@ -61,12 +61,12 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
   if (labels.length > 0) rows.push(['labels', labels.join(' ')])
   for (const entry of view.quarantine) rows.push(['quarantine', quarantineText(entry, nowMs)])
   for (const [index, era] of view.eras.entries()) {
-    rows.push([index === 0 ? 'eras' : '', eraLine(era, nowMs)])
+    rows.push([index === 0 ? 'eras' : '', formatEra(era, nowMs)])
   }
   rows.push(['trust', trustLine(view, nowMs)])
   if (view.trust !== null) rows.push(['freshness', freshnessLine(view)])
   rows.push(['peers', String(view.peers)])
-  if (view.behind) rows.push(['behind', behindLine(view.behind)])
+  if (view.behind) rows.push(['behind', formatNewerRelease(view.behind)])
   if (view.slot !== null) rows.push(['slot', slotLine(view.slot)])
   if (view.address !== null) rows.push(['address', view.address])
   for (const { url, dropped } of view.mirrors ?? []) {
@@ -74,8 +74,8 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
     rows.push(['mirror', `${escapeText(url)}${state}`])
   }
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
-  for (const code of codes) rows.push(['alarm', `${code}: ${sentenceOf(code)}`])
-  return table([...rows, ...failureRows(view.failures)])
+  for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code)}`])
+  return formatTable([...rows, ...failureRows(view.failures)])
 }
 
 function quarantineText(entry: StatusView['quarantine'][number], nowMs: number): string {
@@ -84,7 +84,7 @@ function quarantineText(entry: StatusView['quarantine'][number], nowMs: number):
   if (text !== undefined) return `${head}: ${escapeText(text)}; resumes when space is available`
   const retry =
     retryMs === null ? '' : `, retry in ${formatDuration(Math.max(0, retryMs - nowMs))}`
-  return `${head}${reason === undefined ? '' : `: ${reasonText(reason)}`}${retry}`
+  return `${head}${reason === undefined ? '' : `: ${describeFailureReason(reason)}`}${retry}`
 }
 
 const healthSuffixes = {
@@ -97,12 +97,12 @@ const healthSuffixes = {
 
 function appText({ pid, restarts, lost, health }: NonNullable<StatusView['app']>): string {
   const process = pid === null ? 'not running' : `pid ${pid}`
-  const counts = `${amount(restarts, 'restart')}, ${amount(lost, 'request')} cut`
+  const counts = `${pluralize(restarts, 'restart')}, ${pluralize(lost, 'request')} cut`
   return `${process}, ${counts}${health === undefined ? '' : healthSuffixes[health]}`
 }
 
 /** Rows for the shadow results, votes and endorsements of the release being rolled out. */
-function assentRows({ shadows, votes, endorsement }: Partial<AssentView>) {
+function assentRows({ shadows, votes, endorsement }: Partial<ApprovalsView>) {
   const rows: (readonly [string, string])[] = []
   if (shadows) {
     const { ok, failed, unable } = shadows
@@ -142,7 +142,7 @@ function trustLine({ trust }: StatusView, nowMs: number): string {
   if (trust === null) return 'none yet: waiting for a peer'
   const { version, expiresMs, forked } = trust
   const days = Math.floor((expiresMs - nowMs) / DAY)
-  const left = expiresMs <= nowMs ? 'expired' : `${amount(days, 'day')} left`
+  const left = expiresMs <= nowMs ? 'expired' : `${pluralize(days, 'day')} left`
   const fork = forked ? ', forked: no installs' : ''
   return `${version}, expires ${formatTime(expiresMs)}, ${left}${fork}`
 }

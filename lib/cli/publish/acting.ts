@@ -1,31 +1,31 @@
 /** Key selection, confirmation and wait flags shared by commands that sign. */
 import { OtaError } from '../../base/errors.ts'
-import { actorFor } from '../../publish/acts/actor.ts'
-import type { Desk } from '../../publish/desk.ts'
+import { selectKeyForRole } from '../../publish/acts/actor.ts'
+import type { PublisherContext } from '../../publish/desk.ts'
 import type { KeyInfo } from '../../publish/papers/key-codec.ts'
 import type { SigningKey } from '../../publish/papers/keyfile.ts'
 import type { RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
-import type { Context } from '../frame/program.ts'
+import type { CommandContext } from '../frame/program.ts'
 import { Passphrases, openKey } from './signer.ts'
 
 /** Returns the key named by `--key`, or the only local key with the role. */
-export async function actorOf(
-  { flags }: Context,
-  publisher: Desk,
+export async function selectRoleKey(
+  { flags }: CommandContext,
+  publisher: PublisherContext,
   trust: Trust,
   role: RoleName
 ): Promise<KeyInfo> {
-  return await actorFor(publisher, trust, { role, label: flags.text('key') })
+  return await selectKeyForRole(publisher, trust, { role, label: flags.text('key') })
 }
 
 /** Asks before something is signed; `USAGE` when the answer is no. */
-export async function demandYes({ confirm }: Context, question: string): Promise<void> {
+export async function confirmSigning({ confirm }: CommandContext, question: string): Promise<void> {
   if (!(await confirm(question))) throw new OtaError('USAGE', 'nothing was signed')
 }
 
 /** `--alone`, or how many other peers must hold it before the command ends. */
-export function waitOf({ flags }: Context, fallback: number): 'alone' | number {
+export function readSeedCount({ flags }: CommandContext, fallback: number): 'alone' | number {
   const seeds = flags.count('seeds', 1, 64)
   if (!flags.has('alone')) return seeds ?? fallback
   if (seeds === null) return 'alone'
@@ -33,9 +33,9 @@ export function waitOf({ flags }: Context, fallback: number): 'alone' | number {
 }
 
 /** The caller must wipe the returned key. */
-export async function openActor(
-  context: Context,
-  publisher: Desk,
+export async function openRoleKey(
+  context: CommandContext,
+  publisher: PublisherContext,
   actor: KeyInfo
 ): Promise<SigningKey> {
   const passphrases = new Passphrases(context)

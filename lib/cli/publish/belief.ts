@@ -5,21 +5,21 @@ import { Authority } from '../../authority/authority.ts'
 import { noop } from '../../base/noop.ts'
 import { decodeStatement } from '../../records/authority/statement.ts'
 import type { Trust } from '../../records/authority/trust.ts'
-import type { Desk } from '../../publish/desk.ts'
-import { draftFrom, readRequest, type Draft } from '../../publish/papers/request.ts'
+import type { PublisherContext } from '../../publish/desk.ts'
+import { draftFromStatement, readRequest, type Draft } from '../../publish/papers/request.ts'
 import { listTrustDrafts, readTrustDraft } from '../../publish/sign.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { formatJoin, parseJoin, type Join } from '../../trust/join.ts'
-import { findByName } from '../../trust/find-by-name.ts'
+import { findByIdPrefix } from '../../trust/find-by-name.ts'
 
 /** The join string this home follows, or null before `init` or `join`. */
-export async function readJoin({ disk, places }: Desk): Promise<Join | null> {
+export async function readJoin({ disk, places }: PublisherContext): Promise<Join | null> {
   const bytes = await disk.read(`${places.home}/network`)
   return bytes === null ? null : parseJoin(toText(bytes))
 }
 
 /** Follows `join` from now on; `USAGE` when this home follows another network. */
-export async function writeJoin(publisher: Desk, join: Join): Promise<void> {
+export async function writeJoin(publisher: PublisherContext, join: Join): Promise<void> {
   await refuseOtherNetwork(publisher, join.network)
   await publisher.disk.makeFolder(publisher.places.home, 0o700)
   const text = `${formatJoin(join.network, join.checkpoint)}\n`
@@ -27,7 +27,7 @@ export async function writeJoin(publisher: Desk, join: Join): Promise<void> {
 }
 
 /** A home follows only one network. Pass null when creating a new one. */
-export async function refuseOtherNetwork(publisher: Desk, network: Bytes | null): Promise<void> {
+export async function refuseOtherNetwork(publisher: PublisherContext, network: Bytes | null): Promise<void> {
   const before = await readJoin(publisher)
   if (before === null || (network !== null && equal(before.network, network))) return
   const other = formatJoin(before.network).slice(0, 8)
@@ -37,13 +37,13 @@ export async function refuseOtherNetwork(publisher: Desk, network: Bytes | null)
 }
 
 /** The statements of this home; null before it follows a network. */
-export async function openAuthority(publisher: Desk): Promise<Authority | null> {
+export async function openAuthority(publisher: PublisherContext): Promise<Authority | null> {
   const join = await readJoin(publisher)
-  return join === null ? null : await openFor(publisher, join)
+  return join === null ? null : await openAuthorityFor(publisher, join)
 }
 
 /** As `openAuthority`, for a home that must follow a network. */
-export async function needAuthority(publisher: Desk): Promise<Authority> {
+export async function requireAuthority(publisher: PublisherContext): Promise<Authority> {
   const authority = await openAuthority(publisher)
   if (authority !== null) return authority
   throw new OtaError('TRUST_GAP', 'this home follows no network yet', {
@@ -51,7 +51,7 @@ export async function needAuthority(publisher: Desk): Promise<Authority> {
   })
 }
 
-export async function openFor(publisher: Desk, join: Join): Promise<Authority> {
+export async function openAuthorityFor(publisher: PublisherContext, join: Join): Promise<Authority> {
   const { disk, clock, places } = publisher
   for (const folder of ['trusted', 'pending']) {
     await disk.makeFolder(`${places.home}/${folder}`, 0o700)
@@ -65,22 +65,22 @@ export async function openFor(publisher: Desk, join: Join): Promise<Authority> {
 
 /** A request file, or the id of a statement this home holds. */
 export async function readDraft(
-  publisher: Desk,
+  publisher: PublisherContext,
   arg: string,
-  trustState: Believed | null
+  trustState: TrustState | null
 ): Promise<Draft> {
   const looksLikeFile = arg === '-' || arg.includes('/') || arg.includes('.')
   if (looksLikeFile || (await publisher.disk.stat(arg)) !== null) {
     return await readRequest(publisher.disk, arg)
   }
   if (trustState === null) throw new OtaError('USAGE', `there is no file ${arg}`)
-  return draftFrom(heldStatement(trustState, arg))
+  return draftFromStatement(heldStatement(trustState, arg))
 }
 
-function heldStatement(trustState: Believed, arg: string) {
-  const all = [...trustState.held.values()].map(({ any }) => any.known)
+function heldStatement(trustState: TrustState, arg: string) {
+  const all = [...trustState.held.values()].map(({ parsed }) => parsed.known)
   try {
-    const id = findByName(
+    const id = findByIdPrefix(
       arg,
       all.map((known) => known.id),
       'statement'
@@ -100,16 +100,16 @@ function heldStatement(trustState: Believed, arg: string) {
  * Returns the newest accepted trust. Without one, falls back to a locally signed trust (referenced
  * by or preceding the draft), which may not be in force.
  */
-export async function trustFor(
-  publisher: Desk,
+export async function effectiveTrust(
+  publisher: PublisherContext,
   draft: Draft,
-  trustState: Believed | null
+  trustState: TrustState | null
 ): Promise<Trust | null> {
   if (trustState?.trust) return trustState.trust.body
   const { body } = draft
-  if (body.tag !== 'trust') return await trustNamed(publisher, draft, trustState)
+  if (body.tag !== 'trust') return await referencedTrust(publisher, draft, trustState)
   const signed = (await listTrustDrafts(publisher)).map((bytes) =>
-    draftFrom(decodeStatement(bytes))
+    draftFromStatement(decodeStatement(bytes))
   )
   const below = signed
     .filter(({ network }) => equal(network, draft.network))
@@ -119,10 +119,10 @@ export async function trustFor(
 }
 
 /** Returns the trust the draft references, used to validate draws; null if unknown. */
-export async function trustNamed(
-  publisher: Desk,
+export async function referencedTrust(
+  publisher: PublisherContext,
   draft: Draft,
-  trustState: Believed | null
+  trustState: TrustState | null
 ): Promise<Trust | null> {
   const named = namedTrust(draft)
   if (named === null) return null
@@ -130,7 +130,7 @@ export async function trustNamed(
   if (known !== undefined) return known.body
   const bytes = await readTrustDraft(publisher, named)
   if (bytes === null) return null
-  const { body } = draftFrom(decodeStatement(bytes))
+  const { body } = draftFromStatement(decodeStatement(bytes))
   return body.tag === 'trust' ? body.trust : null
 }
 
@@ -152,12 +152,12 @@ function namedTrust({ body }: Draft): Bytes | null {
 }
 
 /** Resolves a release label or id prefix. */
-export function releaseNamed(trustState: Believed, arg: string): Bytes {
+export function resolveRelease(trustState: TrustState, arg: string): Bytes {
   // Only labels of releases with a quorum are trusted.
   const [labelled, ...others] = trustState.releases.filter(({ body }) => body.label === arg)
   if (arg !== '' && labelled !== undefined && others.length === 0) return labelled.id
-  const ids = [...trustState.held.values()].flatMap(({ any }) =>
-    any.tag === 'release' ? [any.known.id] : []
+  const ids = [...trustState.held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known.id] : []
   )
-  return findByName(arg, ids, 'release')
+  return findByIdPrefix(arg, ids, 'release')
 }

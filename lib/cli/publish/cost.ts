@@ -3,10 +3,10 @@ import { PPM, formatSize } from '../../base/units.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import type { Lint } from '../../publish/lint.ts'
 import type { Download, Downloads } from '../../publish/patches/downloads.ts'
-import type { PatchesMade } from '../../publish/patches/make.ts'
+import type { PatchCoreResult } from '../../publish/patches/make.ts'
 import type { MissingTree } from '../../publish/patches/trees.ts'
-import type { Output, Value } from '../frame/output.ts'
-import { amount, escapeText } from '../frame/text.ts'
+import type { Output, OutputValue } from '../frame/output.ts'
+import { pluralize, escapeText } from '../frame/text.ts'
 
 /** A first install uses the smaller of the solid stream and the tree core. */
 function firstInstall({ tree }: Artifact, solidBytes: number | null) {
@@ -48,12 +48,12 @@ export function downloadData(artifact: Artifact, downloads: Downloads) {
       const from = release?.id ?? null
       return { from, label, treeDigest, way, bytes, sharePpm, patchBytes, chunkBytes }
     })
-  } satisfies Value
+  } satisfies OutputValue
 }
 
-export function packLines(out: Output, artifact: Artifact, made: PatchesMade): string[] {
+export function packLines(out: Output, artifact: Artifact, made: PatchCoreResult): string[] {
   const { platform, tree, patch } = artifact
-  const files = amount(artifact.entries, 'file')
+  const files = pluralize(artifact.entries, 'file')
   const ids = `tree ${out.id(artifact.treeDigest)}  ${platform}  ${files}`
   const size = `${formatSize(artifact.bytes)}  core ${out.id(tree.key)}`
   const patches = patch === null ? 'no patches' : `patches ${out.id(patch.key)}`
@@ -63,7 +63,7 @@ export function packLines(out: Output, artifact: Artifact, made: PatchesMade): s
 /** The pack result for `--json`. */
 export function packData(
   artifact: Artifact,
-  made: PatchesMade,
+  made: PatchCoreResult,
   more: {
     readonly path: string
     readonly lint: readonly Lint[]
@@ -87,7 +87,7 @@ export function packData(
     })),
     pack: more.path,
     warnings: more.lint.map((one) => ({ ...one }))
-  } satisfies Value
+  } satisfies OutputValue
 }
 
 const lints: Readonly<Record<Lint['code'], { readonly why: string; readonly what: string }>> = {

@@ -2,16 +2,16 @@
 import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { aloneDisk } from '../../host/alone.ts'
+import { blockingDisk } from '../../host/alone.ts'
 import { realClock } from '../../host/clock.ts'
 import { readDescriptor } from '../../host/descriptor.ts'
-import { realDice } from '../../host/dice.ts'
-import { layTree } from '../../host/source/laid.ts'
+import { realRandom } from '../../host/dice.ts'
+import { unpackInput } from '../../host/source/laid.ts'
 import { addSignatures } from '../../host/source/signatures.ts'
-import { placesAt, placesIn, type Desk } from '../../publish/desk.ts'
+import { publisherPaths, pathsInHome, type PublisherContext } from '../../publish/desk.ts'
 import { toLine } from '../../publish/papers/line.ts'
 import { boxCostMax, boxMemoryMin } from '../../trust/secretbox.ts'
-import type { Context } from '../frame/program.ts'
+import type { CommandContext } from '../frame/program.ts'
 import { firstLine } from '../frame/prompt.ts'
 import { escapeText } from '../frame/text.ts'
 import { parseSize } from '../frame/units.ts'
@@ -20,27 +20,27 @@ const PASSPHRASE_BYTES_MAX = 4_096
 const STDIN_BYTES_MAX = 256 * 1024
 
 /** Uses the real disk and clock. The path `-` reads standard input. */
-export function deskOf(context: Context): Desk {
-  const disk = aloneDisk()
+export function createPublisherContext(context: CommandContext): PublisherContext {
+  const disk = blockingDisk()
   const withStdin: Disk = {
     ...disk,
     read: async (path) =>
       path === '-' ? await readDescriptor(0, STDIN_BYTES_MAX) : await disk.read(path)
   }
-  return { disk: withStdin, dice: realDice(), clock: realClock(), places: placesFor(context) }
+  return { disk: withStdin, random: realRandom(), clock: realClock(), places: placesFor(context) }
 }
 
 /**
  * Uses `--home`, or else the XDG config folder for keys and state folder for the rest. Empty
  * variables count as unset.
  */
-function placesFor({ home, terminal }: Context) {
-  if (home !== null) return placesIn(absolute(home))
+function placesFor({ home, terminal }: CommandContext) {
+  if (home !== null) return pathsInHome(absolute(home))
   const { env } = terminal
   const user = env['HOME'] ?? ''
   const config = env['XDG_CONFIG_HOME'] || `${user}/.config`
   const state = env['XDG_STATE_HOME'] || `${user}/.local/state`
-  return placesAt(absolute(`${config}/upswell/keys`), absolute(`${state}/upswell/publish`))
+  return publisherPaths(absolute(`${config}/upswell/keys`), absolute(`${state}/upswell/publish`))
 }
 
 /** A path from the root, without `.`, `..` and double slashes. */
@@ -56,23 +56,23 @@ export function absolute(path: string): string {
 }
 
 /** Resolves a folder, archive or executable to a folder, adding any `--signatures` files. */
-export async function treeAt(
-  { flags, out }: Context,
-  publisher: Desk,
+export async function resolveTree(
+  { flags, out }: CommandContext,
+  publisher: PublisherContext,
   path: string
 ): Promise<string> {
   const { disk, places } = publisher
-  const tree = await layTree(disk, absolute(path), places.laid)
+  const tree = await unpackInput(disk, absolute(path), places.laid)
   const signatures = flags.text('signatures')
   if (signatures === null) return tree
-  const stages = { tree, signatures: await layTree(disk, absolute(signatures), places.laid) }
+  const stages = { tree, signatures: await unpackInput(disk, absolute(signatures), places.laid) }
   const { folder, added } = await addSignatures(disk, stages, places.laid)
   out.note(`beside what was built: ${added.map(escapeText).join(', ')}`)
   return folder
 }
 
 /** From `--passphrase-fd`, else from the terminal; never from arguments or the environment. */
-async function askPassphrase(context: Context, question: string): Promise<Bytes> {
+async function askPassphrase(context: CommandContext, question: string): Promise<Bytes> {
   const fd = context.flags.count('passphrase-fd', 0, 1_023)
   if (fd === null) return await context.secret(question, 'passphrase-fd')
   const bytes = await readDescriptor(fd, PASSPHRASE_BYTES_MAX)
@@ -84,7 +84,7 @@ async function askPassphrase(context: Context, question: string): Promise<Bytes>
 }
 
 /** Parses `--memory`, the key derivation cost in bytes; null selects the default. */
-export function keyMemory(context: Context): number | null {
+export function keyMemory(context: CommandContext): number | null {
   const text = context.flags.text('memory')
   if (text === null) return null
   const bytes = parseSize(text, '--memory')
@@ -93,7 +93,7 @@ export function keyMemory(context: Context): number | null {
 }
 
 /** A new pass phrase: on a terminal it is asked twice. */
-export async function newPassphrase(context: Context, label: string): Promise<Bytes> {
+export async function newPassphrase(context: CommandContext, label: string): Promise<Bytes> {
   const first = await askPassphrase(context, `new pass phrase for ${label}: `)
   if (context.flags.has('passphrase-fd')) return first
   try {
@@ -110,9 +110,9 @@ export async function newPassphrase(context: Context, label: string): Promise<By
 }
 
 /** Writes a command's output file; `-` is standard output. */
-export async function writePaper(
-  context: Context,
-  publisher: Desk,
+export async function writeOutputFile(
+  context: CommandContext,
+  publisher: PublisherContext,
   { path, bytes }: { readonly path: string; readonly bytes: Bytes }
 ): Promise<void> {
   if (context.dryRun) return
@@ -131,14 +131,14 @@ export async function writePaper(
 
 /** Writes an output file as one line of z32. */
 export async function writeLine(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   { path, bytes }: { readonly path: string; readonly bytes: Bytes }
 ): Promise<void> {
-  await writePaper(context, publisher, { path, bytes: toLine(bytes) })
+  await writeOutputFile(context, publisher, { path, bytes: toLine(bytes) })
 }
 
 /** `wrote FILE`, or what would have been written. */
-export function wrote(context: Context, path: string): string {
+export function wroteMessage(context: CommandContext, path: string): string {
   return context.dryRun ? `would write ${path}` : `wrote ${path}`
 }

@@ -1,17 +1,17 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
-import { slipText, typedText, type Slip } from '../../base/typed.ts'
-import type { Desk } from '../../publish/desk.ts'
-import { heldRelease } from '../../publish/drafts/propose.ts'
+import { formatParseError, decodeUserText, type ParseError } from '../../base/typed.ts'
+import type { PublisherContext } from '../../publish/desk.ts'
+import { requireRelease } from '../../publish/drafts/propose.ts'
 import { parseJsonText, type Json } from '../../records/ota-json/json.ts'
 import type { FindRelease } from '../../rollout/plan/file-who.ts'
 import { readPolicyFile, type PolicyFile } from '../../rollout/plan/file.ts'
 import { compilePlan, presetFor } from '../../rollout/plan/presets.ts'
-import type { Context } from '../frame/program.ts'
+import type { CommandContext } from '../frame/program.ts'
 import { readToml } from '../frame/toml.ts'
-import { parseMoment } from '../../host/date-time.ts'
+import { parseDateTime } from '../../host/date-time.ts'
 import { zoneOffset } from '../node/config/zone.ts'
-import { openAuthority, releaseNamed } from './belief.ts'
+import { openAuthority, resolveRelease } from './belief.ts'
 
 const PRESETS = ['standard', 'short', 'small', 'urgent'] as const
 
@@ -20,8 +20,8 @@ const PRESETS = ['standard', 'short', 'small', 'urgent'] as const
  * An uncounted fleet is one node. `fallback` resolves releases if the home has no network.
  */
 export async function readPlan(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   fleet: number,
   fallback?: FindRelease
 ): Promise<PolicyFile> {
@@ -54,12 +54,12 @@ export async function readPlan(
 }
 
 /** Returns a release resolver, or undefined if the home has no network. */
-async function finderOf(publisher: Desk): Promise<FindRelease | undefined> {
+async function finderOf(publisher: PublisherContext): Promise<FindRelease | undefined> {
   const authority = await openAuthority(publisher)
   if (authority === null) return undefined
-  const { believed: trustState } = authority
+  const { trustState } = authority
   return (arg) => {
-    const { id, body } = heldRelease(trustState, releaseNamed(trustState, arg))
+    const { id, body } = requireRelease(trustState, resolveRelease(trustState, arg))
     return { id, order: { epoch: body.epoch, seq: body.seq } }
   }
 }
@@ -67,7 +67,7 @@ async function finderOf(publisher: Desk): Promise<FindRelease | undefined> {
 /** `start` and `end` of a plan file: a time, or how long from now; null: neither. */
 function momentAt(text: string, nowMs: number): number | null {
   try {
-    return parseMoment(text, 'it', nowMs)
+    return parseDateTime(text, 'it', nowMs)
   } catch (error) {
     if (isOtaError(error, 'USAGE')) return null
     throw error
@@ -76,11 +76,11 @@ function momentAt(text: string, nowMs: number): number | null {
 
 /** Parses a plan file, converting TOML dates to strings. Throws `POLICY_INVALID` with the line. */
 export function planValues(bytes: Bytes, path: string): unknown {
-  const refuse = (error: Slip): never => {
-    throw new OtaError('POLICY_INVALID', `${path}, ${slipText(error)}`, { hint: error.hint })
+  const refuse = (error: ParseError): never => {
+    throw new OtaError('POLICY_INVALID', `${path}, ${formatParseError(error)}`, { hint: error.hint })
   }
   if (!/\.toml$/i.test(path)) {
-    const text = typedText(bytes)
+    const text = decodeUserText(bytes)
     return typeof text === 'string' ? plainOf(parseJsonText(text, refuse)) : refuse(text)
   }
   const found = readToml(bytes)

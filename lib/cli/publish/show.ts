@@ -1,23 +1,23 @@
 import { PPM } from '../../base/units.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
-import { leastMs, smallWidth } from '../../rollout/plan/policy.ts'
-import { amount } from '../frame/text.ts'
+import { minPlanDurationMs, smallWidth } from '../../rollout/plan/policy.ts'
+import { pluralize } from '../frame/text.ts'
 import { formatDuration } from '../frame/units.ts'
 
 /** Describes a rollout plan and its minimum duration. */
 export function planLine(policy: Policy): string {
   const { plan } = policy
-  const least = formatDuration(leastMs(policy))
+  const least = formatDuration(minPlanDurationMs(policy))
   if (plan.small) {
-    const nodes = amount(plan.members, 'node')
+    const nodes = pluralize(plan.members, 'node')
     return `plan small for ${nodes}: widths ${widths(plan.members)}; at least ${least}`
   }
   const shares = plan.stages.map(stageText).join(' ')
-  return `plan for ${amount(plan.nodes, 'node')}: ${shares}; at least ${least}`
+  return `plan for ${pluralize(plan.nodes, 'node')}: ${shares}; at least ${least}`
 }
 
 /** `plan small`, `plan 5 % 25 % 100 %`: the plan in three words. */
-export function planWord({ plan }: Policy): string {
+export function planSummary({ plan }: Policy): string {
   if (plan.small) return 'plan small'
   return `plan ${plan.stages.length === 1 ? 'one stage' : `${plan.stages.length} stages`}`
 }

@@ -1,23 +1,23 @@
 /** Opens signing keys with a passphrase or an external signer. */
 import { copy, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { encodingOf, withoutMark } from '../../base/typed.ts'
+import { detectEncoding, stripBom } from '../../base/typed.ts'
 import { MINUTE } from '../../base/units.ts'
 import { readDescriptor } from '../../host/descriptor.ts'
 import { signWithAgent } from '../../host/signer/agent.ts'
 import { splitCommand } from '../../host/signer/argv.ts'
 import { signWithCommand } from '../../host/signer/command.ts'
 import { readSshPublicKey } from '../../host/signer/public-key.ts'
-import type { Desk } from '../../publish/desk.ts'
+import type { PublisherContext } from '../../publish/desk.ts'
 import type { KeyInfo } from '../../publish/papers/key-codec.ts'
 import {
-  keyElsewhere,
+  openExternalKey,
   unlockKey,
-  type Elsewhere,
+  type ExternalSigner,
   type SigningKey
 } from '../../publish/papers/keyfile.ts'
-import { fromName } from '../../trust/names.ts'
-import type { Context } from '../frame/program.ts'
+import { fromZ32 } from '../../trust/names.ts'
+import type { CommandContext } from '../frame/program.ts'
 
 /** A person may have to find a token, type a PIN and touch it. */
 const SIGN_MS = 2 * MINUTE
@@ -29,11 +29,11 @@ const ENDS = [0x0a, 0x0d]
  * in the order in which keys are opened. One line alone is for all. `wipe` in a `finally`.
  */
 export class Passphrases {
-  readonly #context: Context
+  readonly #context: CommandContext
   #lines: Bytes[] | null = null
   #used = 0
 
-  constructor(context: Context) {
+  constructor(context: CommandContext) {
     this.#context = context
   }
 
@@ -57,37 +57,37 @@ export class Passphrases {
 
 /** Prompts for a passphrase only if the seed or draw secret is needed. The caller wipes the key. */
 export async function openKey(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   info: KeyInfo,
   options: { readonly passphrases: Passphrases; readonly draws: boolean }
 ): Promise<SigningKey> {
-  const sign = elsewhereFor(context, info.key)
+  const sign = externalSignerFor(context, info.key)
   if (sign === null && info.isElsewhere) {
     throw new OtaError('USAGE', `key "${info.label}" is external: its file has no seed`, {
       hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
     })
   }
   if (sign !== null && !options.draws) {
-    return await keyElsewhere(publisher, info.label, { sign, passphrase: null })
+    return await openExternalKey(publisher, info.label, { sign, passphrase: null })
   }
   const passphrase = await options.passphrases.of(info.label)
   try {
     if (sign === null) return await unlockKey(publisher, info.label, passphrase)
-    return await keyElsewhere(publisher, info.label, { sign, passphrase })
+    return await openExternalKey(publisher, info.label, { sign, passphrase })
   } finally {
     passphrase.fill(0)
   }
 }
 
 /** Returns the `--sign-with` signer, or null. */
-export function elsewhereFor({ flags, terminal, timeoutMs, signal }: Context, key: Bytes) {
+export function externalSignerFor({ flags, terminal, timeoutMs, signal }: CommandContext, key: Bytes) {
   const arg = flags.text('sign-with')
   if (arg === null) return null
   const limits = { timeoutMs: timeoutMs ?? SIGN_MS, signal }
   if (arg !== 'ssh-agent') {
     const argv = splitCommand(arg)
-    const byCommand: Elsewhere = (message) => signWithCommand({ argv, ...limits }, message)
+    const byCommand: ExternalSigner = (message) => signWithCommand({ argv, ...limits }, message)
     return byCommand
   }
   const socketPath = terminal.env['SSH_AUTH_SOCK'] ?? ''
@@ -96,15 +96,15 @@ export function elsewhereFor({ flags, terminal, timeoutMs, signal }: Context, ke
       hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE'
     })
   }
-  const byAgent: Elsewhere = (message) => signWithAgent({ socketPath, ...limits }, key, message)
+  const byAgent: ExternalSigner = (message) => signWithAgent({ socketPath, ...limits }, key, message)
   return byAgent
 }
 
 /** `--public`: an OpenSSH public key file, or the key itself in z32. */
-export async function readPublicKey(publisher: Desk, arg: string): Promise<Bytes> {
+export async function readPublicKey(publisher: PublisherContext, arg: string): Promise<Bytes> {
   const bytes = await publisher.disk.read(arg)
   if (bytes !== null) return readSshPublicKey(toText(bytes), arg)
-  if (/^[a-z0-9]{52}$/.test(arg)) return fromName(arg)
+  if (/^[a-z0-9]{52}$/.test(arg)) return fromZ32(arg)
   throw new OtaError('USAGE', `--public: there is no file ${arg}, and it is no key in z32`, {
     hint: 'give FILE.pub of ssh-keygen -t ed25519, or the 32 bytes as 52 letters of z-base-32'
   })
@@ -116,10 +116,10 @@ export async function readPublicKey(publisher: Desk, arg: string): Promise<Bytes
 function linesOf(bytes: Bytes, fd: number): Bytes[] {
   const lines: Bytes[] = []
   try {
-    if (encodingOf(bytes) !== 'utf-8') {
+    if (detectEncoding(bytes) !== 'utf-8') {
       throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
     }
-    let start = bytes.byteLength - withoutMark(bytes).byteLength
+    let start = bytes.byteLength - stripBom(bytes).byteLength
     for (let at = start; at <= bytes.byteLength; at++) {
       if (at < bytes.byteLength && !ENDS.includes(bytes[at] ?? 0)) continue
       if (at > start) lines.push(copy(bytes.subarray(start, at)))

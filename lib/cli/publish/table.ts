@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { FlagTable } from '../frame/flags.ts'
-import type { Command, Context, Outcome, Program } from '../frame/program.ts'
+import type { Command, CommandContext, CommandResult, Program } from '../frame/program.ts'
 import { overview } from './overview.ts'
 import { pages } from './usage.ts'
 import { VERSION } from '../version.ts'
@@ -65,7 +65,7 @@ export function publishProgram(): Program {
   }
 }
 
-type Run = (context: Context) => Promise<Outcome | void>
+type Run = (context: CommandContext) => Promise<CommandResult | void>
 type Args = Command['args']
 
 function command(name: string, flags: FlagTable, args: Args, run: Run): Command {
@@ -75,7 +75,7 @@ function command(name: string, flags: FlagTable, args: Args, run: Run): Command 
 }
 
 /** Whether a source is bundled, and no folder packed. */
-function isSourcePack({ flags }: Context): boolean {
+function isSourcePack({ flags }: CommandContext): boolean {
   return Object.keys(sourceFlags).some((name) => flags.has(name))
 }
 

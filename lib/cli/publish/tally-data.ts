@@ -1,9 +1,9 @@
 import type { Draft } from '../../publish/papers/request.ts'
-import { shortest, type Tally } from '../../publish/tally.ts'
+import { weakestQuorum, type Tally } from '../../publish/tally.ts'
 
 /** `{release, have, need, signers}`: what was counted, for `--json`. */
 export function tallyData(draft: Draft, count: Tally) {
-  const side = shortest(count)
+  const side = weakestQuorum(count)
   return {
     [draft.body.tag]: draft.id,
     have: side?.have ?? 0,

@@ -2,25 +2,25 @@ import { toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { authorityDigest } from '../../trust/views/digest.ts'
-import { duplicate, ignored, rejected, skewMs } from '../answers.ts'
-import type { Offer, SetRef, SetView } from '../ports.ts'
-import { ones } from '../sets/stage-set.ts'
-import type { Act, Book } from './act.ts'
-import { AttestBook } from './attest-book.ts'
-import { attestationsOf, type Artifact } from './attestations.ts'
-import { BeaconBook } from './beacon-book.ts'
-import { BrakeBook } from './brake-book.ts'
-import { brakesOf } from './brakes.ts'
-import { claimOf, type HadDigest } from './claims.ts'
-import { EndorseBook } from './endorse-book.ts'
-import { freshnessOf } from './freshness.ts'
-import { groundOf, type Ground } from './ground.ts'
-import type { Attestations, Brakes, Claim, Endorsement, Freshness, Kept } from './types.ts'
+import { duplicate, ignored, rejected, maxClockSkewMs } from '../answers.ts'
+import type { OfferResult, SetRef, SetView } from '../ports.ts'
+import { maxRankBytes } from '../sets/stage-set.ts'
+import type { RoleRecord, RoleStore } from './act.ts'
+import { AttestationStore } from './attest-book.ts'
+import { summariseAttestations, type ArtifactRef } from './attestations.ts'
+import { BeaconStore } from './beacon-book.ts'
+import { BrakeStore } from './brake-book.ts'
+import { evaluateBrakes } from './brakes.ts'
+import { detectWithholding, type HadDigest } from './claims.ts'
+import { EndorsementStore } from './endorse-book.ts'
+import { evaluateFreshness } from './freshness.ts'
+import { buildRoleContext, type RoleContext } from './ground.ts'
+import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness, PersistedRecord } from './types.ts'
 
-export interface ActsOptions {
-  readonly believed: Believed
+export interface RoleEvidenceOptions {
+  readonly trustState: TrustState
   readonly verify: (evidence: Evidence) => boolean
 }
 
@@ -33,41 +33,41 @@ const waitingMark = 0x77
  * Evidence signed by role keys: brakes, beacons, attestations and endorsements. Results do not
  * depend on order, repetition or route; only a brake's time of receipt is local to this node.
  */
-export class Acts {
-  #context: Ground
+export class RoleEvidence {
+  #context: RoleContext
   readonly #verify: (evidence: Evidence) => boolean
-  readonly #brakes: BrakeBook
-  readonly #attestations: AttestBook
-  readonly #beacons: BeaconBook
-  readonly #endorsements: EndorseBook
+  readonly #brakes: BrakeStore
+  readonly #attestations: AttestationStore
+  readonly #beacons: BeaconStore
+  readonly #endorsements: EndorsementStore
   #hadDigest: HadDigest = () => false
   #digests: readonly string[] = []
   /** When this node first observed that its trust lists beacons. */
   #waitingSinceMs: number | null = null
   #nowMs = 0
   #version = 0
-  #persistCache: { readonly version: number; readonly list: readonly Kept[] } | null = null
+  #persistCache: { readonly version: number; readonly list: readonly PersistedRecord[] } | null = null
   #views: ViewCache | null = null
   /** The last future-dated beacon id of each key, so that it is reported once (S48). */
   readonly #futureBeacons = new Map<string, string>()
 
-  constructor({ believed: trustState, verify }: ActsOptions) {
-    this.#context = groundOf(trustState)
+  constructor({ trustState, verify }: RoleEvidenceOptions) {
+    this.#context = buildRoleContext(trustState)
     this.#verify = verify
-    this.#brakes = new BrakeBook(this.#context)
-    this.#attestations = new AttestBook(this.#context)
-    this.#beacons = new BeaconBook(this.#context)
-    this.#endorsements = new EndorseBook(this.#context)
+    this.#brakes = new BrakeStore(this.#context)
+    this.#attestations = new AttestationStore(this.#context)
+    this.#beacons = new BeaconStore(this.#context)
+    this.#endorsements = new EndorsementStore(this.#context)
     this.#recordDigest()
   }
 
   /** Applies a new trust state, dropping the records of removed keys and releases. */
-  setContext(trustState: Believed, hadDigest?: HadDigest): void {
+  setContext(trustState: TrustState, hadDigest?: HadDigest): void {
     if (hadDigest !== undefined) this.#hadDigest = hadDigest
-    if (trustState === this.#context.believed) return
+    if (trustState === this.#context.trustState) return
     const previous = this.#context.beacons
-    this.#context = groundOf(trustState)
-    for (const store of this.#stores) store.setGround(this.#context)
+    this.#context = buildRoleContext(trustState)
+    for (const store of this.#stores) store.setContext(this.#context)
     const { beacons, beaconsNeeded } = this.#context
     const retainedKeys = [...beacons.keys()].filter((key) => previous.has(key))
     // The new keys have had no chance to be heard, so restart the wait.
@@ -78,7 +78,7 @@ export class Acts {
   }
 
   /** Adds a record, checking its role first, then its dates, and its signature last. */
-  add(evidence: Evidence, nowMs: number): Offer {
+  add(evidence: Evidence, nowMs: number): OfferResult {
     this.#observeTime(nowMs)
     const { tag } = evidence.body
     if (tag === 'brake') return this.#addTo(this.#brakes, evidence, nowMs)
@@ -89,12 +89,12 @@ export class Acts {
 
   brakes(hex: string, nowMs: number): Brakes {
     this.#observeTime(nowMs)
-    return brakesOf(this.#brakes, this.#context, hex, nowMs)
+    return evaluateBrakes(this.#brakes, this.#context, hex, nowMs)
   }
 
-  attestations(artifact: Artifact, nowMs: number): Attestations {
+  attestations(artifact: ArtifactRef, nowMs: number): Attestations {
     this.#observeTime(nowMs)
-    return attestationsOf(this.#attestations, this.#context, artifact, nowMs)
+    return summariseAttestations(this.#attestations, this.#context, artifact, nowMs)
   }
 
   endorsement(hex: string, nowMs: number): Endorsement {
@@ -104,19 +104,19 @@ export class Acts {
 
   freshness(nowMs: number): Freshness {
     this.#observeTime(nowMs)
-    return freshnessOf(this.#beacons, this.#context, this.#waitingSinceMs ?? nowMs, nowMs)
+    return evaluateFreshness(this.#beacons, this.#context, this.#waitingSinceMs ?? nowMs, nowMs)
   }
 
-  claim(nowMs: number): Claim | null {
+  claim(nowMs: number): WithholdingClaim | null {
     this.#observeTime(nowMs)
     const had = (digest: Bytes) => this.#digests.includes(toHex(digest)) || this.#hadDigest(digest)
-    return claimOf(this.#beacons, this.#context, had, nowMs)
+    return detectWithholding(this.#beacons, this.#context, had, nowMs)
   }
 
   /** The records to persist. Returns the same array until something changes. */
-  kept(): readonly Kept[] {
+  kept(): readonly PersistedRecord[] {
     if (this.#persistCache?.version !== this.#version) {
-      const records = this.#stores.flatMap((store) => store.kept())
+      const records = this.#stores.flatMap((store) => store.persistent())
       const list = records.map(({ wire, receivedMs }) => ({ wire, receivedMs }))
       const mark = { wire: Uint8Array.of(waitingMark), receivedMs: this.#waitingSinceMs ?? 0 }
       const all = this.#waitingSinceMs === null ? list : [...list, mark]
@@ -126,7 +126,7 @@ export class Acts {
   }
 
   /** Loads persisted records. Roles and signatures are checked again; dates are not. */
-  restore(persisted: readonly Kept[], nowMs: number): void {
+  restore(persisted: readonly PersistedRecord[], nowMs: number): void {
     for (const { wire, receivedMs } of persisted) {
       const clampedMs = Math.min(receivedMs, nowMs)
       if (wire.byteLength === 1 && wire[0] === waitingMark) this.#startWaiting(clampedMs)
@@ -143,16 +143,16 @@ export class Acts {
     return this.#views.list
   }
 
-  get #stores(): readonly Book<unknown>[] {
+  get #stores(): readonly RoleStore<unknown>[] {
     return [this.#brakes, this.#attestations, this.#beacons, this.#endorsements]
   }
 
-  #addTo(store: Book<unknown>, evidence: Evidence, nowMs: number): Offer {
+  #addTo(store: RoleStore<unknown>, evidence: Evidence, nowMs: number): OfferResult {
     const record = store.read(evidence, nowMs)
     if (record === null) return ignored
     const base = { id: record.id, ref: store.refOf(record) }
-    if (store.holds(record)) return { ...duplicate, ...base }
-    if (record.tsMs > nowMs + skewMs) return this.#handleFutureDated(record, evidence)
+    if (store.has(record)) return { ...duplicate, ...base }
+    if (record.tsMs > nowMs + maxClockSkewMs) return this.#handleFutureDated(record, evidence)
     // Include the id so that gossip does not request the record again.
     if (record.endMs < nowMs || !store.hasRoom(record)) return { ...ignored, ...base }
     if (!this.#verify(evidence)) return { ...rejected, id: record.id }
@@ -162,7 +162,7 @@ export class Acts {
   }
 
   /** Ignores a future-dated record. A validly signed beacon reports clock skew, once (S48). */
-  #handleFutureDated(record: Act<unknown>, evidence: Evidence): Offer {
+  #handleFutureDated(record: RoleRecord<unknown>, evidence: Evidence): OfferResult {
     if (evidence.body.tag !== 'beacon') return ignored
     if (this.#futureBeacons.get(record.signer) === record.idHex) return { ...ignored, id: record.id }
     if (!this.#verify(evidence)) return { ...rejected, id: record.id }
@@ -171,12 +171,12 @@ export class Acts {
   }
 
   #restoreOne(wire: Bytes, receivedMs: number): void {
-    const evidence = readEvidence(wire, this.#context.believed.network)
+    const evidence = readEvidence(wire, this.#context.trustState.network)
     if (evidence === null) return
     for (const store of this.#stores) this.#restoreInto(store, evidence, receivedMs)
   }
 
-  #restoreInto(store: Book<unknown>, evidence: Evidence, receivedMs: number): void {
+  #restoreInto(store: RoleStore<unknown>, evidence: Evidence, receivedMs: number): void {
     const record = store.read(evidence, receivedMs)
     if (record === null || !store.hasRoom(record) || !this.#verify(evidence)) return
     store.add(record)
@@ -197,14 +197,14 @@ export class Acts {
   #recordDigest(): void {
     // Only beacons refer to digests.
     if (this.#context.beacons.size === 0) return
-    const hex = toHex(authorityDigest(this.#context.believed))
+    const hex = toHex(authorityDigest(this.#context.trustState))
     const others = this.#digests.filter((digest) => digest !== hex)
     this.#digests = [...others, hex].slice(-maxDigests)
   }
 
   #makeViews(): ViewCache {
     const advertised = this.#stores.flatMap((store) =>
-      store.told(this.#nowMs).map((record) => ({ act: record, ref: store.refOf(record) }))
+      store.advertised(this.#nowMs).map((record) => ({ act: record, ref: store.refOf(record) }))
     )
     const sets = new Map<string, RecordSet>()
     for (const { act: record, ref } of advertised) {
@@ -231,7 +231,7 @@ interface ViewCache {
 
 interface RecordSet {
   readonly ref: SetRef
-  readonly members: Act<unknown>[]
+  readonly members: RoleRecord<unknown>[]
 }
 
 /** Reuses the previous view if unchanged, since checksums and indexes are cached per view. */
@@ -240,7 +240,7 @@ function buildView({ ref, members }: RecordSet, previous: SetView | undefined): 
     previous?.count === members.length && members.every(({ id }, i) => previous.members[i]?.id === id)
   if (previous !== undefined && isSame) return previous
   const items = members.map(({ id, wire }) => ({ id, wire }))
-  return { ref, count: items.length, kthRank: ones(), members: items }
+  return { ref, count: items.length, kthRank: maxRankBytes(), members: items }
 }
 
 /** Returns null for a record that is damaged or from another network. */

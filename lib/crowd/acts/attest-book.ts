@@ -2,10 +2,10 @@ import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef } from '../ports.ts'
-import { actOf, own, type Act, type Book } from './act.ts'
-import type { Ground } from './ground.ts'
+import { toRoleRecord, detach, type RoleRecord, type RoleStore } from './act.ts'
+import type { RoleContext } from './ground.ts'
 
-export interface AttestSaid {
+export interface AttestationPayload {
   readonly release: Bytes
   /** The release id, in hex. */
   readonly hex: string
@@ -18,13 +18,13 @@ export interface AttestSaid {
   readonly untilMs: number
 }
 
-type AttestationRecord = Act<AttestSaid>
+type AttestationRecord = RoleRecord<AttestationPayload>
 
 /**
  * One builder's attestations of one artifact. A builder cannot withdraw a dispute, as the later
  * record might come from a stolen key; only a quorum can lift it (S55).
  */
-export interface AttestSlot {
+export interface AttestationSlot {
   readonly signer: string
   readonly index: number
   /** The newest matching attestation. */
@@ -38,12 +38,12 @@ export interface AttestSlot {
 const maxTtlMs = 90 * DAY
 
 /** Attestations of the builders that the trust lists: one slot per (builder, release, artifact). */
-export class AttestBook implements Book<AttestSaid> {
-  #context: Ground
+export class AttestationStore implements RoleStore<AttestationPayload> {
+  #context: RoleContext
   /** By release, then by builder and artifact. */
-  readonly #releases = new Map<string, Map<string, AttestSlot>>()
+  readonly #releases = new Map<string, Map<string, AttestationSlot>>()
 
-  constructor(context: Ground) {
+  constructor(context: RoleContext) {
     this.#context = context
   }
 
@@ -53,7 +53,7 @@ export class AttestBook implements Book<AttestSaid> {
     const release = this.#context.releases.get(toHex(subject))
     const artifact = release?.body.artifacts[index]
     if (release === undefined || artifact === undefined || ttlS * 1_000 > maxTtlMs) return null
-    const treeDigest = own(body.attest.treeDigest)
+    const treeDigest = detach(body.attest.treeDigest)
     const ttlMs = ttlS === 0 ? Infinity : ttlS * 1_000
     const payload = {
       release: release.id,
@@ -63,29 +63,29 @@ export class AttestBook implements Book<AttestSaid> {
       treeDigest,
       untilMs: tsS * 1_000 + ttlMs
     }
-    return actOf(evidence, { said: payload, ttlMs, receivedMs: nowMs })
+    return toRoleRecord(evidence, { payload, ttlMs, receivedMs: nowMs })
   }
 
-  refOf({ said: payload }: AttestationRecord): SetRef {
+  refOf({ payload }: AttestationRecord): SetRef {
     return { type: 48, subject: payload.release.slice(0, 8), a: 0, b: 0, c: 0 }
   }
 
-  holds(record: AttestationRecord): boolean {
-    return actsOf(this.#slot(record)).some(({ idHex }) => idHex === record.idHex)
+  has(record: AttestationRecord): boolean {
+    return slotRecords(this.#slot(record)).some(({ idHex }) => idHex === record.idHex)
   }
 
   hasRoom(record: AttestationRecord): boolean {
-    return actsOf(merge(this.#slot(record), record)).includes(record)
+    return slotRecords(merge(this.#slot(record), record)).includes(record)
   }
 
   add(record: AttestationRecord): 'news' | 'quiet' {
-    const slots = this.#releases.get(record.said.hex) ?? new Map<string, AttestSlot>()
+    const slots = this.#releases.get(record.payload.hex) ?? new Map<string, AttestationSlot>()
     slots.set(slotKey(record), merge(this.#slot(record), record))
-    this.#releases.set(record.said.hex, slots)
+    this.#releases.set(record.payload.hex, slots)
     return 'news'
   }
 
-  setGround(context: Ground): void {
+  setContext(context: RoleContext): void {
     this.#context = context
     const releaseIds = new Set([...context.releases.values()].map(({ id }) => toHex(id)))
     for (const [hex, slots] of this.#releases) {
@@ -94,29 +94,29 @@ export class AttestBook implements Book<AttestSaid> {
     }
   }
 
-  slotsOf(hex: string, index: number): readonly AttestSlot[] {
+  slotsOf(hex: string, index: number): readonly AttestationSlot[] {
     const slots = this.#releases.get(hex)
     return slots === undefined ? [] : [...slots.values()].filter((slot) => slot.index === index)
   }
 
-  told(nowMs: number): readonly AttestationRecord[] {
-    return this.kept().filter(({ endMs }) => nowMs <= endMs)
+  advertised(nowMs: number): readonly AttestationRecord[] {
+    return this.persistent().filter(({ endMs }) => nowMs <= endMs)
   }
 
-  kept(): readonly AttestationRecord[] {
-    return [...this.#releases.values()].flatMap((slots) => [...slots.values()].flatMap(actsOf))
+  persistent(): readonly AttestationRecord[] {
+    return [...this.#releases.values()].flatMap((slots) => [...slots.values()].flatMap(slotRecords))
   }
 
-  #slot(record: AttestationRecord): AttestSlot {
-    const existing = this.#releases.get(record.said.hex)?.get(slotKey(record))
-    const { signer, said: payload } = record
+  #slot(record: AttestationRecord): AttestationSlot {
+    const existing = this.#releases.get(record.payload.hex)?.get(slotKey(record))
+    const { signer, payload } = record
     return existing ?? { signer, index: payload.index, agree: null, dispute: null, lasting: null }
   }
 }
 
 /** Each field keeps the maximum seen, which makes the result independent of arrival order. */
-function merge(slot: AttestSlot, record: AttestationRecord): AttestSlot {
-  if (record.said.agrees) return { ...slot, agree: greater(slot.agree, record, bySeq) }
+function merge(slot: AttestationSlot, record: AttestationRecord): AttestationSlot {
+  if (record.payload.agrees) return { ...slot, agree: greater(slot.agree, record, bySeq) }
   return {
     ...slot,
     dispute: greater(slot.dispute, record, bySeq),
@@ -136,15 +136,15 @@ function bySeq(a: AttestationRecord, b: AttestationRecord): number {
 }
 
 function byExpiry(a: AttestationRecord, b: AttestationRecord): number {
-  const [endA, endB] = [a.said.untilMs, b.said.untilMs]
+  const [endA, endB] = [a.payload.untilMs, b.payload.untilMs]
   return endA === endB ? bySeq(a, b) : endA > endB ? 1 : -1
 }
 
 /** The distinct records of a slot. */
-export function actsOf({ agree, dispute, lasting }: AttestSlot): readonly AttestationRecord[] {
+export function slotRecords({ agree, dispute, lasting }: AttestationSlot): readonly AttestationRecord[] {
   return [agree, dispute, lasting === dispute ? null : lasting].filter((record) => record !== null)
 }
 
-function slotKey({ signer, said: payload }: AttestationRecord): string {
+function slotKey({ signer, payload }: AttestationRecord): string {
   return `${signer} ${payload.index}`
 }

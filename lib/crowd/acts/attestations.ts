@@ -1,11 +1,11 @@
 import { isLifted } from '../../trust/views/permission.ts'
-import { actsOf, type AttestBook, type AttestSlot } from './attest-book.ts'
-import type { Ground } from './ground.ts'
+import { slotRecords, type AttestationStore, type AttestationSlot } from './attest-book.ts'
+import type { RoleContext } from './ground.ts'
 import type { Attestations, Dispute } from './types.ts'
 
 const none: Attestations = { organisations: [], builders: [], conflicts: [] }
 
-export interface Artifact {
+export interface ArtifactRef {
   /** The release id, in hex. */
   readonly hex: string
   /** Index of the artifact in the release. */
@@ -13,10 +13,10 @@ export interface Artifact {
 }
 
 /** Lists the builders that reproduced an artifact and those that dispute it (S54, S55, S56). */
-export function attestationsOf(
-  store: AttestBook,
-  context: Ground,
-  { hex, index }: Artifact,
+export function summariseAttestations(
+  store: AttestationStore,
+  context: RoleContext,
+  { hex, index }: ArtifactRef,
   nowMs: number
 ): Attestations {
   const slots = store.slotsOf(hex, index)
@@ -32,22 +32,22 @@ export function attestationsOf(
   }
 }
 
-function openDisputes(slot: AttestSlot, context: Ground, nowMs: number): readonly Dispute[] {
+function openDisputes(slot: AttestationSlot, context: RoleContext, nowMs: number): readonly Dispute[] {
   const member = context.builders.get(slot.signer)
   if (member === undefined) return []
   const { label, organisation } = member
-  return actsOf(slot)
-    .filter(({ said: payload }) => !payload.agrees && nowMs < payload.untilMs)
-    .filter(({ id }) => !isLifted(context.believed, id))
-    .map(({ id, said: payload }) => {
+  return slotRecords(slot)
+    .filter(({ payload }) => !payload.agrees && nowMs < payload.untilMs)
+    .filter(({ id }) => !isLifted(context.trustState, id))
+    .map(({ id, payload }) => {
       return { id, label, organisation: organisation ?? label, treeDigest: payload.treeDigest }
     })
 }
 
 /** Whether the builder's newest record is a match. One that ties with a dispute does not count. */
-function isAgreed(slot: AttestSlot, context: Ground, nowMs: number): boolean {
+function isAgreed(slot: AttestationSlot, context: RoleContext, nowMs: number): boolean {
   const { agree, dispute } = slot
-  if (agree === null || nowMs >= agree.said.untilMs) return false
+  if (agree === null || nowMs >= agree.payload.untilMs) return false
   if (openDisputes(slot, context, nowMs).length > 0) return false
-  return dispute === null || nowMs >= dispute.said.untilMs || agree.seq > dispute.seq
+  return dispute === null || nowMs >= dispute.payload.untilMs || agree.seq > dispute.seq
 }

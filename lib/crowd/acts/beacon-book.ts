@@ -2,10 +2,10 @@ import { alloc, toHex } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { Beacon, Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef } from '../ports.ts'
-import { actOf, own, proofOf, type Act, type Book } from './act.ts'
-import type { Ground } from './ground.ts'
+import { toRoleRecord, detach, conflictProof, type RoleRecord, type RoleStore } from './act.ts'
+import type { RoleContext } from './ground.ts'
 
-type BeaconRecord = Act<Beacon>
+type BeaconRecord = RoleRecord<Beacon>
 
 const maxTtlMs = DAY
 /** Sequence numbers kept per key: the newest, plus fallbacks in case it is used twice. */
@@ -18,12 +18,12 @@ interface Entry {
 }
 
 /** The newest beacons of each key. Replaying an older sequence number has no effect (S38). */
-export class BeaconBook implements Book<Beacon> {
-  #context: Ground
+export class BeaconStore implements RoleStore<Beacon> {
+  #context: RoleContext
   /** By key, the highest seq first. */
   readonly #keys = new Map<string, readonly Entry[]>()
 
-  constructor(context: Ground) {
+  constructor(context: RoleContext) {
     this.#context = context
   }
 
@@ -33,15 +33,15 @@ export class BeaconBook implements Book<Beacon> {
     const ttlMs = ttlS === 0 ? maxTtlMs : ttlS * 1_000
     if (ttlMs > maxTtlMs) return null
     const { trustVersion, trustId, digest } = body.beacon
-    const payload = { trustVersion, trustId: own(trustId), digest: own(digest) }
-    return actOf(evidence, { said: payload, ttlMs, receivedMs: nowMs })
+    const payload = { trustVersion, trustId: detach(trustId), digest: detach(digest) }
+    return toRoleRecord(evidence, { payload, ttlMs, receivedMs: nowMs })
   }
 
   refOf(): SetRef {
     return { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
   }
 
-  holds(record: BeaconRecord): boolean {
+  has(record: BeaconRecord): boolean {
     const entry = this.#entries(record.signer).find(({ seq }) => seq === record.seq)
     return entry?.acts.some(({ idHex }) => idHex === record.idHex) ?? false
   }
@@ -57,7 +57,7 @@ export class BeaconBook implements Book<Beacon> {
     return record.seq < highest ? 'quiet' : 'news'
   }
 
-  setGround(context: Ground): void {
+  setContext(context: RoleContext): void {
     this.#context = context
     for (const signer of this.#keys.keys()) {
       if (!context.beacons.has(signer)) this.#keys.delete(signer)
@@ -65,16 +65,16 @@ export class BeaconBook implements Book<Beacon> {
   }
 
   /** A key's beacons, newest first, omitting sequence numbers that were used twice. */
-  saidBy(signer: string): readonly BeaconRecord[] {
+  signedBy(signer: string): readonly BeaconRecord[] {
     return this.#entries(signer).flatMap(({ acts }) => (acts.length === 1 ? acts : []))
   }
 
-  told(nowMs: number): readonly BeaconRecord[] {
+  advertised(nowMs: number): readonly BeaconRecord[] {
     const newest = [...this.#keys.values()].flatMap(([entry]) => entry?.acts ?? [])
     return newest.filter(({ endMs }) => nowMs <= endMs)
   }
 
-  kept(): readonly BeaconRecord[] {
+  persistent(): readonly BeaconRecord[] {
     return [...this.#keys.values()].flatMap((entries) => entries.flatMap(({ acts }) => acts))
   }
 
@@ -85,7 +85,7 @@ export class BeaconBook implements Book<Beacon> {
 
 function merge(entries: readonly Entry[], record: BeaconRecord): readonly Entry[] {
   const same = entries.find(({ seq }) => seq === record.seq)
-  const entry = { seq: record.seq, acts: proofOf([...(same?.acts ?? []), record]) }
+  const entry = { seq: record.seq, acts: conflictProof([...(same?.acts ?? []), record]) }
   const others = entries.filter(({ seq }) => seq !== record.seq)
   return [entry, ...others].toSorted((a, b) => b.seq - a.seq).slice(0, maxSeqsPerKey)
 }

@@ -3,10 +3,10 @@ import { DAY } from '../../base/units.ts'
 import type { Brake, Evidence } from '../../records/evidence/evidence.ts'
 import { isLifted } from '../../trust/views/permission.ts'
 import type { SetRef } from '../ports.ts'
-import { actOf, byId, unique, type Act, type Book } from './act.ts'
-import type { Ground } from './ground.ts'
+import { toRoleRecord, byId, uniqueRecords, type RoleRecord, type RoleStore } from './act.ts'
+import type { RoleContext } from './ground.ts'
 
-export interface BrakeSaid {
+export interface BrakePayload {
   readonly release: Bytes
   /** The release id, in hex. */
   readonly hex: string
@@ -25,7 +25,7 @@ export interface BrakeGroup {
   readonly seq: number
   /** When the first of them was received. */
   readonly receivedMs: number
-  readonly acts: readonly Act<BrakeSaid>[]
+  readonly records: readonly RoleRecord<BrakePayload>[]
 }
 
 /** Maximum duration of a brake, measured from receipt. */
@@ -37,15 +37,15 @@ const maxPerEpoch = 3
  * Stores brakes. The time of receipt decides which three count in an epoch and when they start. If
  * signed dates decided, a stolen key could renew its brake indefinitely.
  */
-export class BrakeBook implements Book<BrakeSaid> {
-  #context: Ground
+export class BrakeStore implements RoleStore<BrakePayload> {
+  #context: RoleContext
   readonly #groups = new Map<string, BrakeGroup>()
 
-  constructor(context: Ground) {
+  constructor(context: RoleContext) {
     this.#context = context
   }
 
-  read(evidence: Evidence, nowMs: number): Act<BrakeSaid> | null {
+  read(evidence: Evidence, nowMs: number): RoleRecord<BrakePayload> | null {
     const { body, signer, subject, ttlS } = evidence
     if (body.tag !== 'brake' || !this.#context.brakers.has(toHex(signer))) return null
     const known = this.#context.releases.get(toHex(subject))
@@ -55,38 +55,38 @@ export class BrakeBook implements Book<BrakeSaid> {
     const { reason, note } = body.brake
     const target = { release: id, hex: toHex(id), epoch: release.epoch }
     const payload = { ...target, lastsMs, reason, note }
-    return actOf(evidence, { said: payload, ttlMs: lastsMs, receivedMs: nowMs })
+    return toRoleRecord(evidence, { payload, ttlMs: lastsMs, receivedMs: nowMs })
   }
 
-  refOf({ said: payload }: Act<BrakeSaid>): SetRef {
+  refOf({ payload }: RoleRecord<BrakePayload>): SetRef {
     return { type: 50, subject: payload.release.slice(0, 8), a: 0, b: 0, c: 0 }
   }
 
-  holds(record: Act<BrakeSaid>): boolean {
+  has(record: RoleRecord<BrakePayload>): boolean {
     const group = this.#groups.get(recordKey(record))
-    return group?.acts.some(({ idHex }) => idHex === record.idHex) ?? false
+    return group?.records.some(({ idHex }) => idHex === record.idHex) ?? false
   }
 
   /** Refuses a key's fourth brake in an epoch. Expired brakes stay stored, which blocks replays. */
-  hasRoom(record: Act<BrakeSaid>): boolean {
+  hasRoom(record: RoleRecord<BrakePayload>): boolean {
     const existing = this.#groups.get(recordKey(record))
-    if (existing !== undefined) return this.#selectVariants([...existing.acts, record]).includes(record)
+    if (existing !== undefined) return this.#selectVariants([...existing.records, record]).includes(record)
     return this.#withinQuota([...this.#groups.values(), newGroup(record)]).has(recordKey(record))
   }
 
-  add(record: Act<BrakeSaid>): 'news' | 'quiet' {
+  add(record: RoleRecord<BrakePayload>): 'news' | 'quiet' {
     const key = recordKey(record)
     const existing = this.#groups.get(key)
-    const records = this.#selectVariants([...(existing?.acts ?? []), record])
+    const records = this.#selectVariants([...(existing?.records ?? []), record])
     const receivedMs = Math.min(existing?.receivedMs ?? Infinity, record.receivedMs)
-    this.#groups.set(key, { ...newGroup(record), receivedMs, acts: records })
+    this.#groups.set(key, { ...newGroup(record), receivedMs, records })
     const counted = this.#withinQuota([...this.#groups.values()])
     for (const name of this.#groups.keys()) if (!counted.has(name)) this.#groups.delete(name)
     // A lifted brake is stored to block replays, but not relayed.
-    return records.some(({ id }) => isLifted(this.#context.believed, id)) ? 'quiet' : 'news'
+    return records.some(({ id }) => isLifted(this.#context.trustState, id)) ? 'quiet' : 'news'
   }
 
-  setGround(context: Ground): void {
+  setContext(context: RoleContext): void {
     this.#context = context
     const releaseIds = new Set([...context.releases.values()].map(({ id }) => toHex(id)))
     for (const [key, { signer, hex }] of this.#groups) {
@@ -101,26 +101,26 @@ export class BrakeBook implements Book<BrakeSaid> {
   }
 
   /** A quorum can lift a brake by the id of any of its variants. */
-  isLifted({ acts: records }: BrakeGroup): boolean {
-    return records.some(({ id }) => isLifted(this.#context.believed, id))
+  isLifted({ records }: BrakeGroup): boolean {
+    return records.some(({ id }) => isLifted(this.#context.trustState, id))
   }
 
-  told(nowMs: number): readonly Act<BrakeSaid>[] {
+  advertised(nowMs: number): readonly RoleRecord<BrakePayload>[] {
     const groups = [...this.#groups.values()].filter((group) => !this.isLifted(group))
-    return groups.flatMap(({ acts: records }) => records).filter(({ endMs }) => nowMs <= endMs)
+    return groups.flatMap(({ records }) => records).filter(({ endMs }) => nowMs <= endMs)
   }
 
-  kept(): readonly Act<BrakeSaid>[] {
-    return [...this.#groups.values()].flatMap(({ acts: records, receivedMs }) =>
+  persistent(): readonly RoleRecord<BrakePayload>[] {
+    return [...this.#groups.values()].flatMap(({ records, receivedMs }) =>
       records.map((record) => ({ ...record, receivedMs }))
     )
   }
 
   /** Keeps two variants, preferring lifted ones so that a third cannot reactivate the brake. */
-  #selectVariants(records: readonly Act<BrakeSaid>[]): readonly Act<BrakeSaid>[] {
-    const { believed: trustState } = this.#context
-    const order = ({ id }: Act<BrakeSaid>) => (isLifted(trustState, id) ? 0 : 1)
-    const sorted = unique(records).toSorted((a, b) => order(a) - order(b) || byId(a, b))
+  #selectVariants(records: readonly RoleRecord<BrakePayload>[]): readonly RoleRecord<BrakePayload>[] {
+    const { trustState } = this.#context
+    const order = ({ id }: RoleRecord<BrakePayload>) => (isLifted(trustState, id) ? 0 : 1)
+    const sorted = uniqueRecords(records).toSorted((a, b) => order(a) - order(b) || byId(a, b))
     return sorted.slice(0, 2)
   }
 
@@ -137,12 +137,12 @@ export class BrakeBook implements Book<BrakeSaid> {
   }
 }
 
-function newGroup(record: Act<BrakeSaid>): BrakeGroup {
-  const { signer, seq, receivedMs, said: payload } = record
-  return { signer, hex: payload.hex, epoch: payload.epoch, seq, receivedMs, acts: [record] }
+function newGroup(record: RoleRecord<BrakePayload>): BrakeGroup {
+  const { signer, seq, receivedMs, payload } = record
+  return { signer, hex: payload.hex, epoch: payload.epoch, seq, receivedMs, records: [record] }
 }
 
-function recordKey({ signer, seq, said: payload }: Act<BrakeSaid>): string {
+function recordKey({ signer, seq, payload }: RoleRecord<BrakePayload>): string {
   return groupKey({ signer, seq, hex: payload.hex })
 }
 

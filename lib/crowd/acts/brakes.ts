@@ -1,5 +1,5 @@
-import type { BrakeBook, BrakeGroup } from './brake-book.ts'
-import type { Ground } from './ground.ts'
+import type { BrakeStore, BrakeGroup } from './brake-book.ts'
+import type { RoleContext } from './ground.ts'
 import type { Brakes, BrakeView } from './types.ts'
 
 /** The half-open interval, starting at receipt, in which one key brakes a release. */
@@ -12,7 +12,7 @@ interface Span {
 const none: Brakes = { live: [], acts: false, untilMs: null, lastEndMs: null }
 
 /** The combined effect of all brakes on one release at `nowMs` (S104). */
-export function brakesOf(store: BrakeBook, context: Ground, hex: string, nowMs: number): Brakes {
+export function evaluateBrakes(store: BrakeStore, context: RoleContext, hex: string, nowMs: number): Brakes {
   const groups = store.groupsOf(hex)
   if (groups.length === 0) return none
   const keys = new Set(groups.map(({ signer }) => signer))
@@ -35,7 +35,7 @@ export function brakesOf(store: BrakeBook, context: Ground, hex: string, nowMs: 
 }
 
 /** The spans of one key. A brake with a higher sequence number replaces the previous one. */
-function spansOf(store: BrakeBook, groups: readonly BrakeGroup[]): readonly Span[] {
+function spansOf(store: BrakeStore, groups: readonly BrakeGroup[]): readonly Span[] {
   const spans: Span[] = []
   let highest = -1
   const byReceipt = groups.toSorted((a, b) => a.receivedMs - b.receivedMs || b.seq - a.seq)
@@ -46,7 +46,7 @@ function spansOf(store: BrakeBook, groups: readonly BrakeGroup[]): readonly Span
     const previous = spans.pop()
     if (previous !== undefined) spans.push({ ...previous, endMs: Math.min(previous.endMs, startMs) })
     if (store.isLifted(group)) continue
-    const lastsMs = Math.min(...group.acts.map(({ said: payload }) => payload.lastsMs))
+    const lastsMs = Math.min(...group.records.map(({ payload }) => payload.lastsMs))
     spans.push({ group, startMs, endMs: startMs + lastsMs })
   }
   return spans
@@ -68,11 +68,11 @@ function contains({ startMs, endMs }: Span, atMs: number): boolean {
   return startMs <= atMs && atMs < endMs
 }
 
-function toBrakeView({ group, endMs }: Span, { brakers }: Ground): readonly BrakeView[] {
+function toBrakeView({ group, endMs }: Span, { brakers }: RoleContext): readonly BrakeView[] {
   const member = brakers.get(group.signer)
-  const [record] = group.acts
+  const [record] = group.records
   if (member === undefined || record === undefined) return []
-  const { reason, note } = record.said
+  const { reason, note } = record.payload
   const { key, label } = member
   const { receivedMs } = group
   return [{ id: record.id, key, label, receivedMs, untilMs: endMs, reason, note }]

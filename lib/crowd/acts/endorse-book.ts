@@ -3,11 +3,11 @@ import { SECOND } from '../../base/units.ts'
 import { endorserOf } from '../../records/authority/assent.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef } from '../ports.ts'
-import { actOf, own, proofOf, type Act, type Book } from './act.ts'
-import type { Ground } from './ground.ts'
+import { toRoleRecord, detach, conflictProof, type RoleRecord, type RoleStore } from './act.ts'
+import type { RoleContext } from './ground.ts'
 import type { Endorsement } from './types.ts'
 
-export interface EndorseSaid {
+export interface EndorsementPayload {
   /** The first eight bytes of the release id; `hex` is the full id. */
   readonly subject: Uint8Array
   readonly hex: string
@@ -16,17 +16,17 @@ export interface EndorseSaid {
   readonly untilMs: number
 }
 
-type EndorsementRecord = Act<EndorseSaid>
+type EndorsementRecord = RoleRecord<EndorsementPayload>
 
 /**
  * Stores the highest-numbered record from the endorser named in each release's policy. If two
  * records share that number, neither counts.
  */
-export class EndorseBook implements Book<EndorseSaid> {
-  #context: Ground
+export class EndorsementStore implements RoleStore<EndorsementPayload> {
+  #context: RoleContext
   readonly #byRelease = new Map<string, readonly EndorsementRecord[]>()
 
-  constructor(context: Ground) {
+  constructor(context: RoleContext) {
     this.#context = context
   }
 
@@ -39,42 +39,42 @@ export class EndorseBook implements Book<EndorseSaid> {
     if (!equal(body.endorse.release, release.id)) return null
     const ttlMs = ttlS === 0 ? Infinity : ttlS * SECOND
     const payload = {
-      subject: own(release.id.subarray(0, 8)),
+      subject: detach(release.id.subarray(0, 8)),
       hex: toHex(release.id),
       given: body.endorse.given,
       untilMs: tsS * SECOND + ttlMs
     }
-    return actOf(evidence, { said: payload, ttlMs, receivedMs: nowMs })
+    return toRoleRecord(evidence, { payload, ttlMs, receivedMs: nowMs })
   }
 
-  refOf({ said: payload }: EndorsementRecord): SetRef {
+  refOf({ payload }: EndorsementRecord): SetRef {
     return { type: 52, subject: payload.subject, a: 0, b: 0, c: 0 }
   }
 
-  holds({ said: payload, idHex }: EndorsementRecord): boolean {
+  has({ payload, idHex }: EndorsementRecord): boolean {
     return this.#recordsFor(payload.hex).some((record) => record.idHex === idHex)
   }
 
   hasRoom(record: EndorsementRecord): boolean {
-    return newest([...this.#recordsFor(record.said.hex), record]).includes(record)
+    return newest([...this.#recordsFor(record.payload.hex), record]).includes(record)
   }
 
   add(record: EndorsementRecord): 'news' {
-    this.#byRelease.set(record.said.hex, newest([...this.#recordsFor(record.said.hex), record]))
+    this.#byRelease.set(record.payload.hex, newest([...this.#recordsFor(record.payload.hex), record]))
     return 'news'
   }
 
-  setGround(context: Ground): void {
+  setContext(context: RoleContext): void {
     this.#context = context
     const releaseIds = new Set([...context.releases.values()].map(({ id }) => toHex(id)))
     for (const hex of this.#byRelease.keys()) if (!releaseIds.has(hex)) this.#byRelease.delete(hex)
   }
 
-  told(nowMs: number): readonly EndorsementRecord[] {
-    return this.kept().filter(({ endMs }) => nowMs <= endMs)
+  advertised(nowMs: number): readonly EndorsementRecord[] {
+    return this.persistent().filter(({ endMs }) => nowMs <= endMs)
   }
 
-  kept(): readonly EndorsementRecord[] {
+  persistent(): readonly EndorsementRecord[] {
     return [...this.#byRelease.values()].flat()
   }
 
@@ -83,7 +83,7 @@ export class EndorseBook implements Book<EndorseSaid> {
     const [record, other] = this.#recordsFor(hex)
     if (record === undefined) return { state: 'missing', untilMs: null }
     if (other !== undefined) return { state: 'contradicts', untilMs: null }
-    const { given, untilMs } = record.said
+    const { given, untilMs } = record.payload
     const until = untilMs === Infinity ? null : untilMs
     if (!given) return { state: 'taken-back', untilMs: null }
     return { state: nowMs < untilMs ? 'given' : 'over', untilMs: until }
@@ -96,5 +96,5 @@ export class EndorseBook implements Book<EndorseSaid> {
 
 function newest(records: readonly EndorsementRecord[]): readonly EndorsementRecord[] {
   const seq = Math.max(...records.map((record) => record.seq))
-  return proofOf(records.filter((record) => record.seq === seq))
+  return conflictProof(records.filter((record) => record.seq === seq))
 }

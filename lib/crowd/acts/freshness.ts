@@ -1,6 +1,6 @@
 import { DAY, HOUR } from '../../base/units.ts'
-import type { BeaconBook } from './beacon-book.ts'
-import type { Ground } from './ground.ts'
+import type { BeaconStore } from './beacon-book.ts'
+import type { RoleContext } from './ground.ts'
 import type { Freshness } from './types.ts'
 
 /** The state is stale after six missed beacons, and frozen after a day without any. */
@@ -11,15 +11,15 @@ const frozenMs = DAY
  * The trust state is as fresh as the k-th most recent beacon key, where k is the role's threshold.
  * With fewer keys heard it is never fresh, and its age counts from `waitingMs` (S37).
  */
-export function freshnessOf(
-  store: BeaconBook,
-  { beacons, beaconsNeeded }: Ground,
+export function evaluateFreshness(
+  store: BeaconStore,
+  { beacons, beaconsNeeded }: RoleContext,
   waitingMs: number,
   nowMs: number
 ): Freshness {
   if (beacons.size === 0) return { state: 'none' }
   const dates = [...beacons.keys()]
-    .flatMap((signer) => store.saidBy(signer).slice(0, 1))
+    .flatMap((signer) => store.signedBy(signer).slice(0, 1))
     .map(({ tsMs }) => tsMs)
     .toSorted((a, b) => b - a)
   const thresholdMs = dates[beaconsNeeded - 1]

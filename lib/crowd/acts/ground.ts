@@ -1,12 +1,12 @@
 import { toHex } from '../../base/bytes.ts'
 import type { Member, RoleName } from '../../records/authority/roles.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import { countSigners, membersOf } from '../../trust/belief/quorum.ts'
+import { countSigners, roleMembers } from '../../trust/belief/quorum.ts'
 
 /** The role keys, thresholds and releases of a trust state, indexed for checking evidence. */
-export interface Ground {
-  readonly believed: Believed
+export interface RoleContext {
+  readonly trustState: TrustState
   /** Members of the current trust, by hex key. */
   readonly builders: ReadonlyMap<string, Member>
   readonly brakers: ReadonlyMap<string, Member>
@@ -18,9 +18,9 @@ export interface Ground {
   readonly releases: ReadonlyMap<string, KnownRelease>
 }
 
-export function groundOf(trustState: Believed): Ground {
+export function buildRoleContext(trustState: TrustState): RoleContext {
   return {
-    believed: trustState,
+    trustState,
     builders: membersByKey(trustState, 'build'),
     brakers: membersByKey(trustState, 'brake'),
     beacons: membersByKey(trustState, 'beacon'),
@@ -34,9 +34,9 @@ export function groundOf(trustState: Believed): Ground {
  * Releases that have ever reached their quorum, so that one awaiting signatures under a new trust
  * keeps its evidence (S91). Drafts are excluded.
  */
-function settledReleases({ releases, held }: Believed): readonly KnownRelease[] {
-  const settled = [...held.values()].flatMap(({ any, settled: isSettled }) =>
-    any.tag === 'release' && isSettled ? [any.known] : []
+function settledReleases({ releases, held }: TrustState): readonly KnownRelease[] {
+  const settled = [...held.values()].flatMap(({ parsed, settled: isSettled }) =>
+    parsed.tag === 'release' && isSettled ? [parsed.known] : []
   )
   return [...settled, ...releases]
 }
@@ -45,11 +45,11 @@ function subjectOf({ id }: KnownRelease): string {
   return toHex(id.subarray(0, 16))
 }
 
-function membersByKey({ trust }: Believed, role: RoleName): ReadonlyMap<string, Member> {
-  const members = trust === null ? [] : membersOf(trust.body, role)
+function membersByKey({ trust }: TrustState, role: RoleName): ReadonlyMap<string, Member> {
+  const members = trust === null ? [] : roleMembers(trust.body, role)
   return new Map(members.map((member) => [toHex(member.key), member]))
 }
 
-function threshold({ trust }: Believed, role: RoleName): number {
+function threshold({ trust }: TrustState, role: RoleName): number {
   return trust === null ? 1 : countSigners(trust.body, role, { signers: [] }).need
 }

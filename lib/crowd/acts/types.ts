@@ -64,7 +64,7 @@ export type Freshness =
     }
 
 /** A state that fresh beacons report and this node never had. It can only delay the node. */
-export interface Claim {
+export interface WithholdingClaim {
   /** Whether a trust is missing, or only the state digest is unknown. */
   readonly code: 'TRUST_WITHHELD' | 'WITHHELD'
   /** Labels of the beacons, sorted. */
@@ -82,7 +82,7 @@ export interface Claim {
  * An opaque record to persist across restarts. `wire` is encoded evidence, or a one-byte marker
  * whose `receivedMs` is the start of the wait for beacons.
  */
-export interface Kept {
+export interface PersistedRecord {
   readonly wire: Bytes
   readonly receivedMs: number
 }

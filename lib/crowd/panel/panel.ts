@@ -1,65 +1,65 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
-import { armOf, whoOf } from '../bands.ts'
-import { placeOf, verdictRank, type U64 } from '../draws.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
+import { armOf, populationOf } from '../bands.ts'
+import { drawPosition, verdictRank, type U64 } from '../draws.ts'
 import type { SetRef, SetView } from '../ports.ts'
-import { lagIn, type Rollout } from '../rollouts.ts'
-import type { Load } from '../sets/load.ts'
+import { stageLag, type Rollout } from '../rollouts.ts'
+import type { Evictable } from '../sets/load.ts'
 import type { PoolSeat } from '../sets/seats.ts'
-import { lacksShadow, readShadows, shadowsMax, type ShadowSaid, type Shadows } from './shadows.ts'
-import { Voices, type Voice } from './voices.ts'
+import { lacksShadow, summariseShadows, shadowsMax, type ShadowPayload, type ShadowSummary } from './shadows.ts'
+import { RankedRecords, type SignerRecords } from './voices.ts'
 import {
   countVotes,
   votersMax,
   votesEndMs,
   votesPerSlotMax,
-  weightOf,
-  type Votes,
-  type VoteSaid
+  eligibleWeight,
+  type VoteTally,
+  type VotePayload
 } from './votes.ts'
 
 /** An eligible record that can be added once its signature is verified. */
-export interface Heard {
+export interface CandidateRecord {
   readonly ref: SetRef
-  readonly holds: (idHex: string) => boolean
+  readonly has: (idHex: string) => boolean
   readonly add: (id: Bytes) => boolean
 }
 
 /** The evidence gathered on one release before any cutover: shadow results and operator votes. */
-export class Panel {
+export class PreflightEvidence {
   rollout: Rollout
-  readonly #shadows = new Voices<ShadowSaid>(shadowsMax)
-  readonly #votes = new Voices<VoteSaid>(votersMax)
+  readonly #shadows = new RankedRecords<ShadowPayload>(shadowsMax)
+  readonly #votes = new RankedRecords<VotePayload>(votersMax)
   #isEvicted = false
   #voteTerms = { of: 1, endMs: 0 }
-  #votesCache: { readonly version: number; readonly votes: Votes } | null = null
-  #shadowsCache: { readonly version: number; readonly shadows: Shadows } | null = null
+  #votesCache: { readonly version: number; readonly votes: VoteTally } | null = null
+  #shadowsCache: { readonly version: number; readonly shadows: ShadowSummary } | null = null
 
   constructor(rollout: Rollout) {
     this.rollout = rollout
   }
 
   /** Applies a new trust state. A second resume with the same number may extend the vote. */
-  setRollout(trustState: Believed, rollout: Rollout): void {
+  setRollout(trustState: TrustState, rollout: Rollout): void {
     this.rollout = rollout
-    this.#voteTerms = { of: weightOf(rollout), endMs: votesEndMs(trustState, rollout) }
+    this.#voteTerms = { of: eligibleWeight(rollout), endMs: votesEndMs(trustState, rollout) }
     this.#votesCache = null
   }
 
   /** Returns null if the record is ineligible. Does not verify the signature. */
-  read(evidence: Evidence, seat: PoolSeat): Heard | null {
+  read(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
     const { body } = evidence
     if (this.#isEvicted || this.rollout.excluded.has(toHex(evidence.signer))) return null
     if (body.tag === 'vote') return this.#readVote(evidence, seat)
     return body.tag === 'outcome' ? this.#readShadow(evidence, seat) : null
   }
 
-  shadows(): Shadows {
+  shadows(): ShadowSummary {
     const { version } = this.#shadows
     if (this.#shadowsCache?.version !== version) {
-      const shadows = readShadows(this.#shadows.all, this.rollout.policy.others.first)
+      const shadows = summariseShadows(this.#shadows.all, this.rollout.policy.others.first)
       this.#shadowsCache = { version, shadows }
     }
     return this.#shadowsCache.shadows
@@ -69,7 +69,7 @@ export class Panel {
     return lacksShadow(this.#shadows.all, { rank, first: this.rollout.policy.others.first })
   }
 
-  votes(): Votes {
+  votes(): VoteTally {
     const { version } = this.#votes
     if (this.#votesCache?.version !== version) {
       this.#votesCache = { version, votes: countVotes(this.#votes.all, this.#voteTerms) }
@@ -78,7 +78,7 @@ export class Panel {
   }
 
   /** All records as one evictable unit. After eviction no more are accepted. */
-  load(): Load {
+  evictable(): Evictable {
     const drop = (): void => {
       this.#isEvicted = true
       this.#shadows.clear()
@@ -87,9 +87,9 @@ export class Panel {
     return { bytes: this.#shadows.bytes + this.#votes.bytes, drop }
   }
 
-  keep(isSeated: (signer: Pick<Voice<unknown>, 'hex' | 'key'>) => boolean): void {
-    this.#shadows.keep(isSeated)
-    this.#votes.keep(isSeated)
+  retain(isSeated: (signer: Pick<SignerRecords<unknown>, 'hex' | 'key'>) => boolean): void {
+    this.#shadows.retain(isSeated)
+    this.#votes.retain(isSeated)
   }
 
   views(): readonly SetView[] {
@@ -97,20 +97,20 @@ export class Panel {
   }
 
   /** Only shadow results from nodes drawn for the first stage count (S58). */
-  #readShadow(evidence: Evidence, seat: PoolSeat): Heard | null {
+  #readShadow(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
     const { body, signer } = evidence
     const { lottery, bands, reportersBeforeMs } = this.rollout
     if (body.tag !== 'outcome' || seat.issuedMs >= reportersBeforeMs) return null
     const { result, cause, stratum } = body.outcome
-    const rank = placeOf(lottery.seed, signer)
-    const place = { u: rank, who: whoOf(stratum), lag: lagIn(this.rollout, seat) }
+    const rank = drawPosition(lottery.seed, signer)
+    const place = { u: rank, who: populationOf(stratum), lag: stageLag(this.rollout, seat) }
     if (armOf(bands, 1, place) !== 'treated') return null
     const payload = { result, cause, operator: seat.operator }
-    return toCandidate(this.#shadows, evidence, { ref: this.#refOf('shadow'), rank, said: payload })
+    return toCandidate(this.#shadows, evidence, { ref: this.#refOf('shadow'), rank, payload })
   }
 
   /** A vote must be on time and come from a slot that may vote and predates the release. */
-  #readVote(evidence: Evidence, seat: PoolSeat): Heard | null {
+  #readVote(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
     const { body, signer, seq, tsS } = evidence
     const { lottery, votersBeforeMs, policy } = this.rollout
     if (body.tag !== 'vote' || policy.others.votesNeedPpm === 0) return null
@@ -120,7 +120,7 @@ export class Panel {
     const { choice, reason } = body.vote
     const rank = verdictRank(lottery, signer)
     const payload = { choice, reason, weight, operator }
-    return toCandidate(this.#votes, evidence, { ref: this.#refOf('vote'), rank, said: payload })
+    return toCandidate(this.#votes, evidence, { ref: this.#refOf('vote'), rank, payload })
   }
 
   #refOf(kind: 'shadow' | 'vote'): SetRef {
@@ -131,16 +131,16 @@ export class Panel {
 }
 
 function toCandidate<T>(
-  records: Voices<T>,
+  records: RankedRecords<T>,
   evidence: Evidence,
-  details: { readonly ref: SetRef; readonly rank: U64; readonly said: T }
-): Heard | null {
+  details: { readonly ref: SetRef; readonly rank: U64; readonly payload: T }
+): CandidateRecord | null {
   const hex = toHex(evidence.signer)
-  const { ref, rank, said: payload } = details
+  const { ref, rank, payload } = details
   if (!records.hasRoom({ hex, rank, seq: evidence.seq })) return null
   return {
     ref,
-    holds: (idHex) => records.holds(hex, idHex),
-    add: (id) => records.add(evidence, { id, rank, said: payload })
+    has: (idHex) => records.has(hex, idHex),
+    add: (id) => records.add(evidence, { id, rank, payload })
   }
 }

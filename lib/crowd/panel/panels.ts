@@ -1,43 +1,43 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { evidenceId } from '../../trust/ids.ts'
 import { duplicate, ignored, rejected } from '../answers.ts'
-import type { Offer, SetView } from '../ports.ts'
+import type { OfferResult, SetView } from '../ports.ts'
 import { rolloutsOf } from '../rollouts.ts'
-import type { Load } from '../sets/load.ts'
+import type { Evictable } from '../sets/load.ts'
 import type { PoolSeat } from '../sets/seats.ts'
-import { Panel } from './panel.ts'
-import { noShadows, type Shadows } from './shadows.ts'
-import type { Votes } from './votes.ts'
+import { PreflightEvidence } from './panel.ts'
+import { noShadows, type ShadowSummary } from './shadows.ts'
+import type { VoteTally } from './votes.ts'
 
 interface Signer {
   readonly hex: string
   readonly key: Bytes
 }
 
-export interface PanelsOptions {
+export interface PreflightStoreDeps {
   readonly verify: (evidence: Evidence) => boolean
   readonly isSeated: (signer: Signer) => boolean
 }
 
 /** Holds the shadow results and votes of every rollout. A resume starts with none. */
-export class Panels {
-  readonly #deps: PanelsOptions
-  #byRelease = new Map<string, Panel>()
-  #bySubject = new Map<string, Panel>()
+export class PreflightStore {
+  readonly #deps: PreflightStoreDeps
+  #byRelease = new Map<string, PreflightEvidence>()
+  #bySubject = new Map<string, PreflightEvidence>()
 
-  constructor(trustState: Believed, deps: PanelsOptions) {
+  constructor(trustState: TrustState, deps: PreflightStoreDeps) {
     this.#deps = deps
-    this.setBelieved(trustState)
+    this.setTrustState(trustState)
   }
 
-  setBelieved(trustState: Believed): void {
-    const byRelease = new Map<string, Panel>()
+  setTrustState(trustState: TrustState): void {
+    const byRelease = new Map<string, PreflightEvidence>()
     for (const [hex, rollout] of rolloutsOf(trustState)) {
       const existing = this.#byRelease.get(hex)
       const isSame = existing !== undefined && existing.rollout.resume === rollout.resume
-      const preflight = isSame ? existing : new Panel(rollout)
+      const preflight = isSame ? existing : new PreflightEvidence(rollout)
       preflight.setRollout(trustState, rollout)
       byRelease.set(hex, preflight)
     }
@@ -50,26 +50,26 @@ export class Panels {
   }
 
   /** Removes the records of nodes whose slot is no longer valid. */
-  keep(): void {
-    for (const preflight of this.#byRelease.values()) preflight.keep(this.#deps.isSeated)
+  dropUnseated(): void {
+    for (const preflight of this.#byRelease.values()) preflight.retain(this.#deps.isSeated)
   }
 
   /** Adds a vote or a shadow result, verifying the signature last. */
-  add(evidence: Evidence, seat: PoolSeat): Offer {
+  add(evidence: Evidence, seat: PoolSeat): OfferResult {
     const preflight = this.#bySubject.get(toHex(evidence.subject))
     if (preflight === undefined || preflight.rollout.resume !== evidence.interval) return ignored
     const candidate = preflight.read(evidence, seat)
     if (candidate === null) return ignored
     const id = evidenceId(evidence)
     const { ref } = candidate
-    if (candidate.holds(toHex(id))) return { ...duplicate, id, ref }
+    if (candidate.has(toHex(id))) return { ...duplicate, id, ref }
     if (!this.#deps.verify(evidence)) return { ...rejected, id }
     return candidate.add(id)
       ? { answer: 'accepted', id, spread: 'eager', ref }
       : { answer: 'ignored', id, spread: 'none', ref }
   }
 
-  shadows(hex: string): Shadows {
+  shadows(hex: string): ShadowSummary {
     return this.#byRelease.get(hex)?.shadows() ?? noShadows
   }
 
@@ -79,13 +79,13 @@ export class Panels {
   }
 
   /** Returns null for an unknown release. */
-  votes(hex: string): Votes | null {
+  votes(hex: string): VoteTally | null {
     return this.#byRelease.get(hex)?.votes() ?? null
   }
 
   /** A release's records as an evictable unit, or null for an unknown release. */
-  load(hex: string): Load | null {
-    return this.#byRelease.get(hex)?.load() ?? null
+  evictable(hex: string): Evictable | null {
+    return this.#byRelease.get(hex)?.evictable() ?? null
   }
 
   views(): readonly SetView[] {

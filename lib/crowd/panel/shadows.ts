@@ -1,9 +1,9 @@
 /** Counts the results of the shadow runs that precede a rollout. */
 import type { Cause } from '../../records/evidence/evidence.ts'
-import { wordOf, type Voice } from './voices.ts'
+import { soleRecord, type SignerRecords } from './voices.ts'
 
 /** One node's result of running the release in a shadow. */
-export interface ShadowSaid {
+export interface ShadowPayload {
   readonly result: 'ok' | 'fail' | 'unable'
   readonly cause: Cause
   /** The node's operator. Failures under one operator may share a local cause. */
@@ -11,7 +11,7 @@ export interface ShadowSaid {
 }
 
 /** The combined results of the first nodes in the rollout order that could run a shadow. */
-export interface Shadows {
+export interface ShadowSummary {
   readonly ok: number
   readonly failed: number
   /** Nodes that could not run a shadow. They neither pass nor fail. */
@@ -22,7 +22,7 @@ export interface Shadows {
   readonly causes: readonly Cause[]
 }
 
-export const noShadows: Shadows = { ok: 0, failed: 0, unable: 0, operators: 0, causes: [] }
+export const noShadows: ShadowSummary = { ok: 0, failed: 0, unable: 0, operators: 0, causes: [] }
 
 /** Maximum results stored per rollout, including `unable` ones. */
 export const shadowsMax = 128
@@ -30,8 +30,8 @@ export const shadowsMax = 128
 const unableMax = 64
 
 /** Counts only the `first` lowest-ranked nodes that could run a shadow. */
-export function readShadows(signers: readonly Voice<ShadowSaid>[], first: number): Shadows {
-  const results = signers.flatMap((signer) => wordOf(signer)?.said ?? [])
+export function summariseShadows(signers: readonly SignerRecords<ShadowPayload>[], first: number): ShadowSummary {
+  const results = signers.flatMap((signer) => soleRecord(signer)?.payload ?? [])
   const counted = results.filter(({ result }) => result !== 'unable').slice(0, first)
   const failed = counted.filter(({ result }) => result === 'fail')
   return {
@@ -45,10 +45,10 @@ export function readShadows(signers: readonly Voice<ShadowSaid>[], first: number
 
 /** Whether a shadow run by the node at `rank` is still needed. */
 export function lacksShadow(
-  signers: readonly Voice<ShadowSaid>[],
+  signers: readonly SignerRecords<ShadowPayload>[],
   { rank, first }: { readonly rank: bigint; readonly first: number }
 ): boolean {
   const earlier = signers.filter((signer) => signer.rank < rank)
-  const unable = earlier.filter((signer) => wordOf(signer)?.said.result === 'unable').length
+  const unable = earlier.filter((signer) => soleRecord(signer)?.payload.result === 'unable').length
   return earlier.length - unable < first && unable < unableMax
 }

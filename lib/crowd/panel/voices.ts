@@ -2,24 +2,24 @@ import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { U64 } from '../draws.ts'
 import type { SetRef, SetView } from '../ports.ts'
-import { SIZE } from '../sets/load.ts'
-import { ones, rankBytes } from '../sets/stage-set.ts'
+import { OVERHEAD_BYTES } from '../sets/load.ts'
+import { maxRankBytes, rankBytes } from '../sets/stage-set.ts'
 
 /** A verified record and its parsed payload. */
-export interface Word<T> {
+export interface VerifiedRecord<T> {
   readonly id: Bytes
   readonly idHex: string
   readonly wire: Bytes
   readonly seq: number
-  readonly said: T
+  readonly payload: T
 }
 
 /** A key's highest-numbered record, or two with that number, in which case neither counts. */
-export interface Voice<T> {
+export interface SignerRecords<T> {
   readonly hex: string
   readonly key: Bytes
   readonly rank: U64
-  readonly words: readonly Word<T>[]
+  readonly words: readonly VerifiedRecord<T>[]
 }
 
 /**
@@ -27,9 +27,9 @@ export interface Voice<T> {
  * lower one; two records with the same number are both kept as proof of equivocation. The contents
  * do not depend on order or repetition.
  */
-export class Voices<T> {
+export class RankedRecords<T> {
   readonly #max: number
-  #order: readonly Voice<T>[] = []
+  #order: readonly SignerRecords<T>[] = []
   #view: SetView | null = null
   /** Incremented on every change, to invalidate caches. */
   version = 0
@@ -39,11 +39,11 @@ export class Voices<T> {
   }
 
   /** All signers, lowest rank first. */
-  get all(): readonly Voice<T>[] {
+  get all(): readonly SignerRecords<T>[] {
     return this.#order
   }
 
-  holds(hex: string, idHex: string): boolean {
+  has(hex: string, idHex: string): boolean {
     return this.#find(hex)?.words.some((record) => record.idHex === idHex) ?? false
   }
 
@@ -58,12 +58,12 @@ export class Voices<T> {
   /** Adds a verified record. Returns whether it should be relayed. */
   add(
     evidence: Evidence,
-    details: { readonly id: Bytes; readonly rank: U64; readonly said: T }
+    details: { readonly id: Bytes; readonly rank: U64; readonly payload: T }
   ): boolean {
     const hex = toHex(evidence.signer)
     const idHex = toHex(details.id)
     const { wire, seq } = evidence
-    const record: Word<T> = { id: details.id, idHex, wire, seq, said: details.said }
+    const record: VerifiedRecord<T> = { id: details.id, idHex, wire, seq, payload: details.payload }
     const existing = this.#find(hex)
     const records = newest([...(existing?.words ?? []), record])
     if (!records.includes(record)) return false
@@ -76,7 +76,7 @@ export class Voices<T> {
 
   /** Estimated memory use. */
   get bytes(): number {
-    return this.#order.length * SIZE.voice
+    return this.#order.length * OVERHEAD_BYTES.voice
   }
 
   clear(): void {
@@ -84,7 +84,7 @@ export class Voices<T> {
   }
 
   /** Removes signers whose slot is unknown, contested or revoked. */
-  keep(isSeated: (signer: Voice<T>) => boolean): void {
+  retain(isSeated: (signer: SignerRecords<T>) => boolean): void {
     const order = this.#order.filter(isSeated)
     if (order.length < this.#order.length) this.#setOrder(order)
   }
@@ -95,17 +95,17 @@ export class Voices<T> {
     this.#view ??= {
       ref,
       count: members.length,
-      kthRank: worst === undefined ? ones() : rankBytes(worst.rank),
+      kthRank: worst === undefined ? maxRankBytes() : rankBytes(worst.rank),
       members
     }
     return this.#view
   }
 
-  #find(hex: string): Voice<T> | undefined {
+  #find(hex: string): SignerRecords<T> | undefined {
     return this.#order.find((signer) => signer.hex === hex)
   }
 
-  #setOrder(order: readonly Voice<T>[]): void {
+  #setOrder(order: readonly SignerRecords<T>[]): void {
     this.#order = order
     this.#view = null
     this.version++
@@ -113,16 +113,16 @@ export class Voices<T> {
 }
 
 /** A signer's record, or null if it has equivocated. */
-export function wordOf<T>({ words: records }: Voice<T>): Word<T> | null {
+export function soleRecord<T>({ words: records }: SignerRecords<T>): VerifiedRecord<T> | null {
   return records.length === 1 ? (records[0] ?? null) : null
 }
 
-function seqOf<T>({ words: records }: Voice<T>): number {
+function seqOf<T>({ words: records }: SignerRecords<T>): number {
   return records[0]?.seq ?? 0
 }
 
 /** Up to two distinct records with the highest sequence number, smallest ids first. */
-function newest<T>(records: readonly Word<T>[]): readonly Word<T>[] {
+function newest<T>(records: readonly VerifiedRecord<T>[]): readonly VerifiedRecord<T>[] {
   const seq = Math.max(...records.map((record) => record.seq))
   return records
     .filter((record, i) => record.seq === seq && records.findIndex((a) => a.idHex === record.idHex) === i)

@@ -2,18 +2,18 @@
 import { ballotOf } from '../../records/authority/assent.ts'
 import type { Vote } from '../../records/evidence/evidence.ts'
 import { equal } from '../../base/bytes.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { Rollout } from '../rollouts.ts'
-import { wordOf, type Voice } from './voices.ts'
+import { soleRecord, type SignerRecords } from './voices.ts'
 
 /** A vote with the weight and operator of its slot. */
-export interface VoteSaid extends Vote {
+export interface VotePayload extends Vote {
   readonly weight: number
   readonly operator: string
 }
 
 /** The weighted tally of the votes on a release. */
-export interface Votes {
+export interface VoteTally {
   readonly yes: number
   readonly no: number
   readonly abstain: number
@@ -35,14 +35,14 @@ const operatorsMin = 5
 const reasonsMax = 3
 
 /** Total eligible weight: as signed, or one per node of the plan by default. */
-export function weightOf({ policy }: Pick<Rollout, 'policy'>): number {
+export function eligibleWeight({ policy }: Pick<Rollout, 'policy'>): number {
   const ballot = ballotOf(policy.ext)
   const { nodes, members } = policy.plan
   return typeof ballot === 'string' ? Math.max(nodes, members) : ballot.weight
 }
 
 /** The voting deadline. It uses only signed dates, so all nodes agree on it. */
-export function votesEndMs({ controls }: Believed, { id, known, resume, policy }: Rollout): number {
+export function votesEndMs({ controls }: TrustState, { id, known, resume, policy }: Rollout): number {
   const resumes = controls.filter(
     ({ body }) => body.action === 'resume' && body.resume === resume && equal(body.release, id)
   )
@@ -52,10 +52,10 @@ export function votesEndMs({ controls }: Believed, { id, known, resume, policy }
 
 /** Counts each slot once. For an operator above its cap, the lowest ranks count. */
 export function countVotes(
-  signers: readonly Voice<VoteSaid>[],
+  signers: readonly SignerRecords<VotePayload>[],
   { of, endMs }: { readonly of: number; readonly endMs: number }
-): Votes {
-  const votes = signers.flatMap((signer) => wordOf(signer)?.said ?? [])
+): VoteTally {
+  const votes = signers.flatMap((signer) => soleRecord(signer)?.payload ?? [])
   const operators = new Set(votes.map(({ operator }) => operator)).size
   const cap = operators < operatorsMin ? Infinity : Math.max(1, Math.floor(of / operatorsMin))
   const spent = new Map<string, number>()

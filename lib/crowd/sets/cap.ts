@@ -10,7 +10,7 @@ export interface OperatorCount {
 }
 
 /** Maximum failures counted for one operator, per arm. */
-export interface Cap {
+export interface OperatorCap {
   readonly treated: number
   readonly controls: number
 }
@@ -26,14 +26,14 @@ export const operatorsMin = 5
 export function operatorCaps(
   operators: readonly OperatorCount[],
   capPpm: number
-): ReadonlyMap<string, Cap> {
+): ReadonlyMap<string, OperatorCap> {
   const sum = (pick: (operator: OperatorCount) => number) =>
     operators.reduce((total, operator) => total + pick(operator), 0)
   const n = sum((operator) => operator.treated)
   const nC = sum((operator) => operator.controls)
   const floor = Math.max(1, Math.floor((n * capPpm) / 1_000_000))
   const median = medianRate(operators)
-  const caps = new Map<string, Cap>()
+  const caps = new Map<string, OperatorCap>()
   for (const { label, treated, controls } of operators) {
     const typical = (size: number) =>
       median === null ? 0 : Math.ceil((median.treatedFailed * size) / median.treated)

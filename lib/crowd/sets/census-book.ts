@@ -4,17 +4,17 @@ import {
   censusInterval,
   CensusSet,
   hourly,
-  memberOf,
-  ttlMsOf,
-  type Member,
-  type Pace
+  toCensusMember,
+  censusTtlMs,
+  type CensusMember,
+  type CensusSchedule
 } from './census.ts'
 import { evidenceId } from '../../trust/ids.ts'
 import { duplicate, ignored, rejected } from '../answers.ts'
 import { censusSalt, censusTicket } from '../draws.ts'
-import type { Told } from './fleet.ts'
-import { SIZE, type Load } from './load.ts'
-import type { Offer, SetView } from '../ports.ts'
+import type { CensusRecord } from './fleet.ts'
+import { OVERHEAD_BYTES, type Evictable } from './load.ts'
+import type { OfferResult, SetView } from '../ports.ts'
 
 /** Estimated fleet size, now and in the preceding intervals. */
 export interface CensusEstimate {
@@ -23,7 +23,7 @@ export interface CensusEstimate {
 }
 
 /** A census, and a node's ticket in it. */
-export interface Seating {
+export interface CensusPlacement {
   readonly set: CensusSet
   readonly ticket: bigint
 }
@@ -39,25 +39,25 @@ const setsMax = 24
 const droppedMax = 256
 
 /** The unexpired censuses, by anchor (a release or network id) and interval. */
-export class CensusBook {
+export class CensusStore {
   readonly #network: Bytes
-  readonly #schedule: Pace
+  readonly #schedule: CensusSchedule
   readonly #sets = new Map<string, CensusSet>()
   readonly #dropped = new Set<string>()
   #members: {
     readonly until: number
     readonly version: number
-    readonly list: readonly Member[]
+    readonly list: readonly CensusMember[]
   } | null = null
   version = 0
 
-  constructor(network: Bytes, schedule: Pace = hourly) {
+  constructor(network: Bytes, schedule: CensusSchedule = hourly) {
     this.#network = network
     this.#schedule = schedule
   }
 
   /** Finds the census and ticket of a node. Returns null if the census is not current. */
-  place(anchor: Bytes, interval: number, nodeKey: Bytes, nowMs: number): Seating | null {
+  place(anchor: Bytes, interval: number, nodeKey: Bytes, nowMs: number): CensusPlacement | null {
     const now = censusInterval(nowMs, this.#schedule)
     if (interval > now + 1 || interval < now - 3) return null
     const key = `${toHex(anchor)} ${interval}`
@@ -69,7 +69,7 @@ export class CensusBook {
   }
 
   /** Validates and adds a member's census record, verifying the signature last. */
-  offer(evidence: Evidence, anchor: Bytes, { nowMs, verify }: OfferContext): Offer {
+  offer(evidence: Evidence, anchor: Bytes, { nowMs, verify }: OfferContext): OfferResult {
     const { interval, signer } = evidence
     const placement = this.place(anchor, interval, signer, nowMs)
     const hex = toHex(signer)
@@ -84,7 +84,7 @@ export class CensusBook {
   }
 
   /** Adds a verified record. */
-  add(evidence: Evidence, id: Bytes, { set, ticket }: Seating, anchor: Bytes): boolean {
+  add(evidence: Evidence, id: Bytes, { set, ticket }: CensusPlacement, anchor: Bytes): boolean {
     this.#sets.set(`${toHex(anchor)} ${evidence.interval}`, set)
     if (this.#sets.size > setsMax) this.#dropOldest()
     const changed = set.add(evidence, id, ticket)
@@ -93,19 +93,19 @@ export class CensusBook {
   }
 
   /** The newest record of each node, if it is at most three intervals old. */
-  members(nowMs: number): readonly Member[] {
+  members(nowMs: number): readonly CensusMember[] {
     const cached = this.#members
     if (cached !== null && cached.version === this.version && nowMs < cached.until) return cached.list
-    const newest = new Map<string, Member>()
+    const newest = new Map<string, CensusMember>()
     let until = Infinity
     for (const set of this.#sets.values()) {
       for (const entry of set.members()) {
-        const endMs = entry.saidMs + ttlMsOf(this.#schedule)
+        const endMs = entry.saidMs + censusTtlMs(this.#schedule)
         if (endMs <= nowMs) continue
         until = Math.min(until, endMs)
         const previous = newest.get(entry.hex)
         if (previous === undefined || previous.saidMs <= entry.saidMs) {
-          newest.set(entry.hex, memberOf(set, entry))
+          newest.set(entry.hex, toCensusMember(set, entry))
         }
       }
     }
@@ -115,16 +115,16 @@ export class CensusBook {
   }
 
   /** The members of each of the last three complete intervals, newest interval first. */
-  past(nowMs: number): readonly (readonly Member[])[] {
+  past(nowMs: number): readonly (readonly CensusMember[])[] {
     const now = censusInterval(nowMs, this.#schedule)
     return [now - 1, now - 2, now - 3].map((interval) => {
-      const newest = new Map<string, Member>()
+      const newest = new Map<string, CensusMember>()
       for (const set of this.#sets.values()) {
         if (set.ref.a !== interval) continue
         for (const entry of set.members()) {
           const previous = newest.get(entry.hex)
           if (previous === undefined || previous.saidMs <= entry.saidMs) {
-            newest.set(entry.hex, memberOf(set, entry))
+            newest.set(entry.hex, toCensusMember(set, entry))
           }
         }
       }
@@ -146,7 +146,7 @@ export class CensusBook {
   }
 
   /** The records of the largest census of this hour or the last. */
-  newest(nowMs: number): readonly Told[] {
+  newest(nowMs: number): readonly CensusRecord[] {
     const now = censusInterval(nowMs)
     const [best] = [...this.#sets.values()]
       .filter(({ ref }) => now - ref.a <= 1)
@@ -157,13 +157,13 @@ export class CensusBook {
   /** Removes expired censuses. */
   expire(nowMs: number): void {
     for (const [key, set] of this.#sets) {
-      if ((set.ref.a + 1) * this.#schedule.everyMs + ttlMsOf(this.#schedule) <= nowMs)
+      if ((set.ref.a + 1) * this.#schedule.everyMs + censusTtlMs(this.#schedule) <= nowMs)
         this.#sets.delete(key)
     }
   }
 
   /** Finished censuses, oldest first. An evicted census accepts no more records. */
-  loads(): readonly Load[] {
+  evictable(): readonly Evictable[] {
     const newest = Math.max(...[...this.#sets.values()].map(({ ref }) => ref.a))
     return [...this.#sets]
       .filter(([, { ref }]) => ref.a < newest - 1)
@@ -195,21 +195,21 @@ export class CensusBook {
 }
 
 function sizeOf({ entries }: CensusSet): number {
-  return entries.size * SIZE.census
+  return entries.size * OVERHEAD_BYTES.census
 }
 
 /** Census data on the eras that nodes support. */
-export interface EraHeard {
+export interface EraCensus {
   /** The newest record of each node, at most three hours old. */
-  readonly now: readonly Member[]
+  readonly now: readonly CensusMember[]
   /** The completed hourly censuses, newest first. */
-  readonly hours: readonly (readonly Member[])[]
+  readonly hours: readonly (readonly CensusMember[])[]
   /** Estimated size of the fleet. */
   readonly nodes: number
 }
 
 /** Merges the hourly and ten-minute censuses, keeping the newest record of each node. */
-export function eraHeard(hourlyStore: CensusBook, frequentStore: CensusBook, nowMs: number): EraHeard {
+export function mergeEraCensus(hourlyStore: CensusStore, frequentStore: CensusStore, nowMs: number): EraCensus {
   const newest = new Map(hourlyStore.members(nowMs).map((member) => [member.hex, member]))
   for (const member of frequentStore.members(nowMs)) {
     if ((newest.get(member.hex)?.saidMs ?? 0) <= member.saidMs) newest.set(member.hex, member)

@@ -4,28 +4,28 @@ import { HOUR, MINUTE } from '../../base/units.ts'
 import type { Census, Evidence } from '../../records/evidence/evidence.ts'
 import { log2q } from '../kernel.ts'
 import type { SetRef, SetView } from '../ports.ts'
-import { ones, rankBytes } from './stage-set.ts'
+import { maxRankBytes, rankBytes } from './stage-set.ts'
 
 /** Sample size of a census. */
 export const censusMax = 1_000
 
 /** How often a census is taken: hourly, and also every ten minutes while an era is pending. */
-export interface Pace {
+export interface CensusSchedule {
   readonly everyMs: number
   /** Identifies the schedule: the `seq` of its records and the `c` of its set references. */
   readonly mark: 0 | 1
 }
 
-export const hourly: Pace = { everyMs: HOUR, mark: 0 }
-export const tenMinutes: Pace = { everyMs: 10 * MINUTE, mark: 1 }
+export const hourly: CensusSchedule = { everyMs: HOUR, mark: 0 }
+export const tenMinutes: CensusSchedule = { everyMs: 10 * MINUTE, mark: 1 }
 
 /** A record is valid for three intervals. */
-export function ttlMsOf({ everyMs }: Pace): number {
+export function censusTtlMs({ everyMs }: CensusSchedule): number {
   return 3 * everyMs
 }
 
 /** A node as described by its newest census record. */
-export interface Member {
+export interface CensusMember {
   readonly hex: string
   readonly key: Bytes
   /** First eight bytes of the running release's id, or zeros for none. */
@@ -52,7 +52,7 @@ interface Entry {
 }
 
 /** The number of the interval that contains `nowMs`. */
-export function censusInterval(nowMs: number, { everyMs }: Pace = hourly): number {
+export function censusInterval(nowMs: number, { everyMs }: CensusSchedule = hourly): number {
   return Math.floor(nowMs / everyMs)
 }
 
@@ -120,7 +120,7 @@ export class CensusSet {
       }))
     )
     const worst = this.#order[censusMax - 1]
-    const kthRank = worst === undefined ? ones() : rankBytes((censusRank(worst.ticket) << 16n) | 1n)
+    const kthRank = worst === undefined ? maxRankBytes() : rankBytes((censusRank(worst.ticket) << 16n) | 1n)
     const view = { ref: this.ref, count: members.length, kthRank, members }
     this.#view = { version: this.version, view }
     return view
@@ -141,7 +141,7 @@ export function estimateSize(tickets: readonly bigint[], k = censusMax): number 
   return Number((BigInt(k - 1) << 128n) / (worst === 0n ? 1n : worst))
 }
 
-export function memberOf({ ref }: CensusSet, { hex, key, saidMs, census }: Entry): Member {
+export function toCensusMember({ ref }: CensusSet, { hex, key, saidMs, census }: Entry): CensusMember {
   const { running, flags, eraBits } = census
   const heldBack = (flags & 19) !== 0
   const about = toHex(ref.subject)

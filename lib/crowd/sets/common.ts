@@ -22,7 +22,7 @@ export class CommonSlots {
   }
 
   /** Whether the fleet has more slots than the common set holds. */
-  get isPart(): boolean {
+  get isPartial(): boolean {
     return this.#isPartial
   }
 

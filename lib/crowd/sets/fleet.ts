@@ -5,13 +5,13 @@ import type { Census } from '../../records/evidence/evidence.ts'
 import type { PoolSeat } from './seats.ts'
 
 /** One node's census record. */
-export interface Told {
+export interface CensusRecord {
   readonly key: Bytes
   readonly census: Census
 }
 
 /** A sampled node's record and weight. */
-export interface Sampled {
+export interface SampledNode {
   readonly census: Census
   /** The weight in its invite; 1 by default. */
   readonly weight: number
@@ -24,7 +24,7 @@ export interface Share {
 }
 
 /** The nodes that reported the same value. */
-export interface Part {
+export interface FleetGroup {
   /**
    * For a release, the first eight bytes of its id in hex (zeros for none). For a platform, era
    * bit, gossip version or wait reason, its number.
@@ -35,7 +35,7 @@ export interface Part {
 }
 
 /** The fleet according to its newest census. */
-export interface Fleet {
+export interface FleetSummary {
   readonly nodes: number
   /** Half width of the 95% interval of `nodes`; 0 if every node was counted. */
   readonly errorNodes: number
@@ -43,20 +43,20 @@ export interface Fleet {
   readonly before: number
   /** Sample size. */
   readonly sampled: number
-  readonly versions: readonly Part[]
-  readonly platforms: readonly Part[]
+  readonly versions: readonly FleetGroup[]
+  readonly platforms: readonly FleetGroup[]
   /** By the highest gossip protocol version supported. */
-  readonly protocols: readonly Part[]
+  readonly protocols: readonly FleetGroup[]
   /**
    * By reason for not upgrading: census flags 0 to 7, or 8 if the app's state cannot be migrated
    * for the current release.
    */
-  readonly waits: readonly Part[]
+  readonly waits: readonly FleetGroup[]
   /** By the bits of the announced eras that nodes support. */
-  readonly eras: readonly Part[]
+  readonly eras: readonly FleetGroup[]
 }
 
-export interface Size {
+export interface CensusSize {
   readonly nodes: number
   readonly before: number
 }
@@ -67,19 +67,19 @@ const eraBits = 32
 const flagBits = 8
 
 /** Summarises a census, weighting each node by its seat. */
-export function fleetOf(
-  records: readonly Told[],
-  size: Size,
+export function summariseFleet(
+  records: readonly CensusRecord[],
+  size: CensusSize,
   seatOf: (key: Bytes) => PoolSeat | null
-): Fleet {
+): FleetSummary {
   const sample = records.map(({ key, census }) => ({ census, weight: seatOf(key)?.weight ?? 1 }))
-  return sharesOf(sample, size)
+  return summariseSample(sample, size)
 }
 
 /** Computes shares from a sample. The error is zero if the sample covers the whole fleet. */
-export function sharesOf(sample: readonly Sampled[], { nodes, before }: Size): Fleet {
+export function summariseSample(sample: readonly SampledNode[], { nodes, before }: CensusSize): FleetSummary {
   const isComplete = nodes <= sample.length
-  const groupBy = (names: (census: Census) => readonly string[]): readonly Part[] =>
+  const groupBy = (names: (census: Census) => readonly string[]): readonly FleetGroup[] =>
     groupSample(sample, names, isComplete)
   // The relative deviation of ⌊(k − 1) / t₍k₎⌋ is 1 / √(k − 2).
   const spread = isComplete || sample.length < 3 ? 0 : z / Math.sqrt(sample.length - 2)
@@ -105,10 +105,10 @@ function setBits(bits: number, count: number): readonly string[] {
 }
 
 function groupSample(
-  sample: readonly Sampled[],
+  sample: readonly SampledNode[],
   names: (census: Census) => readonly string[],
   isComplete: boolean
-): readonly Part[] {
+): readonly FleetGroup[] {
   const groups = new Map<string, number[]>()
   for (const { census, weight } of sample) {
     for (const name of names(census)) {

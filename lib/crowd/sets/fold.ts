@@ -1,12 +1,12 @@
 /** Aggregates a rollout's reports into the counts that the gate tests. */
 import { operatorCaps, operatorsMin, type OperatorCount } from './cap.ts'
-import { readingsOf, type Readings } from './readings.ts'
+import { collectReadings, type MetricReadings } from './readings.ts'
 import type { Reporter } from './reporter.ts'
 import type { Rollout } from '../rollouts.ts'
-import type { Dues, Leave, StageSet, Tally } from './stage-set.ts'
+import type { ReportDeadlines, TallyExclusions, StageSet, StageTally } from './stage-set.ts'
 
 /** Integer counts of one block: failed and enrolled, treated (x, nT) and control (y, nC). */
-export interface FoldBlock {
+export interface AggregateBlock {
   readonly stage: number
   readonly checkpoint: number
   readonly stratum: number
@@ -34,7 +34,7 @@ export interface StratumCount {
 }
 
 /** Number of nodes with overdue reports, per arm. */
-export interface Silence {
+export interface OverdueCounts {
   readonly treated: number
   readonly controls: number
 }
@@ -43,9 +43,9 @@ export interface Silence {
  * A rollout's evidence as integer counts. They do not depend on arrival order, reporters' clocks or
  * local state, so the same records give identical counts on every node.
  */
-export interface Fold {
+export interface Aggregate {
   /** Only the blocks that contain a failure; the others do not affect the test. */
-  readonly blocks: readonly FoldBlock[]
+  readonly blocks: readonly AggregateBlock[]
   /** Treated nodes: `x` failed (after the operator cap) out of `n` enrolled. */
   readonly x: number
   readonly n: number
@@ -59,28 +59,28 @@ export interface Fold {
   readonly strata: readonly StratumCount[]
   readonly stages: readonly StageCount[]
   /** One metric's buckets, for each stage and stratum in which nearly all nodes reported. */
-  readings(metric: number): readonly Readings[]
+  readings(metric: number): readonly MetricReadings[]
   /** Control counts, with each node counted once across all stages. */
   distinctControls(): { readonly failed: number; readonly enrolled: number }
-  silence(nowMs: number): Silence
+  silence(nowMs: number): OverdueCounts
 }
 
-export const emptyFold: Fold = buildAggregate(new Map(), new Map(), new Set())
+export const emptyAggregate: Aggregate = buildAggregate(new Map(), new Map(), new Set())
 
 /** Aggregates one rollout, recounting only the sets that changed. */
-export class Folder {
+export class Aggregator {
   readonly #rollout: Rollout
-  readonly #tallies = new Map<StageSet, { version: number; leave: Leave; tally: Tally }>()
+  readonly #tallies = new Map<StageSet, { version: number; exclusions: TallyExclusions; tally: StageTally }>()
   #conflicts: ReadonlySet<string> = new Set()
 
   constructor(rollout: Rollout) {
     this.#rollout = rollout
   }
 
-  fold(sets: readonly StageSet[]): Fold {
+  aggregate(sets: readonly StageSet[]): Aggregate {
     this.#updateConflicts(sets)
     const opened = this.#lastOpenStage(sets)
-    const exclusions: Leave = { nodes: this.#conflicts, failures: none, opened }
+    const exclusions: TallyExclusions = { nodes: this.#conflicts, failures: none, opened }
     const uncapped = new Map(sets.map((set) => [set, this.#tally(set, exclusions)]))
     const excess = this.#overCap(uncapped)
     const tallies =
@@ -101,12 +101,12 @@ export class Folder {
     if (!same) this.#conflicts = found
   }
 
-  #tally(set: StageSet, exclusions: Leave): Tally {
+  #tally(set: StageSet, exclusions: TallyExclusions): StageTally {
     const cached = this.#tallies.get(set)
-    const isSame = cached?.leave.nodes === exclusions.nodes && cached.leave.opened === exclusions.opened
+    const isSame = cached?.exclusions.nodes === exclusions.nodes && cached.exclusions.opened === exclusions.opened
     if (isSame && cached.version === set.version) return cached.tally
     const tally = set.tally(exclusions, this.#deadlines(set))
-    this.#tallies.set(set, { version: set.version, leave: exclusions, tally })
+    this.#tallies.set(set, { version: set.version, exclusions, tally })
     return tally
   }
 
@@ -124,7 +124,7 @@ export class Folder {
     return opened
   }
 
-  #deadlines(set: StageSet): Dues {
+  #deadlines(set: StageSet): ReportDeadlines {
     const { gate, how, time } = this.#rollout.policy
     // A node that starts a process also gets the plan's time to migrate, start and shadow.
     const startsProcess = set.options.arm === 'treated' || how.control === 'sham-restart'
@@ -133,7 +133,7 @@ export class Folder {
   }
 
   /** Failed reporters above their operator's cap: the smallest ranks are kept. */
-  #overCap(tallies: ReadonlyMap<StageSet, Tally>): ReadonlySet<Reporter> {
+  #overCap(tallies: ReadonlyMap<StageSet, StageTally>): ReadonlySet<Reporter> {
     const counts = countOperators(tallies)
     if (counts.length < operatorsMin) return none
     const caps = operatorCaps(counts, this.#rollout.policy.gate.operatorCapPpm)
@@ -181,7 +181,7 @@ function failedReporters(
     .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
 }
 
-function countOperators(tallies: ReadonlyMap<StageSet, Tally>): readonly OperatorCount[] {
+function countOperators(tallies: ReadonlyMap<StageSet, StageTally>): readonly OperatorCount[] {
   const counts = new Map<
     string,
     Record<'treated' | 'treatedFailed' | 'controls' | 'controlsFailed', number>
@@ -208,17 +208,17 @@ function countOperators(tallies: ReadonlyMap<StageSet, Tally>): readonly Operato
 }
 
 function buildAggregate(
-  tallies: ReadonlyMap<StageSet, Tally>,
-  uncapped: ReadonlyMap<StageSet, Tally>,
+  tallies: ReadonlyMap<StageSet, StageTally>,
+  uncapped: ReadonlyMap<StageSet, StageTally>,
   conflicts: ReadonlySet<string>
-): Fold {
-  const sum = (arm: 'treated' | 'control', pick: (tally: Tally) => number, from = tallies) => {
+): Aggregate {
+  const sum = (arm: 'treated' | 'control', pick: (tally: StageTally) => number, from = tallies) => {
     let total = 0
     for (const [{ options }, tally] of from) if (options.arm === arm) total += pick(tally)
     return total
   }
   let controls: ReturnType<typeof countDistinctControls> | null = null
-  const readings = new Map<number, readonly Readings[]>()
+  const readings = new Map<number, readonly MetricReadings[]>()
   return {
     blocks: buildBlocks(tallies),
     x: sum('treated', (tally) => tally.failed),
@@ -229,7 +229,7 @@ function buildAggregate(
     strata: countStrata(tallies),
     stages: countStages(uncapped),
     readings: (metric) => {
-      const cached = readings.get(metric) ?? readingsOf([...tallies.keys()], metric, conflicts)
+      const cached = readings.get(metric) ?? collectReadings([...tallies.keys()], metric, conflicts)
       readings.set(metric, cached)
       return cached
     },
@@ -242,15 +242,15 @@ function buildAggregate(
 }
 
 /** Pairs the arms of each (stage, stratum) into blocks, one per checkpoint with a failure. */
-function buildBlocks(tallies: ReadonlyMap<StageSet, Tally>): readonly FoldBlock[] {
-  const pairs = new Map<string, { set: StageSet; treated?: Tally; control?: Tally }>()
+function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly AggregateBlock[] {
+  const pairs = new Map<string, { set: StageSet; treated?: StageTally; control?: StageTally }>()
   for (const [set, tally] of tallies) {
     const key = `${set.options.stage} ${set.options.stratum}`
     const pair = pairs.get(key) ?? { set }
     pair[set.options.arm] = tally
     pairs.set(key, pair)
   }
-  const blocks: FoldBlock[] = []
+  const blocks: AggregateBlock[] = []
   for (const { set, treated, control } of pairs.values()) {
     const { stage, stratum, inBake } = set.options
     for (let checkpoint = 0; checkpoint < 5; checkpoint++) {
@@ -270,16 +270,16 @@ function buildBlocks(tallies: ReadonlyMap<StageSet, Tally>): readonly FoldBlock[
 }
 
 /** Enrolled nodes that had not failed before the checkpoint, including silent ones. */
-function survivorCount(tally: Tally | undefined, checkpoint: number): number {
+function survivorCount(tally: StageTally | undefined, checkpoint: number): number {
   if (tally === undefined) return 0
   return tally.failedAt.slice(0, checkpoint).reduce((left, failed) => left - failed, tally.enrolled)
 }
 
-function atRiskCount(tally: Tally | undefined, checkpoint: number): number {
+function atRiskCount(tally: StageTally | undefined, checkpoint: number): number {
   return tally?.atRisk[checkpoint] ?? 0
 }
 
-function countStrata(tallies: ReadonlyMap<StageSet, Tally>): readonly StratumCount[] {
+function countStrata(tallies: ReadonlyMap<StageSet, StageTally>): readonly StratumCount[] {
   const out = new Map<number, { stratum: number; x: number; n: number }>()
   for (const [{ options }, tally] of tallies) {
     if (options.arm === 'control') continue
@@ -292,7 +292,7 @@ function countStrata(tallies: ReadonlyMap<StageSet, Tally>): readonly StratumCou
   return [...out.values()].toSorted((a, b) => a.stratum - b.stratum)
 }
 
-function countStages(tallies: ReadonlyMap<StageSet, Tally>): readonly StageCount[] {
+function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly StageCount[] {
   const out: { -readonly [K in keyof StageCount]: StageCount[K] }[] = []
   for (const [{ options }, tally] of tallies) {
     const { stage } = options

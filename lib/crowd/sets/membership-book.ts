@@ -1,28 +1,28 @@
 import { alloc, fromHex, toHex, type Bytes } from '../../base/bytes.ts'
 import { decodeMembership } from '../../records/authority/membership.ts'
 import { signerIn } from '../../records/evidence/envelope.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { certificateId, type Seat } from '../../trust/membership.ts'
-import { Slots } from '../../trust/slots.ts'
+import { SlotRegistry } from '../../trust/slots.ts'
 import { CommonSlots } from './common.ts'
-import { poolSeatOf, type PoolSeat } from './seats.ts'
+import { toPoolSeat, type PoolSeat } from './seats.ts'
 import type { Tiers } from '../bands.ts'
-import type { Seated } from '../weights.ts'
-import type { Offer, SetRef, SetView } from '../ports.ts'
-import { ones } from './stage-set.ts'
+import type { SeatedNode } from '../weights.ts'
+import type { OfferResult, SetRef, SetView } from '../ports.ts'
+import { maxRankBytes } from './stage-set.ts'
 
 /** The gossip set that holds the memberships of the common slots. */
 const membershipRef: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
 
 /** Limits on the number of stored memberships. */
-export interface Places {
+export interface MembershipLimits {
   /** For the common slots, which every node stores whether or not they report. */
   readonly common: number
   /** For other nodes that have reported. An 18-stage rollout has 14,400 of them. */
   readonly others: number
 }
 
-const defaults: Places = { common: 4_096, others: 16_384 }
+const defaults: MembershipLimits = { common: 4_096, others: 16_384 }
 
 interface StoredMembership {
   readonly wire: Bytes
@@ -34,9 +34,9 @@ interface StoredMembership {
  * Stores memberships and resolves node keys to seats. Memberships outside the common slots are sent
  * along with their nodes' evidence (see `vouch`) and retained while in use.
  */
-export class MembershipBook {
-  readonly #slots: Slots
-  readonly #limits: Places
+export class MembershipStore {
+  readonly #slots: SlotRegistry
+  readonly #limits: MembershipLimits
   /** This node's hex key. Its membership is never evicted. */
   readonly #ownKey: string
   readonly #common: CommonSlots
@@ -46,10 +46,10 @@ export class MembershipBook {
   readonly #recentlyUsed = new Set<string>()
   #view: SetView | null = null
   #tiers: Tiers | null = null
-  #seated: readonly Seated[] | null = null
+  #seated: readonly SeatedNode[] | null = null
 
-  constructor(trustState: Believed, ownKey?: Bytes, limits = defaults) {
-    this.#slots = new Slots(trustState)
+  constructor(trustState: TrustState, ownKey?: Bytes, limits = defaults) {
+    this.#slots = new SlotRegistry(trustState)
     this.#limits = limits
     this.#ownKey = ownKey === undefined ? '' : toHex(ownKey)
     this.#common = new CommonSlots(limits.common)
@@ -64,7 +64,7 @@ export class MembershipBook {
    * Adds a membership, to be relayed if its slot is common. If two keys claim one slot, neither
    * counts, and both memberships are kept as proof (S103).
    */
-  offer(wire: Bytes, network: Bytes, nowMs: number): Offer {
+  offer(wire: Bytes, network: Bytes, nowMs: number): OfferResult {
     const membership = decodeMembership(wire, network)
     const { certificate } = membership
     const id = certificateId(certificate)
@@ -92,7 +92,7 @@ export class MembershipBook {
 
   /** The membership that peers need to accept this evidence, or null if they already have it. */
   vouch(evidence: Bytes): Bytes | null {
-    if (!this.#common.isPart) return null
+    if (!this.#common.isPartial) return null
     const seat = this.#slots.slotOf(signerIn(evidence))
     if (seat === null || this.#common.has(seat.slotId)) return null
     return this.get(toHex(certificateId(seat.certificate)))
@@ -101,12 +101,12 @@ export class MembershipBook {
   /** The seat of a node key, or null if it is unknown, revoked or in a contested slot. */
   seatOf(hex: string, nodeKey: Bytes): PoolSeat | null {
     const seat = this.#seats.get(hex) ?? this.#lookUpSeat(hex, nodeKey)
-    if (seat !== null && this.#common.isPart) this.#recentlyUsed.add(hex)
+    if (seat !== null && this.#common.isPartial) this.#recentlyUsed.add(hex)
     return seat
   }
 
-  setBelieved(trustState: Believed): void {
-    this.#slots.setBelieved(trustState)
+  setTrustState(trustState: TrustState): void {
+    this.#slots.setTrustState(trustState)
     this.#common.reset(this.#slots.claimed())
     this.#clearCaches()
   }
@@ -124,16 +124,16 @@ export class MembershipBook {
   }
 
   /** The common seats and this node's. Returns the same array until they change. */
-  seated(): readonly Seated[] {
+  seated(): readonly SeatedNode[] {
     this.#seated ??= this.#slots
       .seats()
       .filter((seat) => this.#isCounted(seat))
-      .map((seat) => ({ key: seat.certificate.node, seat: poolSeatOf(seat) }))
+      .map((seat) => ({ key: seat.certificate.node, seat: toPoolSeat(seat) }))
     return this.#seated
   }
 
   /** Number of slots claimed by two keys. */
-  doubled(): number {
+  contestedCount(): number {
     return this.#slots.clashes().length
   }
 
@@ -146,7 +146,7 @@ export class MembershipBook {
     const members = [...this.#wires]
       .filter(([, { slotId }]) => this.#common.has(slotId))
       .map(([hex, stored]) => ({ id: fromHex(hex), wire: stored.wire }))
-    this.#view = { ref: membershipRef, count: members.length, kthRank: ones(), members }
+    this.#view = { ref: membershipRef, count: members.length, kthRank: maxRankBytes(), members }
     return this.#view
   }
 
@@ -157,7 +157,7 @@ export class MembershipBook {
   #lookUpSeat(hex: string, nodeKey: Bytes): PoolSeat | null {
     const seat = this.#slots.slotOf(nodeKey)
     if (seat === null) return null
-    const found = poolSeatOf(seat)
+    const found = toPoolSeat(seat)
     this.#seats.set(hex, found)
     return found
   }

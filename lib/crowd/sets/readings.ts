@@ -1,7 +1,7 @@
 import type { StageSet } from './stage-set.ts'
 
 /** One metric in one stage and stratum: a bucket per node with a baseline. Larger is worse. */
-export interface Readings {
+export interface MetricReadings {
   readonly treated: readonly number[]
   readonly controls: readonly number[]
 }
@@ -13,11 +13,11 @@ const worstBucket = 32_767
  * Collects one metric's readings by stage and stratum. A block counts only once 90% of the nodes
  * with a baseline have reported in both arms, since late reporters may be the slow ones.
  */
-export function readingsOf(
+export function collectReadings(
   sets: readonly StageSet[],
   metric: number,
   excluded: ReadonlySet<string>
-): readonly Readings[] {
+): readonly MetricReadings[] {
   const blocks = new Map<number, { treated: ArmReadings; controls: ArmReadings }>()
   for (const set of sets) {
     const { stage, stratum, arm } = set.options
@@ -34,13 +34,13 @@ export function readingsOf(
 }
 
 interface ArmReadings {
-  readonly asked: number
+  readonly expected: number
   readonly buckets: readonly number[]
 }
 
-const emptyArm: ArmReadings = { asked: 0, buckets: [] }
+const emptyArm: ArmReadings = { expected: 0, buckets: [] }
 
-function hasEnoughReadings({ asked: expected, buckets }: ArmReadings): boolean {
+function hasEnoughReadings({ expected, buckets }: ArmReadings): boolean {
   return expected > 0 && buckets.length * 10 >= expected * 9
 }
 
@@ -54,5 +54,5 @@ function readArm(set: StageSet, metric: number, excluded: ReadonlySet<string>): 
     if (reading !== undefined) buckets.push(reading.bucket)
     else if (live.result === 'fail') buckets.push(worstBucket)
   }
-  return { asked: expected, buckets }
+  return { expected, buckets }
 }

@@ -9,7 +9,7 @@ import type { SetView } from '../ports.ts'
  * A verified report in compact form. An 18-stage rollout produces about 100,000, and strings take a
  * third of the memory of byte arrays.
  */
-export interface Said {
+export interface StageReport {
   readonly idHex: string
   /** The wire form, one character per byte. */
   readonly chars: string
@@ -35,9 +35,9 @@ export interface Reporter {
   readonly operator: string
   /** When its enrolment was first received, in ms. Affects widening only, never a halt. */
   heardMs: number
-  said: readonly Said[]
+  reports: readonly StageReport[]
   /** The report with the highest sequence number. */
-  live: Said
+  live: StageReport
   /** The reports contradict each other and are kept as proof. */
   conflict: boolean
 }
@@ -49,7 +49,7 @@ export interface Reporter {
 const maxReports = 7
 
 /** Converts evidence to a report. Returns null unless it is an enrolment or an outcome. */
-export function saidOf(evidence: Evidence, id: Bytes): Said | null {
+export function toStageReport(evidence: Evidence, id: Bytes): StageReport | null {
   const { body, seq } = evidence
   const idHex = toHex(id)
   const chars = toChars(evidence.wire)
@@ -67,27 +67,27 @@ export function saidOf(evidence: Evidence, id: Bytes): Said | null {
 const noMetrics: readonly Metric[] = []
 
 /** Adds a verified report. Returns whether it should be relayed. */
-export function hear(reporter: Reporter, report: Said): boolean {
-  if (reporter.said.some((existing) => existing.idHex === report.idHex)) return false
-  const all = [...reporter.said, report]
+export function recordReport(reporter: Reporter, report: StageReport): boolean {
+  if (reporter.reports.some((existing) => existing.idHex === report.idHex)) return false
+  const all = [...reporter.reports, report]
   all.sort((a, b) => (a.idHex < b.idHex ? -1 : 1))
   const wasConflict = reporter.conflict
   const previous = reporter.live
-  reporter.said = all.slice(0, maxReports)
-  reporter.conflict = contradicts(reporter.said)
-  reporter.live = reporter.said.reduce((a, b) => (b.seq > a.seq ? b : a))
+  reporter.reports = all.slice(0, maxReports)
+  reporter.conflict = contradicts(reporter.reports)
+  reporter.live = reporter.reports.reduce((a, b) => (b.seq > a.seq ? b : a))
   // A consistent older report is kept only to detect later contradictions.
-  return reporter.conflict ? !wasConflict || reporter.said.includes(report) : previous !== reporter.live
+  return reporter.conflict ? !wasConflict || reporter.reports.includes(report) : previous !== reporter.live
 }
 
 /** The reports to advertise: the latest, or all of them if they prove a conflict. */
-export function advertised(reporter: Reporter): SetView['members'] {
-  const reports = reporter.conflict ? reporter.said : [reporter.live]
+export function advertisedReports(reporter: Reporter): SetView['members'] {
+  const reports = reporter.conflict ? reporter.reports : [reporter.live]
   return reports.map(({ idHex, chars }) => ({ id: fromHex(idHex), wire: fromChars(chars) }))
 }
 
 /** Detects a reused sequence number, a changed data mask, or a report after a failure. */
-function contradicts(reports: readonly Said[]): boolean {
+function contradicts(reports: readonly StageReport[]): boolean {
   return reports.some((a, i) =>
     reports.some(
       (b, j) =>

@@ -1,18 +1,18 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
-import { armOf, stageOf, whoOf, type Arm } from '../bands.ts'
-import { placeOf, reporterRank } from '../draws.ts'
-import { Folder, type Fold } from './fold.ts'
-import type { Load } from './load.ts'
+import { armOf, stageOf, populationOf, type Arm } from '../bands.ts'
+import { drawPosition, reporterRank } from '../draws.ts'
+import { Aggregator, type Aggregate } from './fold.ts'
+import type { Evictable } from './load.ts'
 import type { SetRef, SetView } from '../ports.ts'
-import { hear, saidOf, type Reporter } from './reporter.ts'
-import { groupsOf, lagIn, type Rollout } from '../rollouts.ts'
+import { recordReport, toStageReport, type Reporter } from './reporter.ts'
+import { groupCount, stageLag, type Rollout } from '../rollouts.ts'
 import type { PoolSeat } from './seats.ts'
 import { StageSet } from './stage-set.ts'
-import { VerdictSet, wordNumber, type Reading, type Word } from './verdicts.ts'
+import { VerdictSet, verdictKindIndex, type MajorityVerdict, type VerdictKind } from './verdicts.ts'
 
 /** The set and rank that a report would have. */
-export interface ReportPlace {
+export interface ReportPosition {
   readonly stage: number
   readonly arm: Arm
   readonly stratum: number
@@ -22,13 +22,13 @@ export interface ReportPlace {
 }
 
 /** A reporting key, as bytes and in hex. */
-export interface Node {
+export interface ReporterKey {
   readonly hex: string
   readonly key: Bytes
 }
 
 /** A report to add, with its signer's hex key and seat. */
-export interface Claim {
+export interface IncomingReport {
   readonly evidence: Evidence
   readonly hex: string
   readonly seat: PoolSeat
@@ -37,21 +37,21 @@ export interface Claim {
 }
 
 /** The evidence for one release and resume number: stage sets, verdicts and their aggregate. */
-export class Room {
+export class RolloutEvidence {
   rollout: Rollout
   readonly verdicts = new VerdictSet()
   readonly #sets = new Map<string, StageSet>()
-  readonly #aggregator: Folder
-  readonly #isSeated: (node: Node) => boolean
-  #verdictCache: { readonly version: number; readonly reading: Reading } | null = null
-  #aggregateCache: { readonly version: number; readonly fold: Fold } | null = null
+  readonly #aggregator: Aggregator
+  readonly #isSeated: (node: ReporterKey) => boolean
+  #verdictCache: { readonly version: number; readonly reading: MajorityVerdict } | null = null
+  #aggregateCache: { readonly version: number; readonly fold: Aggregate } | null = null
   #version = 0
   /** Set once the reports are evicted, so that peers cannot fill the sets again. */
   #isEvicted = false
 
-  constructor(rollout: Rollout, isSeated: (node: Node) => boolean) {
+  constructor(rollout: Rollout, isSeated: (node: ReporterKey) => boolean) {
     this.rollout = rollout
-    this.#aggregator = new Folder(rollout)
+    this.#aggregator = new Aggregator(rollout)
     this.#isSeated = isSeated
   }
 
@@ -66,8 +66,8 @@ export class Room {
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return null
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
     const { lottery, bands } = this.rollout
-    const u = placeOf(lottery.seed, evidence.signer)
-    return armOf(bands, stage, { u, who: whoOf(stratum), lag: lagIn(this.rollout, seat) })
+    const u = drawPosition(lottery.seed, evidence.signer)
+    return armOf(bands, stage, { u, who: populationOf(stratum), lag: stageLag(this.rollout, seat) })
   }
 
   /** The stage in which a control upgrades, after which it may stop reporting as a control. */
@@ -75,8 +75,8 @@ export class Room {
     if (arm === 'treated' || (body.tag !== 'enrol' && body.tag !== 'outcome')) return 0
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
     const { lottery, bands } = this.rollout
-    const u = placeOf(lottery.seed, signer)
-    return stageOf(bands, { u, who: whoOf(stratum), lag: lagIn(this.rollout, seat) }) ?? Infinity
+    const u = drawPosition(lottery.seed, signer)
+    return stageOf(bands, { u, who: populationOf(stratum), lag: stageLag(this.rollout, seat) }) ?? Infinity
   }
 
   /** Whether a report has a rank among the k of its set. */
@@ -88,17 +88,17 @@ export class Room {
   /** Whether this exact report is stored. */
   holds(evidence: Evidence, arm: Arm, hex: string, idHex: string): boolean {
     const existing = this.#setFor(evidence, arm)?.reporters.get(hex)
-    return existing?.said.some((report) => report.idHex === idHex) ?? false
+    return existing?.reports.some((report) => report.idHex === idHex) ?? false
   }
 
   /** Adds a verified report. Returns whether it should be relayed. */
-  add({ evidence, hex, seat, id, nowMs }: Claim, arm: Arm): boolean {
+  add({ evidence, hex, seat, id, nowMs }: IncomingReport, arm: Arm): boolean {
     const set = this.#setFor(evidence, arm)
-    const report = saidOf(evidence, id)
+    const report = toStageReport(evidence, id)
     if (set === null || report === null) return false
     const existing = set.reporters.get(hex)
     if (existing !== undefined) {
-      const changed = hear(existing, report)
+      const changed = recordReport(existing, report)
       if (changed) this.#touch(set)
       return changed
     }
@@ -111,7 +111,7 @@ export class Room {
       ownStage: this.#ownStage(evidence, arm, seat),
       operator: seat.operator,
       heardMs: nowMs,
-      said: [report],
+      reports: [report],
       live: report,
       conflict: false
     }
@@ -120,9 +120,9 @@ export class Room {
     return isInserted
   }
 
-  fold(): Fold {
+  fold(): Aggregate {
     if (this.#aggregateCache?.version !== this.#version) {
-      this.#aggregateCache = { version: this.#version, fold: this.#aggregator.fold([...this.#sets.values()]) }
+      this.#aggregateCache = { version: this.#version, fold: this.#aggregator.aggregate([...this.#sets.values()]) }
     }
     return this.#aggregateCache.fold
   }
@@ -133,7 +133,7 @@ export class Room {
   }
 
   /** Whether a report is still needed: its set has fewer than k reporters of lower rank. */
-  lacks({ stage, arm, stratum, rank, calledUp }: ReportPlace): boolean {
+  needsReport({ stage, arm, stratum, rank, calledUp }: ReportPosition): boolean {
     const set = this.#sets.get(setKey(stage, arm, stratum))
     if (set === undefined) return true
     const { k, more } = set.options
@@ -146,16 +146,16 @@ export class Room {
   }
 
   /** Reports replaced by later ones, which are evicted first. */
-  earlier(): Load {
+  replacedReports(): Evictable {
     const bytes = this.#sizes().reduce((sum, { earlier }) => sum + earlier, 0)
     const drop = (): void => {
-      for (const set of this.#sets.values()) set.forgetEarlier()
+      for (const set of this.#sets.values()) set.dropReplaced()
     }
     return { bytes, drop }
   }
 
   /** All reports as one evictable unit. Verdicts are not included. */
-  reports(): Load {
+  reports(): Evictable {
     const bytes = this.#sizes().reduce((sum, size) => sum + size.bytes, 0)
     const drop = (): void => {
       this.#sets.clear()
@@ -166,17 +166,17 @@ export class Room {
   }
 
   /** Removes reporters whose slot is unknown, contested or revoked. */
-  keep(): void {
+  dropUnseated(): void {
     for (const set of this.#sets.values()) {
       const before = set.version
-      set.keep(this.#isSeated)
+      set.retain(this.#isSeated)
       if (set.version !== before) this.#version++
     }
     this.#verdictCache = null
   }
 
   /** The majority verdict of the drawn voters, cached until it changes. */
-  reading(): Reading {
+  reading(): MajorityVerdict {
     const { version } = this.verdicts
     if (this.#verdictCache?.version !== version) {
       const reading = this.verdicts.read(this.rollout.bands.nodes, this.#isSeated)
@@ -185,9 +185,9 @@ export class Room {
     return this.#verdictCache.reading
   }
 
-  verdictRef(kind: Word): SetRef {
+  verdictRef(kind: VerdictKind): SetRef {
     const { id, resume } = this.rollout
-    return { type: 35, subject: id.slice(0, 8), a: resume, b: wordNumber(kind), c: 0 }
+    return { type: 35, subject: id.slice(0, 8), a: resume, b: verdictKindIndex(kind), c: 0 }
   }
 
   refOf(evidence: Evidence, arm: Arm): SetRef | null {
@@ -234,7 +234,7 @@ export class Room {
       k: arm === 'treated' ? band.kT : band.kC,
       more: arm === 'treated' ? band.moreT : band.moreC,
       line: arm === 'treated' ? band.lineT : band.lineC,
-      inBake: inBakeOf(this.rollout, band.bakeMs)
+      inBake: checkpointsInBake(this.rollout, band.bakeMs)
     })
     this.#sets.set(key, set)
     return set
@@ -248,7 +248,7 @@ export class Room {
 }
 
 /** Number of checkpoints a bake waits for: those in its first three quarters, at least one. */
-export function inBakeOf({ policy }: Rollout, bakeMs: number): number {
+export function checkpointsInBake({ policy }: Rollout, bakeMs: number): number {
   const ages = policy.gate.checkpointsMs
   return Math.max(1, ages.filter((age) => age * 4 <= bakeMs * 3).length)
 }
@@ -257,7 +257,7 @@ export function inBakeOf({ policy }: Rollout, bakeMs: number): number {
  * The low nibble is the previous version (0 to 3), the high nibble the platform and label group.
  */
 function isValidStratum(rollout: Rollout, stratum: number): boolean {
-  return (stratum & 0x0f) <= 3 && stratum >> 4 < groupsOf(rollout)
+  return (stratum & 0x0f) <= 3 && stratum >> 4 < groupCount(rollout)
 }
 
 function setKey(stage: number, arm: Arm, stratum: number): string {

@@ -1,38 +1,38 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { evidenceId } from '../../trust/ids.ts'
 import { duplicate, ignored, rejected } from '../answers.ts'
-import { verdictLine, verdictRank } from '../draws.ts'
-import type { Offer, SetView } from '../ports.ts'
+import { verdictCutoff, verdictRank } from '../draws.ts'
+import type { OfferResult, SetView } from '../ports.ts'
 import { rolloutsOf, type Rollout } from '../rollouts.ts'
-import { Room, type Node } from './room.ts'
+import { RolloutEvidence, type ReporterKey } from './room.ts'
 import type { PoolSeat } from './seats.ts'
 
-export interface RoomsOptions {
+export interface ReportStoreDeps {
   readonly verify: (evidence: Evidence) => boolean
-  readonly isSeated: (node: Node) => boolean
+  readonly isSeated: (node: ReporterKey) => boolean
 }
 
 /** Validates stage reports and verdicts, and stores them by rollout. */
-export class Rooms {
-  readonly #deps: RoomsOptions
-  #byRelease = new Map<string, Room>()
-  #bySubject = new Map<string, Room>()
+export class ReportStore {
+  readonly #deps: ReportStoreDeps
+  #byRelease = new Map<string, RolloutEvidence>()
+  #bySubject = new Map<string, RolloutEvidence>()
 
-  constructor(trustState: Believed, deps: RoomsOptions) {
+  constructor(trustState: TrustState, deps: ReportStoreDeps) {
     this.#deps = deps
-    this.setBelieved(trustState)
+    this.setTrustState(trustState)
   }
 
   /** Applies a new trust state. A resume discards a rollout's evidence and draws new reporters. */
-  setBelieved(trustState: Believed): void {
-    const byRelease = new Map<string, Room>()
+  setTrustState(trustState: TrustState): void {
+    const byRelease = new Map<string, RolloutEvidence>()
     for (const [hex, rollout] of rolloutsOf(trustState)) {
       const existing = this.#byRelease.get(hex)
       const same = existing !== undefined && existing.rollout.resume === rollout.resume
       if (same) existing.rollout = rollout
-      byRelease.set(hex, same ? existing : new Room(rollout, this.#deps.isSeated))
+      byRelease.set(hex, same ? existing : new RolloutEvidence(rollout, this.#deps.isSeated))
     }
     for (const [hex, entry] of this.#byRelease) {
       // A new trust may arrive just before the release's signatures under it. Keep the evidence in
@@ -44,22 +44,22 @@ export class Rooms {
   }
 
   /** Looks up a rollout by hex release id. */
-  get(hex: string): Room | undefined {
+  get(hex: string): RolloutEvidence | undefined {
     return this.#byRelease.get(hex)
   }
 
-  get all(): readonly Room[] {
+  get all(): readonly RolloutEvidence[] {
     return [...this.#byRelease.values()]
   }
 
   /** The rollout for an evidence subject, regardless of resume number. */
-  about(subject: Bytes): Rollout | undefined {
+  findBySubject(subject: Bytes): Rollout | undefined {
     return this.#bySubject.get(toHex(subject))?.rollout
   }
 
   /** Removes reporters whose slot is no longer valid. */
-  keep(): void {
-    for (const entry of this.#byRelease.values()) entry.keep()
+  dropUnseated(): void {
+    for (const entry of this.#byRelease.values()) entry.dropUnseated()
   }
 
   views(): readonly SetView[] {
@@ -67,7 +67,7 @@ export class Rooms {
   }
 
   /** Adds an enrolment or outcome, verifying the signature last. `hex` is the signer's key. */
-  addReport(evidence: Evidence, hex: string, seat: PoolSeat, nowMs: number): Offer {
+  addReport(evidence: Evidence, hex: string, seat: PoolSeat, nowMs: number): OfferResult {
     const entry = this.#entryFor(evidence)
     if (entry === null || entry.rollout.excluded.has(hex)) return ignored
     if (seat.issuedMs >= entry.rollout.reportersBeforeMs) return ignored
@@ -89,7 +89,7 @@ export class Rooms {
   }
 
   /** Adds a drawn voter's verdict on the rollout. */
-  addVerdict(evidence: Evidence, hex: string, seat: PoolSeat): Offer {
+  addVerdict(evidence: Evidence, hex: string, seat: PoolSeat): OfferResult {
     const entry = this.#entryFor(evidence)
     if (entry === null || evidence.body.tag !== 'verdict') return ignored
     const { rollout, verdicts } = entry
@@ -97,7 +97,7 @@ export class Rooms {
     const { word } = evidence.body.verdict
     const rank = verdictRank(rollout.lottery, evidence.signer)
     // The cutoff uses the signed fleet size, so nodes that join late compute the same one (S105).
-    if (rank >= verdictLine(rollout.bands.nodes) || !verdicts.hasRoom(word, rank, hex)) {
+    if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.hasRoom(word, rank, hex)) {
       return ignored
     }
     const id = evidenceId(evidence)
@@ -108,7 +108,7 @@ export class Rooms {
     return { answer: isNew ? 'accepted' : 'ignored', id, spread: isNew ? 'eager' : 'none', ref }
   }
 
-  #entryFor({ subject, interval }: Evidence): Room | null {
+  #entryFor({ subject, interval }: Evidence): RolloutEvidence | null {
     const entry = this.#bySubject.get(toHex(subject))
     // Ignore evidence for an earlier resume number, or for a later one not known yet.
     return entry !== undefined && entry.rollout.resume === interval ? entry : null

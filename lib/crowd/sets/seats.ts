@@ -20,7 +20,7 @@ export interface PoolSeat {
 export const openSeat: PoolSeat = { issuedMs: 0, operator: '', lag: 0, mayVote: true }
 
 /** Derives a seat's attributes from its invite and certificate. */
-export function poolSeatOf({ invite, certificate }: Seat): PoolSeat {
+export function toPoolSeat({ invite, certificate }: Seat): PoolSeat {
   const label = (name: string) => invite.labels.find((entry) => entry.name === name)?.value
   const tier = label('tier')
   return {

@@ -2,8 +2,8 @@ import { alloc, type Bytes } from '../../base/bytes.ts'
 import type { Arm } from '../bands.ts'
 import type { U64 } from '../draws.ts'
 import type { SetRef, SetView } from '../ports.ts'
-import { SIZE } from './load.ts'
-import { advertised, type Reporter } from './reporter.ts'
+import { OVERHEAD_BYTES } from './load.ts'
+import { advertisedReports, type Reporter } from './reporter.ts'
 
 /** The identity and size limits of a stage set. */
 export interface StageSetOptions {
@@ -21,7 +21,7 @@ export interface StageSetOptions {
 }
 
 /** The counts of one set. `failedAt` and `atRisk` are indexed by checkpoint. */
-export interface Tally {
+export interface StageTally {
   readonly enrolled: number
   readonly failedAt: readonly number[]
   /** Nodes that failed at the checkpoint, passed it, or may still report on it. */
@@ -35,7 +35,7 @@ export interface Tally {
 }
 
 /** Left out of a tally: nodes that equivocated, and failures above an operator's cap. */
-export interface Leave {
+export interface TallyExclusions {
   readonly nodes: ReadonlySet<string>
   readonly failures: ReadonlySet<Reporter>
   /** The last stage that has opened, according to the evidence. */
@@ -43,7 +43,7 @@ export interface Leave {
 }
 
 /** A report is due at its checkpoint's age plus the grace period. */
-export interface Dues {
+export interface ReportDeadlines {
   readonly checkpointsMs: readonly number[]
   readonly graceMs: number
 }
@@ -94,7 +94,7 @@ export class StageSet {
   }
 
   /** Removes reporters whose slot is no longer valid. */
-  keep(isSeated: (reporter: Reporter) => boolean): void {
+  retain(isSeated: (reporter: Reporter) => boolean): void {
     const removed = this.#order.filter((reporter) => !isSeated(reporter))
     for (const reporter of removed) {
       this.reporters.delete(reporter.hex)
@@ -106,10 +106,10 @@ export class StageSet {
   /** Estimated memory use; `earlier` is the part taken by replaced reports. */
   size(): { readonly bytes: number; readonly earlier: number } {
     let [bytes, earlier] = [0, 0]
-    for (const { said, live, conflict } of this.#order) {
-      bytes += SIZE.reporter
-      for (const report of said) {
-        const size = SIZE.statement + report.chars.length
+    for (const { reports, live, conflict } of this.#order) {
+      bytes += OVERHEAD_BYTES.reporter
+      for (const report of reports) {
+        const size = OVERHEAD_BYTES.statement + report.chars.length
         bytes += size
         if (!conflict && report !== live) earlier += size
       }
@@ -121,8 +121,8 @@ export class StageSet {
    * Drops replaced reports. This node can then no longer detect a contradiction with them itself,
    * but still accepts a peer's proof of one.
    */
-  forgetEarlier(): void {
-    for (const reporter of this.#order) if (!reporter.conflict) reporter.said = [reporter.live]
+  dropReplaced(): void {
+    for (const reporter of this.#order) if (!reporter.conflict) reporter.reports = [reporter.live]
   }
 
   /** Reporters by rank, best first. */
@@ -143,15 +143,15 @@ export class StageSet {
 
   view(): SetView {
     if (this.#view?.version === this.version) return this.#view.view
-    const members = this.#order.flatMap(advertised)
+    const members = this.#order.flatMap(advertisedReports)
     const worst = this.#order[this.options.more - 1]
-    const kthRank = worst === undefined ? ones() : rankBytes(worst.rank)
+    const kthRank = worst === undefined ? maxRankBytes() : rankBytes(worst.rank)
     const view = { ref: this.options.ref, count: members.length, kthRank, members }
     this.#view = { version: this.version, view }
     return view
   }
 
-  tally(exclusions: Leave, deadlines: Dues): Tally {
+  tally(exclusions: TallyExclusions, deadlines: ReportDeadlines): StageTally {
     const failedAt = [0, 0, 0, 0, 0]
     const atRisk = [0, 0, 0, 0, 0]
     const silentFrom: number[] = []
@@ -213,7 +213,7 @@ function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number):
   return live.result !== 'fail' && (arm === 'treated' || ownStage > opened)
 }
 
-function nextDeadline({ heardMs, live }: Reporter, { checkpointsMs, graceMs }: Dues): number {
+function nextDeadline({ heardMs, live }: Reporter, { checkpointsMs, graceMs }: ReportDeadlines): number {
   return heardMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
 }
 
@@ -224,6 +224,6 @@ export function rankBytes(rank: bigint): Bytes {
   return bytes
 }
 
-export function ones(): Bytes {
+export function maxRankBytes(): Bytes {
   return alloc(8).fill(0xff)
 }

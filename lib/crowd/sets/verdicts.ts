@@ -2,18 +2,18 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef, SetView } from '../ports.ts'
-import { ones, rankBytes } from './stage-set.ts'
+import { maxRankBytes, rankBytes } from './stage-set.ts'
 
-export type Word = 'widen-to' | 'halted' | 'completed'
+export type VerdictKind = 'widen-to' | 'halted' | 'completed'
 
-const verdictKinds: readonly Word[] = ['widen-to', 'halted', 'completed']
+const verdictKinds: readonly VerdictKind[] = ['widen-to', 'halted', 'completed']
 
 /** Voters stored per kind, and the minimum whose majority a returning node follows (S105). */
 const verdictsMax = 64
 const votersMin = 16
 
 /** The majority verdict, and the number of voters counted. */
-export type Reading =
+export type MajorityVerdict =
   | { readonly tag: 'none'; readonly voters: number }
   | { readonly tag: 'stage'; readonly stage: number; readonly voters: number }
   | { readonly tag: 'halted'; readonly stage: number; readonly voters: number }
@@ -31,23 +31,23 @@ interface Voter {
   readonly key: Bytes
   readonly rank: bigint
   /** By kind. Two ballots of the same kind and stage are both kept as proof of equivocation. */
-  readonly ballots: Record<Word, readonly Ballot[]>
+  readonly ballots: Record<VerdictKind, readonly Ballot[]>
 }
 
 /** The verdicts on one rollout: the 64 lowest ranks of each kind. */
 export class VerdictSet {
   readonly #voters = new Map<string, Voter>()
-  readonly #order: Record<Word, Voter[]> = { 'widen-to': [], halted: [], completed: [] }
+  readonly #order: Record<VerdictKind, Voter[]> = { 'widen-to': [], halted: [], completed: [] }
   version = 0
   #views: { readonly version: number; readonly views: readonly SetView[] } | null = null
 
-  hasRoom(kind: Word, rank: bigint, hex: string): boolean {
+  hasRoom(kind: VerdictKind, rank: bigint, hex: string): boolean {
     const worst = this.#order[kind][verdictsMax - 1]
     return worst === undefined || rank < worst.rank || worst.hex === hex
   }
 
   /** Whether the node's verdict of this kind is stored, for this stage or a later one. */
-  has(kind: Word, hex: string, stage: number): boolean {
+  has(kind: VerdictKind, hex: string, stage: number): boolean {
     const ballots = this.#voters.get(hex)?.ballots[kind] ?? []
     return ballots.some((ballot) => ballot.stage >= stage)
   }
@@ -94,7 +94,7 @@ export class VerdictSet {
   read(
     nodes: number,
     isSeated: (voter: { readonly hex: string; readonly key: Bytes }) => boolean
-  ): Reading {
+  ): MajorityVerdict {
     const voters = [...this.#voters.values()]
       .filter((voter) => effectiveKind(voter) !== null && isSeated(voter))
       .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
@@ -125,7 +125,7 @@ export class VerdictSet {
       const members = order.flatMap((voter) => voter.ballots[kind])
       if (members.length === 0) return []
       const worst = order[verdictsMax - 1]
-      const kthRank = worst === undefined ? ones() : rankBytes(worst.rank)
+      const kthRank = worst === undefined ? maxRankBytes() : rankBytes(worst.rank)
       return [{ ref: { ...base, b, c: 0 }, count: members.length, kthRank, members }]
     })
     this.#views = { version: this.version, views }
@@ -134,12 +134,12 @@ export class VerdictSet {
 }
 
 /** The number of a verdict kind in a set reference. */
-export function wordNumber(kind: Word): number {
+export function verdictKindIndex(kind: VerdictKind): number {
   return verdictKinds.indexOf(kind)
 }
 
 /** A voter's strongest verdict. Null if it has none, equivocated, or both halted and completed. */
-function effectiveKind({ ballots }: Voter): Word | null {
+function effectiveKind({ ballots }: Voter): VerdictKind | null {
   if (verdictKinds.some((kind) => ballots[kind].length > 1)) return null
   const halted = ballots.halted.length > 0
   const completed = ballots.completed.length > 0
@@ -149,7 +149,7 @@ function effectiveKind({ ballots }: Voter): Word | null {
   return ballots['widen-to'].length > 0 ? 'widen-to' : null
 }
 
-function stageOf({ ballots }: Voter, kind: Word): number {
+function stageOf({ ballots }: Voter, kind: VerdictKind): number {
   return ballots[kind][0]?.stage ?? 0
 }
 
@@ -169,6 +169,6 @@ function strongest(ballots: readonly Ballot[]): readonly Ballot[] {
   return [...unique.values()].toSorted((a, b) => (a.idHex < b.idHex ? -1 : 1)).slice(0, 2)
 }
 
-function emptyBallots(): Record<Word, readonly Ballot[]> {
+function emptyBallots(): Record<VerdictKind, readonly Ballot[]> {
   return { 'widen-to': [], halted: [], completed: [] }
 }

@@ -1,7 +1,7 @@
-import type { HandoverPlan, Op, State } from '../state.ts'
-import { blankOp, isAgain, isBefore } from './op.ts'
-import { go } from './rehearse.ts'
-import { other, type Turn } from './turn.ts'
+import type { HandoverPlan, Op, CutoverState } from '../state.ts'
+import { opDefaults, isControlRestart, isBefore } from './op.ts'
+import { beginTurn } from './rehearse.ts'
+import { otherSlot, type StepBuilder } from './turn.ts'
 
 /**
  * Control restarts. A rollout can ask control nodes to restart their old version while treated
@@ -10,40 +10,40 @@ import { other, type Turn } from './turn.ts'
  */
 
 /** Whether the app is healthy and no other operation prevents a restart. */
-export function mayRestart({ op, pointer, pending, undo, ...state }: State): boolean {
+export function mayRestart({ op, pointer, pending, undo, ...state }: CutoverState): boolean {
   const { held, fault, slots, live, parked } = state
   // A staged release can be dropped: its files stay on disk for later.
   const isFree = op === null || (op.state === 'waiting' && op.turn === 'no')
   const isUndoScheduled = undo !== null && undo.atMs !== null
   if (!isFree || isUndoScheduled || held || fault !== null || pending !== null) return false
   if (pointer?.phase !== 'committed' || parked.includes(pointer.release)) return false
-  return slots[live]?.status === 'healthy' && slots[other(live)] === null
+  return slots[live]?.status === 'healthy' && slots[otherSlot(live)] === null
 }
 
 /** Edge 4 from idle, since the tree is already on disk. The caller must enrol first. */
-export function restart(step: Turn): boolean {
+export function beginRestart(step: StepBuilder): boolean {
   const { op, pointer, level } = step.state
   if (pointer === null || !mayRestart(step.state)) return false
   if (op !== null) step.drop(24, 'superseded')
   const { release, gen } = pointer
   const from = { release, gen }
-  const restartOp = { ...blankOp, op: step.state.lastOp + 1, release, from, fromLevel: level }
+  const restartOp = { ...opDefaults, op: step.state.lastOp + 1, release, from, fromLevel: level }
   step.edge(4, { ...restartOp, state: 'unpacked' })
   step.command({ tag: 'prepare', op: restartOp.op, release, from })
   return true
 }
 
 /** Edges 6 and 7 together: a restart does not wait for a turn. */
-export function preparedAgain(step: Turn, op: Op, plan: HandoverPlan): void {
+export function onRestartPrepared(step: StepBuilder, op: Op, plan: HandoverPlan): void {
   const restartPlan = { restarts: true, transition: false, back: 'code' } as const
   step.edge(6, { ...op, ...plan, ...restartPlan, state: 'waiting', turn: 'no' })
-  if (!go(step, op.release, 'go')) step.drop(26, 'held')
+  if (!beginTurn(step, op.release, 'go')) step.drop(26, 'held')
 }
 
 /** Cancels a pending restart. Returns false if its handover has begun and must finish. */
-export function dropRestart(step: Turn): boolean {
+export function cancelRestart(step: StepBuilder): boolean {
   const { op } = step.state
-  if (op === null || !isAgain(op)) return true
+  if (op === null || !isControlRestart(op)) return true
   if (!isBefore(op.state, 'cutover')) return false
   step.drop(24, 'superseded')
   return true

@@ -2,25 +2,25 @@
 import { assert } from '../../base/assert.ts'
 import type { Pair, Pointer } from '../../records/pointer.ts'
 import type { SlotEvent } from '../events.ts'
-import { doesNotStayUp, whyOf, type Reason } from '../reasons.ts'
+import { isLivenessFailure, quarantineKind, type Reason } from '../reasons.ts'
 import type { Op, Slot, SlotName } from '../state.ts'
-import { sameAgain } from './handover.ts'
-import { isAgain } from './op.ts'
-import { isUp, nextSeq, other, type Turn } from './turn.ts'
+import { restartPointer } from './handover.ts'
+import { isControlRestart } from './op.ts'
+import { isUp, nextSeq, otherSlot, type StepBuilder } from './turn.ts'
 
 /** The release and generation to roll back to, and how the app's state is handled. */
-export interface WayBack {
+export interface RollbackTarget {
   readonly pair: Pair
   /** `code`: state unchanged; `down`: migrated down; `loss`: the old generation as it was left. */
   readonly how: 'code' | 'down' | 'loss'
 }
 
 /** Null if there is no usable previous version, for example because of a floor (S102). */
-export function wayBack(step: Turn, reason: Reason, loss = false): WayBack | null {
+export function findRollbackTarget(step: StepBuilder, reason: Reason, loss = false): RollbackTarget | null {
   const { pointer, barred, dead } = step.state
   const prev = pointer?.prev ?? null
   if (prev === null || dead.includes(prev.release)) return null
-  if (barred.includes(prev.release) && !doesNotStayUp(reason)) return null
+  if (barred.includes(prev.release) && !isLivenessFailure(reason)) return null
   const pair = { release: prev.release, gen: prev.gen }
   if (prev.back === 'code') return { pair, how: 'code' }
   if (prev.back === 'snapshot') return { pair, how: 'down' }
@@ -28,34 +28,34 @@ export function wayBack(step: Turn, reason: Reason, loss = false): WayBack | nul
 }
 
 /** Like `findRollbackTarget`, except that a control restart returns to its old process. */
-export function wayOf(step: Turn, op: Op, reason: Reason): WayBack | null {
+export function rollbackTargetForOp(step: StepBuilder, op: Op, reason: Reason): RollbackTarget | null {
   const { from } = op
-  return from !== null && isAgain(op) ? { pair: from, how: 'code' } : wayBack(step, reason, op.loss)
+  return from !== null && isControlRestart(op) ? { pair: from, how: 'code' } : findRollbackTarget(step, reason, op.loss)
 }
 
 /**
  * Edges 31, 32 and 35 to `back`, or to `stuck` if there is no target. Signatures are not checked:
  * the previous version stays runnable after its signer is revoked (S97).
  */
-export function takeBack(step: Turn, edge: 31 | 32 | 35, reason: Reason): void {
+export function beginRollback(step: StepBuilder, edge: 31 | 32 | 35, reason: Reason): void {
   const { op, pointer } = step.state
   assert(op !== null && pointer !== null, 'a rollback requires an op and a pointer')
   const recordedReason = edge === 31 && op.reason === 'baseline-bad' ? 'baseline-bad' : reason
-  const destination = wayOf(step, op, reason)
+  const destination = rollbackTargetForOp(step, op, reason)
   const slot = outgoingSlot(step, op)
   step.command({ tag: 'disarm' })
   if (destination === null) {
     markStuck(step, edge, { ...op, reason: recordedReason })
     // The old process can no longer be used and would block the next upgrade.
-    if (slot === step.state.live) step.end(other(slot), true)
+    if (slot === step.state.live) step.end(otherSlot(slot), true)
     return
   }
   const next = destination.how === 'down' ? null : rollbackPointer(step, op, destination.pair)
   const from = destination.pair
-  step.set({ restartAt: null, gap: null, ...(isAgain(op) ? {} : { undo: null }) })
+  step.set({ restartAt: null, gap: null, ...(isControlRestart(op) ? {} : { undo: null }) })
   const changes = { state: 'back', from, reason: recordedReason, next, deadline: null } as const
   step.edge(edge, { ...op, ...changes })
-  if (next === null) empty(step)
+  if (next === null) stopForDownMigration(step)
   else {
     switchToOld(step, slot)
     step.flip(next)
@@ -63,27 +63,27 @@ export function takeBack(step: Turn, edge: 31 | 32 | 35, reason: Reason): void {
 }
 
 /** Moves traffic off the new version, immediately if the old one is on warm standby. */
-function switchToOld(step: Turn, slot: SlotName): void {
+function switchToOld(step: StepBuilder, slot: SlotName): void {
   const { op } = step.state
-  const old = step.state.slots[other(slot)]
+  const old = step.state.slots[otherSlot(slot)]
   const isExclusive = (op?.handover ?? step.state.handover) === 'exclusive'
   if (old?.status === 'released') {
-    step.set({ live: other(slot) })
+    step.set({ live: otherSlot(slot) })
     // The old process can reacquire the lock only after the new one has exited.
     if (isExclusive && isUp(step.state.slots[slot]?.status)) step.end(slot, false)
-    else if (!isExclusive || step.state.slots[slot]?.status !== 'ending') step.resume(other(slot))
+    else if (!isExclusive || step.state.slots[slot]?.status !== 'ending') step.resume(otherSlot(slot))
   } else if (old?.status === 'healthy' || old?.status === 'bad') {
     // Restore service first; the pointer is written afterwards.
-    step.set({ live: other(slot) })
-    step.route(other(slot))
+    step.set({ live: otherSlot(slot) })
+    step.route(otherSlot(slot))
   } else {
-    if (old !== null && old.status !== 'taking') step.end(other(slot), false)
+    if (old !== null && old.status !== 'taking') step.end(otherSlot(slot), false)
     if (step.state.slots[slot]?.status !== 'healthy') step.route(null)
   }
 }
 
 /** Stops both processes, because the state must have no writer during a down migration. */
-export function empty(step: Turn): void {
+export function stopForDownMigration(step: StepBuilder): void {
   step.route(null)
   for (const name of ['a', 'b'] as const) {
     const slot = step.state.slots[name]
@@ -93,7 +93,7 @@ export function empty(step: Turn): void {
 }
 
 /** Requests the down migration once the last process has exited. */
-function migrateDownIfStopped(step: Turn): void {
+function migrateDownIfStopped(step: StepBuilder): void {
   const { op, pointer, slots } = step.state
   if (op?.state !== 'back' || op.from === null || pointer === null) return
   if (slots.a !== null || slots.b !== null) return
@@ -102,11 +102,11 @@ function migrateDownIfStopped(step: Turn): void {
 }
 
 /** Points at the generation prepared for the old version, unless that is a forbidden data loss. */
-export function backTo(step: Turn, op: Op, gen: string): boolean {
+export function onDownMigrated(step: StepBuilder, op: Op, gen: string): boolean {
   const { pointer } = step.state
   if (op.from === null || pointer === null || pointer.release === op.from.release) return false
   const mayLose = op.loss || pointer.phase === 'trial'
-  if (gen === op.from.gen && !mayLose) return downFailed(step, op)
+  if (gen === op.from.gen && !mayLose) return onDownMigrationFailed(step, op)
   const from = { release: op.from.release, gen }
   const next = rollbackPointer(step, op, from)
   step.edge(rollbackEdge(op), { ...op, from, next })
@@ -115,17 +115,17 @@ export function backTo(step: Turn, op: Op, gen: string): boolean {
 }
 
 /** After a failed down migration, rolls back only if the operator accepted data loss. */
-export function downFailed(step: Turn, op: Op): boolean {
+export function onDownMigrationFailed(step: StepBuilder, op: Op): boolean {
   const { pointer } = step.state
   if (op.from === null || pointer === null || op.next !== null) return false
   if (pointer.release === op.from.release) return false
-  if (op.loss) return backTo(step, op, op.from.gen)
+  if (op.loss) return onDownMigrated(step, op, op.from.gen)
   markStuck(step, 34, op)
   return true
 }
 
 /** Handles a process event during a rollback. `before` is the slot before the event. */
-export function slotGoingBack(step: Turn, before: Slot, name: SlotName, event: SlotEvent): void {
+export function onRollbackSlotEvent(step: StepBuilder, before: Slot, name: SlotName, event: SlotEvent): void {
   const { op, pointer } = step.state
   assert(op?.state === 'back', 'expected a rollback in progress')
   if (op.next === null && pointer?.release !== op.from?.release) {
@@ -138,63 +138,63 @@ export function slotGoingBack(step: Turn, before: Slot, name: SlotName, event: S
   const fails = event.tag === 'exited' || event.tag.startsWith('start-') // never served
   if (isOld && isCold && (fails || event.tag === 'unhealthy')) onOldVersionFailed(step)
   else if (isOld && event.tag === 'takeover-timeout') step.end(name, false)
-  else proceedBack(step)
+  else continueRollback(step)
 }
 
 /** Continues a rollback whose pointer is on disk. Called again after each process event. */
-export function proceedBack(step: Turn): void {
+export function continueRollback(step: StepBuilder): void {
   const { op, pointer } = step.state
   assert(op?.state === 'back' && op.from !== null, 'expected a rollback with a target')
   if (op.next !== null || pointer?.release !== op.from.release) return
   const slot = outgoingSlot(step, op)
-  const old = step.state.slots[other(slot)]
+  const old = step.state.slots[otherSlot(slot)]
   const outgoing = step.state.slots[slot]
   if (old !== null && old.release !== op.from.release) return
   const isExclusive = (op.handover ?? step.state.handover) === 'exclusive'
-  if (old?.status === 'healthy') takenBack(step, other(slot))
+  if (old?.status === 'healthy') finishRollback(step, otherSlot(slot))
   else if (old === null || old.status === 'down' || old.status === 'released') {
     if (isExclusive && outgoing !== null && outgoing.status !== 'down') {
       step.route(null)
       if (outgoing.status !== 'ending') step.end(slot, outgoing.status === 'healthy')
-    } else if (old?.status === 'released') step.resume(other(slot))
-    else step.start(other(slot), op.from, { restart: true })
+    } else if (old?.status === 'released') step.resume(otherSlot(slot))
+    else step.start(otherSlot(slot), op.from, { restart: true })
   }
 }
 
 /** Edge 34: the old version fails to start as well. */
-function onOldVersionFailed(step: Turn): void {
+function onOldVersionFailed(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'back', 'expected a rollback in progress')
   const slot = outgoingSlot(step, op)
-  if (isAgain(op)) {
+  if (isControlRestart(op)) {
     // The release did not change, so ordinary restart supervision applies.
-    takenBack(step, other(slot))
+    finishRollback(step, otherSlot(slot))
     step.route(null)
     step.set({ restartAt: step.nowMs })
     return
   }
   markStuck(step, 34, op)
-  step.set({ live: other(slot) })
+  step.set({ live: otherSlot(slot) })
   step.end(slot, false)
 }
 
 /** Edge 33: the old version is serving; quarantines the release that was rolled back. */
-export function takenBack(step: Turn, slot: SlotName): void {
+export function finishRollback(step: StepBuilder, slot: SlotName): void {
   const { op } = step.state
   assert(op !== null, 'finishing a rollback requires an op')
   const reason = op.reason ?? 'operator'
-  const outgoing = step.state.slots[other(slot)]
-  step.set({ live: slot, ...(isAgain(op) ? {} : { undo: null }) })
+  const outgoing = step.state.slots[otherSlot(slot)]
+  step.set({ live: slot, ...(isControlRestart(op) ? {} : { undo: null }) })
   step.route(slot)
   step.edge(33, null)
   step.command({ tag: 'keep', slot, restart: true })
-  step.end(other(slot), outgoing?.status === 'healthy')
-  if (!isAgain(op)) step.quarantine(op.release, reason)
+  step.end(otherSlot(slot), outgoing?.status === 'healthy')
+  if (!isControlRestart(op)) step.quarantine(op.release, reason)
   step.report(op, isUndo(reason) ? 'undone' : 'failed', reason)
 }
 
 /** Gives up the rollback, keeps the app running if possible, and alerts the operator. */
-function markStuck(step: Turn, edge: 31 | 32 | 34 | 35, op: Op): void {
+function markStuck(step: StepBuilder, edge: 31 | 32 | 34 | 35, op: Op): void {
   const { dead, barred, pointer } = step.state
   step.edge(edge, { ...op, state: 'stuck', next: null, deadline: null })
   const prev = pointer?.prev?.release ?? ''
@@ -209,7 +209,7 @@ function markStuck(step: Turn, edge: 31 | 32 | 34 | 35, op: Op): void {
 }
 
 /** The slot of the release being rolled back. */
-function outgoingSlot(step: Turn, op: Op): SlotName {
+function outgoingSlot(step: StepBuilder, op: Op): SlotName {
   const { slots, live } = step.state
   if (op.slot !== null) return op.slot
   if (slots.a?.release === op.release) return 'a'
@@ -220,8 +220,8 @@ function outgoingSlot(step: Turn, op: Op): SlotName {
   return live
 }
 
-function rollbackPointer(step: Turn, op: Op, pair: Pair): Pointer {
-  if (isAgain(op)) return sameAgain(step, op)
+function rollbackPointer(step: StepBuilder, op: Op, pair: Pair): Pointer {
+  if (isControlRestart(op)) return restartPointer(step, op)
   const seq = nextSeq(step.state)
   return { v: 1, seq, op: op.op, ...pair, phase: 'committed', prev: null }
 }
@@ -231,5 +231,5 @@ function rollbackEdge(op: Op): 31 | 32 {
 }
 
 function isUndo(reason: Reason): boolean {
-  return reason === 'operator' || whyOf(reason) === 'fleet'
+  return reason === 'operator' || quarantineKind(reason) === 'fleet'
 }

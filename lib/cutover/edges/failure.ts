@@ -3,7 +3,7 @@ import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../reasons.ts'
 
 /** Maps an event of the new process to a failure reason; null if it is not a failure. */
-export function failureOf(event: SlotEvent): Reason | null {
+export function failureReason(event: SlotEvent): Reason | null {
   switch (event.tag) {
     case 'exited':
     case 'ended':

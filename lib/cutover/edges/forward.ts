@@ -3,33 +3,33 @@ import { HOUR, MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/pointer.ts'
 import { backoffMs } from '../keepalive.ts'
 import { isQuarantined } from '../quarantine.ts'
-import { whyOf, type Reason } from '../reasons.ts'
+import { quarantineKind, type Reason } from '../reasons.ts'
 import type { HandoverPlan } from '../state.ts'
-import { preparedAgain } from './again.ts'
-import { blankOp, isAgain, isBefore } from './op.ts'
-import { backTo, downFailed } from './back.ts'
-import { notCutOver, propose } from './handover.ts'
-import { failedCheck, isOnItsWay } from './rehearse.ts'
-import type { Turn } from './turn.ts'
+import { onRestartPrepared } from './again.ts'
+import { opDefaults, isControlRestart, isBefore } from './op.ts'
+import { onDownMigrated, onDownMigrationFailed } from './back.ts'
+import { abortHandover, proposePointer } from './handover.ts'
+import { onCheckFailed, isPreparingHandover } from './rehearse.ts'
+import type { StepBuilder } from './turn.ts'
 
 const KINDS: readonly string[] = ['params', 'code', 'stateful']
 const fetchBackoff = { leastMs: MINUTE, mostMs: 6 * HOUR }
 
 /** Edge 1, preceded by 35 when stuck. The caller checks signatures and release order. */
-export function want(step: Turn, release: ReleaseName, kind: string): boolean {
+export function beginUpgrade(step: StepBuilder, release: ReleaseName, kind: string): boolean {
   const { op, pointer, lastOp, fault } = step.state
   if (fault !== null || !KINDS.includes(kind)) return false
   if (op !== null && op.state !== 'stuck') return false
   if (pointer?.release === release || isQuarantined(step.state, release)) return false
   if (op !== null) step.edge(35, null)
   const from = pointer === null ? null : { release: pointer.release, gen: pointer.gen }
-  step.edge(1, { ...blankOp, op: lastOp + 1, release, from, fromLevel: step.state.level })
+  step.edge(1, { ...opDefaults, op: lastOp + 1, release, from, fromLevel: step.state.level })
   step.command({ tag: 'preflight', op: lastOp + 1, release })
   return true
 }
 
 /** Edges 2 to 6. Each issues the command for the next staging step. */
-export function advance(step: Turn, opNumber: number, eventTag: string, plan?: HandoverPlan): boolean {
+export function advanceStaging(step: StepBuilder, opNumber: number, eventTag: string, plan?: HandoverPlan): boolean {
   const { op } = step.state
   if (op === null || op.op !== opNumber) return false
   const { release } = op
@@ -52,8 +52,8 @@ export function advance(step: Turn, opNumber: number, eventTag: string, plan?: H
     case 'unpacked prepared':
     case 'built prepared':
       if (plan === undefined) return false
-      if (isAgain(op)) {
-        preparedAgain(step, op, plan)
+      if (isControlRestart(op)) {
+        onRestartPrepared(step, op, plan)
         return true
       }
       step.edge(6, { ...op, ...plan, state: 'waiting', turn: 'no' })
@@ -64,7 +64,7 @@ export function advance(step: Turn, opNumber: number, eventTag: string, plan?: H
 }
 
 /** Edge 20 (no source) or 21 (hash mismatch): retries with backoff, without quarantine. */
-export function retryFetch(step: Turn, opNumber: number, hashDiffers: boolean): boolean {
+export function retryFetch(step: StepBuilder, opNumber: number, hashDiffers: boolean): boolean {
   const { op } = step.state
   if (op === null || op.op !== opNumber) return false
   if (op.state !== (hashDiffers ? 'fetched' : 'admitted')) return false
@@ -75,48 +75,48 @@ export function retryFetch(step: Turn, opNumber: number, hashDiffers: boolean): 
 }
 
 /** Handles a failed command: edge 20 or 22 in staging, 28 in rehearsal, 30 in handover. */
-export function fail(step: Turn, opNumber: number, reason: Reason): boolean {
+export function onCommandFailed(step: StepBuilder, opNumber: number, reason: Reason): boolean {
   const { op } = step.state
   if (op === null || op.op !== opNumber) return false
-  if (isOnItsWay(op)) return failedCheck(step, op, reason)
-  if (op.state === 'back') return downFailed(step, op)
+  if (isPreparingHandover(op)) return onCheckFailed(step, op, reason)
+  if (op.state === 'back') return onDownMigrationFailed(step, op)
   if (op.state === 'cutover' && op.next === null) {
-    notCutOver(step, reason)
+    abortHandover(step, reason)
     return true
   }
   if (!isBefore(op.state, 'cutover')) return false
-  step.drop(whyOf(reason) === 'host' ? 20 : 22, reason)
+  step.drop(quarantineKind(reason) === 'host' ? 20 : 22, reason)
   return true
 }
 
 /** Handles a completed state generation, from either an up or a down migration. */
-export function sealed(step: Turn, opNumber: number, gen: string): boolean {
+export function onSealed(step: StepBuilder, opNumber: number, gen: string): boolean {
   const { op } = step.state
   if (op === null || op.op !== opNumber || op.next !== null) return false
-  if (op.state === 'back') return backTo(step, op, gen)
+  if (op.state === 'back') return onDownMigrated(step, op, gen)
   if (op.state !== 'cutover' || !op.transition) return false
   step.set({ op: { ...op, gen } })
-  propose(step)
+  proposePointer(step)
   return true
 }
 
 /** Edges 24 and 25: drops an op whose handover has not begun. */
-export function dropEarly(step: Turn, release: ReleaseName, reason: Reason): boolean {
+export function dropBeforeHandover(step: StepBuilder, release: ReleaseName, reason: Reason): boolean {
   const { op } = step.state
   if (op === null || op.release !== release || !isBefore(op.state, 'cutover')) return false
   // Rollout events about the running release do not affect a control restart.
-  if (isAgain(op)) return false
+  if (isControlRestart(op)) return false
   step.drop(reason === 'superseded' ? 24 : 25, reason)
   return true
 }
 
 /** Handles a halt: edge 25, or 30 before the flip. Otherwise only quarantines the release (S78). */
-export function halted(step: Turn, release: ReleaseName, reason: 'halted' | 'aborted'): boolean {
+export function onHalted(step: StepBuilder, release: ReleaseName, reason: 'halted' | 'aborted'): boolean {
   const { op, pointer } = step.state
-  if (op?.release === release && !isAgain(op)) {
-    if (isBefore(op.state, 'cutover')) return dropEarly(step, release, reason)
+  if (op?.release === release && !isControlRestart(op)) {
+    if (isBefore(op.state, 'cutover')) return dropBeforeHandover(step, release, reason)
     if (op.state !== 'cutover' || op.next !== null) return false
-    notCutOver(step, reason)
+    abortHandover(step, reason)
     return true
   }
   // A node that runs the release receives `undo` instead.

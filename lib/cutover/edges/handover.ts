@@ -4,35 +4,35 @@ import type { Pointer } from '../../records/pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../reasons.ts'
 import type { Op, SlotName } from '../state.ts'
-import { failureOf } from './failure.ts'
-import { isAgain } from './op.ts'
-import { nextSeq, other, type Turn } from './turn.ts'
+import { failureReason } from './failure.ts'
+import { isControlRestart } from './op.ts'
+import { nextSeq, otherSlot, type StepBuilder } from './turn.ts'
 
 /** How long to wait for the new process to load before the old one releases its lock. */
 const loadTimeoutMs = 10_000
 
 /** The slot for the release that `op` installs. */
-export function newSlot(step: Turn, op: Op): SlotName {
+export function newSlot(step: StepBuilder, op: Op): SlotName {
   const { slots, live } = step.state
   if (op.slot !== null) return op.slot
   if (slots.a?.release === op.release) return 'a'
   if (slots.b?.release === op.release) return 'b'
   // During a trial the new release owns the live slot, even while its process is down.
-  return op.from === null || op.state === 'trial' ? live : other(live)
+  return op.from === null || op.state === 'trial' ? live : otherSlot(live)
 }
 
 /**
  * Edge 13: starts the new version alongside the old one, or after the old one releases its lock.
  * With `alone` (too little memory for both), the old process always exits first.
  */
-export function cutOver(step: Turn, requested: Op, alone: boolean): boolean {
+export function beginHandover(step: StepBuilder, requested: Op, alone: boolean): boolean {
   const { slots, live, held } = step.state
   if (requested.gen === null || held) return false
   if (canUpdateInPlace(step, requested)) {
     // No process needs starting, so edge 14 follows immediately.
     const reset = { reason: null, boots: 0, deadline: null, quiet: false }
     step.edge(13, { ...requested, ...reset, state: 'cutover' })
-    propose(step)
+    proposePointer(step)
     return true
   }
   const op: Op = alone && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
@@ -40,7 +40,7 @@ export function cutOver(step: Turn, requested: Op, alone: boolean): boolean {
   const baselineBad = status === 'bad' || status === 'down'
   const reason = baselineBad ? 'baseline-bad' : null
   const fresh = { restarts: true, boots: 0, deadline: null, quiet: false }
-  const slot = isAgain(op) ? other(live) : null
+  const slot = isControlRestart(op) ? otherSlot(live) : null
   const started: Op = { ...op, ...fresh, state: 'cutover', reason, slot }
   step.edge(13, started)
   if (op.from === null || op.handover === 'overlap') {
@@ -50,10 +50,10 @@ export function cutOver(step: Turn, requested: Op, alone: boolean): boolean {
     step.route(null)
     step.slot(live, null)
     onOldQuiesced(step)
-  } else if (alone || !bothSpeak(op)) {
+  } else if (alone || !bothUseControlStream(op)) {
     beginServiceGap(step)
     step.end(live, true)
-  } else if (op.transition) letGo(step)
+  } else if (op.transition) releaseOldProcess(step)
   else {
     // Load the new process while the old one still serves, to shorten the pause.
     step.exec(newSlot(step, started), started, 'wait')
@@ -64,13 +64,13 @@ export function cutOver(step: Turn, requested: Op, alone: boolean): boolean {
 }
 
 /** Whether parameters can be updated in place. An unhealthy process is restarted instead. */
-function canUpdateInPlace({ state }: Turn, { restarts, from }: Op): boolean {
+function canUpdateInPlace({ state }: StepBuilder, { restarts, from }: Op): boolean {
   const slot = state.slots[state.live]
   return !restarts && slot?.status === 'healthy' && slot.release === from?.release
 }
 
 /** Exclusive handover: the old process stops accepting and closes its store, but keeps running. */
-export function letGo(step: Turn): void {
+export function releaseOldProcess(step: StepBuilder): void {
   const { op, live } = step.state
   assert(op?.state === 'cutover', 'expected a handover in progress')
   step.set({ op: { ...op, deadline: null } })
@@ -79,58 +79,58 @@ export function letGo(step: Turn): void {
 }
 
 /** Begins the service gap, which lasts until the new version is healthy or the old one resumes. */
-function beginServiceGap(step: Turn): void {
+function beginServiceGap(step: StepBuilder): void {
   const maxPauseMs = step.state.op?.maxPauseMs ?? null
   step.route(null)
   step.set({ gap: { endMs: maxPauseMs === null ? null : step.nowMs + maxPauseMs } })
 }
 
 /** Continues once the old process has stopped writing the state. */
-function onOldQuiesced(step: Turn): void {
+function onOldQuiesced(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'cutover' && op.from !== null, 'expected a handover from a previous version')
   const { release, from } = op
   if (op.quiet) return
   step.set({ op: { ...op, quiet: true } })
   if (op.transition) step.command({ tag: 'migrate', op: op.op, release, from })
-  else propose(step)
+  else proposePointer(step)
 }
 
 /** Edge 14: write the pointer that names the new version. */
-export function propose(step: Turn): void {
+export function proposePointer(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'cutover' && op.gen !== null, 'expected a handover with a generation')
   const { release, gen, from } = op
   const prev = from === null ? null : { ...from, back: op.back }
   const seq = nextSeq(step.state)
   const trialPointer = { v: 1 as const, seq, op: op.op, release, gen, phase: 'trial' as const, prev }
-  const next = isAgain(op) ? sameAgain(step, op) : trialPointer
+  const next = isControlRestart(op) ? restartPointer(step, op) : trialPointer
   step.edge(14, { ...op, next, deadline: null, quiet: false })
   step.flip(next)
 }
 
 /** The current pointer with a new `seq` and `op`, so that recovery can see a restart's progress. */
-export function sameAgain({ state }: Turn, { op }: Op): Pointer {
+export function restartPointer({ state }: StepBuilder, { op }: Op): Pointer {
   assert(state.pointer !== null, 'a restart requires an installed release')
   return { ...state.pointer, seq: nextSeq(state), op }
 }
 
 /** Handles an event of the new process before the flip. */
-export function newOneLoads(step: Turn, op: Op, event: SlotEvent): void {
-  const failure = failureOf(event)
+export function onNewSlotInHandover(step: StepBuilder, op: Op, event: SlotEvent): void {
+  const failure = failureReason(event)
   if (op.next !== null) return
-  if (failure !== null) notCutOver(step, failure)
+  if (failure !== null) abortHandover(step, failure)
   else if (op.from !== null && op.handover === 'exclusive') {
-    if (op.deadline !== null && (event.tag === 'loaded' || event.tag === 'healthy')) letGo(step)
-  } else if (event.tag === 'healthy') propose(step)
+    if (op.deadline !== null && (event.tag === 'loaded' || event.tag === 'healthy')) releaseOldProcess(step)
+  } else if (event.tag === 'healthy') proposePointer(step)
 }
 
 /** Handles an event of the old process before the flip. */
-export function oldOneLeaves(step: Turn, op: Op, event: SlotEvent): void {
+export function onOldSlotInHandover(step: StepBuilder, op: Op, event: SlotEvent): void {
   if (op.handover !== 'exclusive' || op.next !== null) return
   const { live } = step.state
   const isGone = event.tag === 'ended' || event.tag === 'exited'
-  if (event.tag === 'release-timeout') notCutOver(step, 'baseline-bad')
+  if (event.tag === 'release-timeout') abortHandover(step, 'baseline-bad')
   else if (event.tag === 'released') onOldQuiesced(step)
   else if (isGone) {
     step.slot(live, null)
@@ -139,28 +139,28 @@ export function oldOneLeaves(step: Turn, op: Op, event: SlotEvent): void {
 }
 
 /** Edge 30: aborts before the flip, leaving the old version installed. */
-export function notCutOver(step: Turn, reason: Reason): void {
+export function abortHandover(step: StepBuilder, reason: Reason): void {
   const { op, pointer } = step.state
   assert(op?.state === 'cutover', 'expected a handover in progress')
   const slot = newSlot(step, op)
   step.set({ gap: null })
   step.drop(30, op.reason === 'baseline-bad' && reason !== 'held' ? 'baseline-bad' : reason)
   if (step.state.slots[slot]?.release === op.release) step.end(slot, false)
-  if (pointer !== null) serveAgain(step)
+  if (pointer !== null) ensureServing(step)
 }
 
 /** Starts, resumes or routes to the installed release, as needed. */
-export function serveAgain(step: Turn): void {
+export function ensureServing(step: StepBuilder): void {
   const { pointer, live, slots } = step.state
   if (pointer === null) return
   const old = slots[live]
   if (old === null || old.status === 'down') step.start(live, pointer, { restart: true })
   else if (old.status === 'healthy') step.route(live)
   // The other process must exit before this one reacquires the lock.
-  else if (old.status === 'released' && slots[other(live)] === null) step.resume(live)
+  else if (old.status === 'released' && slots[otherSlot(live)] === null) step.resume(live)
 }
 
 /** Whether both versions support the control stream's `release` and `takeover`. */
-export function bothSpeak({ level, fromLevel }: Op): boolean {
+export function bothUseControlStream({ level, fromLevel }: Op): boolean {
   return level === 2 && fromLevel === 2
 }

@@ -1,12 +1,12 @@
 /** Defaults and predicates for an op, which is one upgrade attempt. */
 import { OP_STATES } from '../../records/journal-line.ts'
-import { plainPlan, type Op, type OpState } from '../state.ts'
+import { defaultHandoverPlan, type Op, type OpState } from '../state.ts'
 
 /** A release is abandoned after this many rehearsals during which the host went down. */
 export const rehearsalsMax = 3
 
 /** Whether the op restarts the running release instead of installing another. */
-export function isAgain({ release, from }: Pick<Op, 'release' | 'from'>): boolean {
+export function isControlRestart({ release, from }: Pick<Op, 'release' | 'from'>): boolean {
   return from !== null && from.release === release
 }
 
@@ -16,8 +16,8 @@ export function isBefore(state: OpState, limit: OpState): boolean {
 }
 
 /** Initial values of a new op. */
-export const blankOp: Omit<Op, 'op' | 'release' | 'from'> = {
-  ...plainPlan,
+export const opDefaults: Omit<Op, 'op' | 'release' | 'from'> = {
+  ...defaultHandoverPlan,
   state: 'admitted',
   gen: null,
   handover: null,

@@ -4,9 +4,9 @@ import type { ReleaseName } from '../../records/pointer.ts'
 import type { Event } from '../events.ts'
 import type { Reason } from '../reasons.ts'
 import type { Op, OpState, Verdicts } from '../state.ts'
-import { bothSpeak, cutOver } from './handover.ts'
-import { isAgain } from './op.ts'
-import { other, type Turn } from './turn.ts'
+import { bothUseControlStream, beginHandover } from './handover.ts'
+import { isControlRestart } from './op.ts'
+import { otherSlot, type StepBuilder } from './turn.ts'
 
 /** Delay before a blocked release is retried. */
 const blockedMs = HOUR
@@ -15,12 +15,12 @@ const blockedMs = HOUR
 const hookRetriesMs = [MINUTE, 5 * MINUTE, 15 * MINUTE]
 
 /** Edge 7: the node's turn begins. The caller must enrol first, if required. */
-export function go(step: Turn, release: ReleaseName, kind: 'go' | 'shadow'): boolean {
+export function beginTurn(step: StepBuilder, release: ReleaseName, kind: 'go' | 'shadow'): boolean {
   const { op, held, fault, slots, live, pointer } = step.state
   if (op === null || op.release !== release || op.state !== 'waiting') return false
   if (op.turn !== 'no' || held || fault !== null || op.deadline !== null) return false
   // As in tableflip, never start an upgrade while an old process is still draining.
-  const free = pointer === null ? slots[live] === null : slots[other(live)] === null
+  const free = pointer === null ? slots[live] === null : slots[otherSlot(live)] === null
   if (!free && kind === 'go') return false
   const rehearsals = op.rehearsals + 1
   step.edge(7, { ...op, turn: kind, rehearsals, reason: null, verdicts: null })
@@ -29,8 +29,8 @@ export function go(step: Turn, release: ReleaseName, kind: 'go' | 'shadow'): boo
 }
 
 /** The guards passed: starts the rehearsal, or the handover if none remains to be done. */
-export function confirmed(
-  step: Turn,
+export function onConfirmed(
+  step: StepBuilder,
   { op: opNumber, mayPause = false, alone = false }: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
   const found = matchingOp(step, opNumber, ['waiting', 'checked'])
@@ -38,7 +38,7 @@ export function confirmed(
   const op = mayPause ? { ...found, maxPauseMs: null } : found
   if (op.state === 'checked') {
     if (op.turn !== 'go') return false
-    if (!exceedsMaxPause(op)) return cutOver(step, op, alone)
+    if (!exceedsMaxPause(op)) return beginHandover(step, op, alone)
     block(step, op, 'pause')
     return true
   }
@@ -46,13 +46,13 @@ export function confirmed(
     step.command({ tag: 'snapshot', op: op.op, release: op.release, from: op.from })
     return true
   }
-  if (op.turn === 'go') return cutOver(step, op, alone)
+  if (op.turn === 'go') return beginHandover(step, op, alone)
   finishRehearsal(step, { shadow: 'off', phoneHome: 'off' })
   return true
 }
 
 /** Edge 8: the snapshot is ready to be migrated. */
-export function snapped(step: Turn, opNumber: number): boolean {
+export function onSnapshotTaken(step: StepBuilder, opNumber: number): boolean {
   const op = matchingOp(step, opNumber, ['waiting'])
   if (op === null || op.turn === 'no') return false
   step.edge(8, { ...op, state: 'snapshot' })
@@ -60,7 +60,7 @@ export function snapped(step: Turn, opNumber: number): boolean {
   return true
 }
 
-export function rehearsed(step: Turn, opNumber: number, tookMs = 0): boolean {
+export function onRehearsed(step: StepBuilder, opNumber: number, tookMs = 0): boolean {
   const op = matchingOp(step, opNumber, ['snapshot'])
   if (op === null) return false
   const pauseMs = op.transition ? tookMs : 0
@@ -74,7 +74,7 @@ export function rehearsed(step: Turn, opNumber: number, tookMs = 0): boolean {
 /**
  * A check could not run. Blocks (edge 27) if it is required; otherwise records that and continues.
  */
-export function unavailable(step: Turn, opNumber: number, kind: 'snapshot' | 'rehearse'): boolean {
+export function onUnavailable(step: StepBuilder, opNumber: number, kind: 'snapshot' | 'rehearse'): boolean {
   const op = matchingOp(step, opNumber, [kind === 'snapshot' ? 'waiting' : 'snapshot'])
   if (op === null || op.turn === 'no') return false
   const verdicts = {
@@ -85,23 +85,23 @@ export function unavailable(step: Turn, opNumber: number, kind: 'snapshot' | 're
   // Never migrate live state without a successful test on a copy.
   if (isRequired || (kind === 'rehearse' && op.transition)) {
     block(step, { ...op, verdicts }, 'unavailable')
-  } else if (kind === 'rehearse') rehearsed(step, opNumber)
+  } else if (kind === 'rehearse') onRehearsed(step, opNumber)
   else finishRehearsal(step, verdicts)
   return true
 }
 
 /** Schedules the retry that a hook requested, at most three times. */
-export function retryLater(step: Turn, opNumber: number): boolean {
+export function retryLater(step: StepBuilder, opNumber: number): boolean {
   const op = matchingOp(step, opNumber, ['snapshot'])
   if (op === null) return false
   const delayMs = hookRetriesMs[op.tries]
-  if (delayMs === undefined) return failedCheck(step, op, 'hook-retries')
+  if (delayMs === undefined) return onCheckFailed(step, op, 'hook-retries')
   step.edge(8, { ...op, tries: op.tries + 1, deadline: step.nowMs + delayMs })
   return true
 }
 
 /** Edge 10: the shadow has started. */
-export function shadowReady(step: Turn, opNumber: number): boolean {
+export function onShadowReady(step: StepBuilder, opNumber: number): boolean {
   const op = matchingOp(step, opNumber, ['migrated'])
   if (op === null) return false
   step.edge(10, { ...op, state: 'shadow' })
@@ -109,15 +109,15 @@ export function shadowReady(step: Turn, opNumber: number): boolean {
 }
 
 /** Edge 11, or 27 if a required check did not pass. */
-export function shadowed(
-  step: Turn,
+export function onShadowed(
+  step: StepBuilder,
   { op: opNumber, readyMs = 0, shadow, phoneHome }: Extract<Event, { tag: 'shadowed' }>
 ): boolean {
   const op = matchingOp(step, opNumber, ['migrated', 'shadow'])
   if (op === null) return false
   const verdicts: Verdicts = { shadow, phoneHome }
   // Loading while the old version still serves adds no downtime.
-  const isLoaded = bothSpeak(op) && !op.transition
+  const isLoaded = bothUseControlStream(op) && !op.transition
   step.set({ op: { ...op, pauseMs: op.pauseMs + (isLoaded ? 0 : readyMs) } })
   const isMissingCheck = (['shadow', 'phoneHome'] as const).some(
     (check) => op[check] === 'require' && verdicts[check] !== 'pass'
@@ -128,7 +128,7 @@ export function shadowed(
 }
 
 /** Edge 28: a rehearsal check failed. */
-export function failedCheck(step: Turn, op: Op, reason: Reason): boolean {
+export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolean {
   const inShadow = op.state === 'migrated' || op.state === 'shadow'
   const phoned = reason === 'phone-home'
   const verdicts = inShadow
@@ -140,11 +140,11 @@ export function failedCheck(step: Turn, op: Op, reason: Reason): boolean {
 }
 
 /** Edge 26: returns to waiting. The enrolment stays; the rehearsal is repeated on fresh state. */
-export function withhold(step: Turn, release: ReleaseName | null): boolean {
+export function withhold(step: StepBuilder, release: ReleaseName | null): boolean {
   const { op } = step.state
   if (op === null || (release !== null && op.release !== release)) return false
-  if (!isOnItsWay(op)) return false
-  if (isAgain(op)) {
+  if (!isPreparingHandover(op)) return false
+  if (isControlRestart(op)) {
     step.drop(26, 'held')
     return true
   }
@@ -154,13 +154,13 @@ export function withhold(step: Turn, release: ReleaseName | null): boolean {
 }
 
 /** Whether the op's turn has begun but its handover has not. */
-export function isOnItsWay({ state, turn: rolloutTurn }: Op): boolean {
+export function isPreparingHandover({ state, turn: rolloutTurn }: Op): boolean {
   const states: readonly OpState[] = ['waiting', 'snapshot', 'migrated', 'shadow', 'checked']
   return rolloutTurn !== 'no' && states.includes(state)
 }
 
 /** Handles the deadline of a hook retry or of a block. */
-export function rehearsalDue(step: Turn, op: Op): void {
+export function onRehearsalDeadline(step: StepBuilder, op: Op): void {
   step.set({ op: { ...op, deadline: null } })
   if (op.state !== 'snapshot') return
   step.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
@@ -177,7 +177,7 @@ function needsRehearsal({ transition, shadow, phoneHome }: Op): boolean {
 }
 
 /** Takes the remaining edges up to 11, then continues to the handover or back to waiting. */
-function finishRehearsal(step: Turn, verdicts: Verdicts): void {
+function finishRehearsal(step: StepBuilder, verdicts: Verdicts): void {
   const edges = { waiting: 8, snapshot: 9, migrated: 10, shadow: 11 } as const
   const states = { 8: 'snapshot', 9: 'migrated', 10: 'shadow', 11: 'checked' } as const
   for (let { op } = step.state; op !== null && op.state !== 'checked'; op = step.state.op) {
@@ -207,7 +207,7 @@ function exceedsMaxPause({ from, handover, maxPauseMs, pauseMs }: Op): boolean {
 }
 
 /** Lifts a downtime block immediately, because the operator accepted the pause. */
-export function unblock(step: Turn, release: ReleaseName): boolean {
+export function unblock(step: StepBuilder, release: ReleaseName): boolean {
   const { op } = step.state
   if (op?.release !== release || op.state !== 'waiting' || op.reason !== 'pause') return false
   step.set({ op: { ...op, deadline: null, reason: null } })
@@ -215,8 +215,8 @@ export function unblock(step: Turn, release: ReleaseName): boolean {
 }
 
 /** Edge 27: retries in an hour or at the next start. Does not count against the release. */
-function block(step: Turn, op: Op, reason: 'unavailable' | 'pause'): void {
-  if (isAgain(op)) {
+function block(step: StepBuilder, op: Op, reason: 'unavailable' | 'pause'): void {
+  if (isControlRestart(op)) {
     step.drop(27, 'unavailable')
     return
   }
@@ -227,11 +227,11 @@ function block(step: Turn, op: Op, reason: 'unavailable' | 'pause'): void {
   step.report(blocked, 'blocked', null)
 }
 
-function endShadow(step: Turn, op: Op): void {
+function endShadow(step: StepBuilder, op: Op): void {
   if (needsRehearsal(op)) step.command({ tag: 'end-shadow', op: op.op })
 }
 
-function matchingOp(step: Turn, opNumber: number, states: readonly OpState[]): Op | null {
+function matchingOp(step: StepBuilder, opNumber: number, states: readonly OpState[]): Op | null {
   const { op } = step.state
   return op !== null && op.op === opNumber && states.includes(op.state) ? op : null
 }

@@ -1,12 +1,12 @@
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
-import { previousStaysMs } from '../quarantine.ts'
-import type { Op, State } from '../state.ts'
+import { previousRetentionMs } from '../quarantine.ts'
+import type { Op, CutoverState } from '../state.ts'
 
 /**
  * Clamps each deadline to the latest value it could have if set now. Without this, correcting a
  * fast clock could leave deadlines years away. Returns null if none needs clamping.
  */
-export function rewound(state: State, nowMs: number): State | null {
+export function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null {
   const { op, gap, undo, restartAt, gcAt, quarantine } = state
   let isClamped = false
   const clamp = (ms: number | null, maxMs: number): number | null => {
@@ -14,13 +14,13 @@ export function rewound(state: State, nowMs: number): State | null {
     isClamped = true
     return nowMs + maxMs
   }
-  const after: State = {
+  const after: CutoverState = {
     ...state,
     op: op === null ? null : { ...op, deadline: clamp(op.deadline, maxWaitMs(op)) },
     gap: gap === null ? null : { endMs: clamp(gap.endMs, op?.maxPauseMs ?? 0) },
     undo: undo === null ? null : { ...undo, atMs: clamp(undo.atMs, DAY) },
     restartAt: clamp(restartAt, MINUTE),
-    gcAt: clamp(gcAt, previousStaysMs),
+    gcAt: clamp(gcAt, previousRetentionMs),
     quarantine: quarantine.map((entry) => ({ ...entry, nextMs: clamp(entry.nextMs, DAY) }))
   }
   return isClamped ? after : null

@@ -1,15 +1,15 @@
 import { unreachable } from '../../base/assert.ts'
 import type { SlotEvent } from '../events.ts'
-import { backoffMs, noteExit } from '../keepalive.ts'
+import { backoffMs, recordExit } from '../keepalive.ts'
 import type { Slot, SlotName } from '../state.ts'
-import { slotGoingBack, takenBack } from './back.ts'
-import { newOneLoads, newSlot, oldOneLeaves, serveAgain } from './handover.ts'
-import { toldGoesBack } from './told.ts'
-import { newOneServes, oldOneIsWarm } from './trial.ts'
-import type { Turn } from './turn.ts'
+import { onRollbackSlotEvent, finishRollback } from './back.ts'
+import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
+import { onParamsRollbackEvent } from './told.ts'
+import { onNewSlotInTrial, onOldSlotInTrial } from './trial.ts'
+import type { StepBuilder } from './turn.ts'
 
 /** Updates a slot from a process event and dispatches the event by the state of the current op. */
-export function slotEvent(step: Turn, name: SlotName, event: SlotEvent): boolean {
+export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent): boolean {
   const before = step.state.slots[name]
   if (before === null) return false
   const hasExited = event.tag === 'ended' || event.tag === 'exited'
@@ -19,23 +19,23 @@ export function slotEvent(step: Turn, name: SlotName, event: SlotEvent): boolean
   const { op, live } = step.state
   if (op?.state === 'cutover' || op?.state === 'trial') {
     const isNew = before.release === op.release && newSlot(step, op) === name
-    if (op.state === 'cutover') (isNew ? newOneLoads : oldOneLeaves)(step, op, event)
-    else (isNew ? newOneServes : oldOneIsWarm)(step, op, event)
-  } else if (op?.state === 'back' && !op.restarts) toldGoesBack(step, event)
-  else if (op?.state === 'back') slotGoingBack(step, before, name, event)
+    if (op.state === 'cutover') (isNew ? onNewSlotInHandover : onOldSlotInHandover)(step, op, event)
+    else (isNew ? onNewSlotInTrial : onOldSlotInTrial)(step, op, event)
+  } else if (op?.state === 'back' && !op.restarts) onParamsRollbackEvent(step, event)
+  else if (op?.state === 'back') onRollbackSlotEvent(step, before, name, event)
   else if (name !== live) {
     if (step.state.slots[name]?.status === 'down') step.slot(name, null)
     // The live process can now reacquire its lock.
-    if (step.state.slots[name] === null && isLiveReleased(step)) serveAgain(step)
+    if (step.state.slots[name] === null && isLiveReleased(step)) ensureServing(step)
   } else if (op?.state === 'stuck' && isServing(event)) {
     step.route(name)
-    if (before.release === op.from?.release) takenBack(step, name)
+    if (before.release === op.from?.release) finishRollback(step, name)
   } else superviseLiveSlot(step, name, event)
   return true
 }
 
 /** Keeps the installed release running while no handover is in progress. */
-function superviseLiveSlot(step: Turn, name: SlotName, event: SlotEvent): void {
+function superviseLiveSlot(step: StepBuilder, name: SlotName, event: SlotEvent): void {
   const { pointer, slots } = step.state
   const serves = isServing(event) || event.tag === 'start-timeout'
   if (serves && slots[name]?.status !== 'released') step.route(name)
@@ -46,7 +46,7 @@ function superviseLiveSlot(step: Turn, name: SlotName, event: SlotEvent): void {
   if (event.tag === 'ended') step.start(name, pointer, { restart: true })
   // The process failed to resume after an aborted handover: stop it for a cold start.
   if (event.tag === 'takeover-timeout') step.end(name, false)
-  if (event.tag === 'released') serveAgain(step)
+  if (event.tag === 'released') ensureServing(step)
   const restarts = event.tag === 'exited' && event.restarting
   const current = step.state.slots[name]
   if (!restarts && current?.status === 'down') {
@@ -58,7 +58,7 @@ function isServing({ tag }: SlotEvent): boolean {
   return tag === 'healthy' || tag === 'primary'
 }
 
-function isLiveReleased({ state }: Turn): boolean {
+function isLiveReleased({ state }: StepBuilder): boolean {
   return state.slots[state.live]?.status === 'released'
 }
 
@@ -87,10 +87,10 @@ function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
     case 'exited': {
       if (status === 'ending') return null
       const isRestarting = event.restarting
-      return { ...slot, status: isRestarting ? 'starting' : 'down', exits: noteExit(exits, nowMs) }
+      return { ...slot, status: isRestarting ? 'starting' : 'down', exits: recordExit(exits, nowMs) }
     }
     case 'start-failed':
-      return { ...slot, status: 'down', exits: noteExit(exits, nowMs) }
+      return { ...slot, status: 'down', exits: recordExit(exits, nowMs) }
     case 'ended':
       return null
     default:

@@ -1,17 +1,17 @@
 /** Transitions triggered by time. */
 import { retriesDue } from '../quarantine.ts'
-import { letGo as letOldGo } from './handover.ts'
-import { rehearsalDue } from './rehearse.ts'
-import { gapOver, startOnTrial, trialDue } from './trial.ts'
-import { isAgain } from './op.ts'
-import { rewound } from './rewound.ts'
+import { releaseOldProcess as letOldGo } from './handover.ts'
+import { onRehearsalDeadline } from './rehearse.ts'
+import { onGapDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
+import { isControlRestart } from './op.ts'
+import { clampDeadlines } from './rewound.ts'
 import { undoNow } from './undo.ts'
-import type { Op, State } from '../state.ts'
-import { nextSeq, type Turn } from './turn.ts'
+import type { Op, CutoverState } from '../state.ts'
+import { nextSeq, type StepBuilder } from './turn.ts'
 
 /** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */
-export function dueMs(state: State, nowMs: number | null = null): number | null {
-  if (nowMs !== null && rewound(state, nowMs) !== null) return nowMs
+export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null): number | null {
+  if (nowMs !== null && clampDeadlines(state, nowMs) !== null) return nowMs
   const { op, undo, restartAt, gcAt, pending, fault } = state
   const times = [restartAt]
   if (fault === null) {
@@ -26,10 +26,10 @@ export function dueMs(state: State, nowMs: number | null = null): number | null 
 }
 
 /** Handles one expired deadline. Call it until `nextDeadlineMs` is in the future. */
-export function tick(step: Turn): boolean {
+export function tick(step: StepBuilder): boolean {
   const { op, undo, restartAt, gcAt, pending, fault } = step.state
   const { nowMs } = step
-  const clamped = rewound(step.state, nowMs)
+  const clamped = clampDeadlines(step.state, nowMs)
   if (clamped !== null) {
     step.set(clamped)
     return true
@@ -38,7 +38,7 @@ export function tick(step: Turn): boolean {
   if (fault !== null) return false
   const gapMs = gapEndMs(step.state)
   if (gapMs !== null && gapMs <= nowMs) {
-    gapOver(step)
+    onGapDeadline(step)
     return true
   }
   if (undo !== null && undo.atMs !== null && undo.atMs <= nowMs) {
@@ -50,36 +50,36 @@ export function tick(step: Turn): boolean {
     step.lines(retries)
     return true
   }
-  if (gcAt !== null && gcAt <= nowMs && op === null && pending === null) return letGo(step)
+  if (gcAt !== null && gcAt <= nowMs && op === null && pending === null) return dropPrevious(step)
   return false
 }
 
 function isUndoable(op: Op | null): boolean {
-  return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isAgain(op))
+  return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isControlRestart(op))
 }
 
 /** The service gap's deadline, which is suspended while the pointer is being written. */
-function gapEndMs({ op, gap }: State): number | null {
+function gapEndMs({ op, gap }: CutoverState): number | null {
   return op === null || op.next !== null ? null : (gap?.endMs ?? null)
 }
 
-function onOpDeadline(step: Turn): boolean {
+function onOpDeadline(step: StepBuilder): boolean {
   const { op } = step.state
   if (op === null) return false
-  if (op.state === 'trial') trialDue(step)
-  else if (op.state === 'waiting' || op.state === 'snapshot') rehearsalDue(step, op)
+  if (op.state === 'trial') onTrialDeadline(step)
+  else if (op.state === 'waiting' || op.state === 'snapshot') onRehearsalDeadline(step, op)
   else if (op.state === 'cutover' && op.next === null) letOldGo(step)
   else retryCommand(step, op)
   return true
 }
 
-function retryCommand(step: Turn, op: Op): void {
+function retryCommand(step: StepBuilder, op: Op): void {
   step.set({ op: { ...op, deadline: null } })
   if (op.state === 'admitted') step.command({ tag: 'fetch', op: op.op, release: op.release })
   else if (op.next !== null) step.flip(op.next)
 }
 
-function restart(step: Turn): boolean {
+function restart(step: StepBuilder): boolean {
   const { op, pointer, live } = step.state
   step.set({ restartAt: null })
   if (op?.state === 'trial') startOnTrial(step)
@@ -88,14 +88,14 @@ function restart(step: Turn): boolean {
 }
 
 /** Drops an undo whose release is no longer running. */
-function dropUndo(step: Turn): boolean {
+function dropUndo(step: StepBuilder): boolean {
   step.set({ undo: null })
   step.edge(36, step.state.op)
   return true
 }
 
 /** Gives up the previous version, after its retention period or at the operator's request. */
-export function letGo(step: Turn): boolean {
+export function dropPrevious(step: StepBuilder): boolean {
   const { pointer } = step.state
   step.line({ tag: 'gc', release: pointer?.prev?.release ?? null })
   if (pointer === null || pointer.prev === null) return true

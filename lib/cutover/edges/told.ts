@@ -2,9 +2,9 @@ import { assert } from '../../base/assert.ts'
 import type { Pair, ReleaseName } from '../../records/pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Op, Slot } from '../state.ts'
-import { proceedBack, takeBack, takenBack } from './back.ts'
+import { continueRollback, beginRollback, finishRollback } from './back.ts'
 import { startOnTrial } from './trial.ts'
-import { isUp, other, type Turn } from './turn.ts'
+import { isUp, otherSlot, type StepBuilder } from './turn.ts'
 
 /**
  * Transitions for releases that only change parameters. The active process receives the new values
@@ -15,7 +15,7 @@ import { isUp, other, type Turn } from './turn.ts'
  * Edge 15: sends the new parameters after the pointer is written. During the warm period the first
  * exit causes a rollback, as it would with a standby process.
  */
-export function tellOnTrial(step: Turn): void {
+export function beginParamsTrial(step: StepBuilder): void {
   const { op, live, slots } = step.state
   assert(op !== null, 'a trial requires an op')
   const trial: Op = { ...op, state: 'trial', next: null }
@@ -33,13 +33,13 @@ export function tellOnTrial(step: Turn): void {
 }
 
 /** Resends the parameters after a daemon restart, since they may not have arrived. */
-export function tellAgain(step: Turn, op: Op): void {
+export function resendParams(step: StepBuilder, op: Op): void {
   const { live, slots } = step.state
   const slot = slots[live]
   if (slot !== null && isUp(slot.status)) sendParams(step, op, slot)
   else if (slot !== null && op.warm) {
     step.slot(live, { ...slot, release: op.release })
-    takeBack(step, 31, 'exit')
+    beginRollback(step, 31, 'exit')
   } else {
     step.edge(16, { ...op, restarts: true, warm: false })
     coldStart(step)
@@ -47,11 +47,11 @@ export function tellAgain(step: Turn, op: Op): void {
 }
 
 /** Sends the old parameters during a rollback. Returns false if a restart is needed instead. */
-export function tellOld(step: Turn): boolean {
+export function restoreParams(step: StepBuilder): boolean {
   const { live, op, slots } = step.state
   const slot = slots[live]
   if (op === null || op.from === null || op.restarts) return false
-  if (slot === null || !isUp(slot.status) || slots[other(live)] !== null) {
+  if (slot === null || !isUp(slot.status) || slots[otherSlot(live)] !== null) {
     step.set({ op: { ...op, restarts: true } })
     return false
   }
@@ -61,7 +61,7 @@ export function tellOld(step: Turn): boolean {
 }
 
 /** Finishes a parameter rollback on acknowledgement, or falls back to a cold start. */
-export function toldGoesBack(step: Turn, event: SlotEvent): void {
+export function onParamsRollbackEvent(step: StepBuilder, event: SlotEvent): void {
   const { live, op, pointer, slots } = step.state
   const slot = slots[live]
   assert(op?.state === 'back', 'expected a rollback in progress')
@@ -69,14 +69,14 @@ export function toldGoesBack(step: Turn, event: SlotEvent): void {
   if (op.next !== null || pointer?.release !== op.from?.release) return
   if (event.tag === 'primary' && slot !== null && op.from !== null) {
     step.slot(live, { ...slot, release: op.from.release })
-    takenBack(step, live)
+    finishRollback(step, live)
   } else if (event.tag === 'refused' || !isUp(slot?.status)) {
     step.set({ op: { ...op, restarts: true } })
-    proceedBack(step)
+    continueRollback(step)
   }
 }
 
-function sendParams(step: Turn, op: Op, slot: Slot): void {
+function sendParams(step: StepBuilder, op: Op, slot: Slot): void {
   const { release, gen, from } = op
   assert(gen !== null && from !== null, 'a parameter update requires a previous release')
   const { live } = step.state
@@ -90,7 +90,7 @@ function withRelease(slot: Slot, release: ReleaseName): Slot {
   return { ...slot, release, status: 'taking', tree: slot.tree ?? slot.release }
 }
 
-function coldStart(step: Turn): void {
+function coldStart(step: StepBuilder): void {
   const { live, slots } = step.state
   // Clear the slot of the exited process.
   if (slots[live] !== null) step.slot(live, null)

@@ -4,31 +4,31 @@ import { MINUTE, SECOND } from '../../base/units.ts'
 import type { SlotEvent } from '../events.ts'
 import { backoffMs, isCrashLoop } from '../keepalive.ts'
 import type { Op, SlotName } from '../state.ts'
-import { takeBack, wayOf } from './back.ts'
-import { failureOf } from './failure.ts'
-import { newSlot, notCutOver } from './handover.ts'
-import { isAgain } from './op.ts'
-import { isUp, keptVersions, nextSeq, other, type Turn } from './turn.ts'
+import { beginRollback, rollbackTargetForOp } from './back.ts'
+import { failureReason } from './failure.ts'
+import { newSlot, abortHandover } from './handover.ts'
+import { isControlRestart } from './op.ts'
+import { isUp, versionsInUse, nextSeq, otherSlot, type StepBuilder } from './turn.ts'
 
 /** Maximum number of starts during a trial, including the first. */
 const bootsMax = 3
 
 /** Edge 15: the pointer is on disk. From here the op must either commit or roll back. */
-export function beginTrial(step: Turn): void {
+export function beginTrial(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'cutover' && op.next !== null, 'expected a handover with a proposed pointer')
   const slot = newSlot(step, op)
   step.set({ pointer: op.next, live: slot })
   // A control restart keeps the previous version and its retention time.
-  if (!isAgain(op)) step.set({ gcAt: null, undo: null })
-  const old = step.state.slots[other(slot)]
+  if (!isControlRestart(op)) step.set({ gcAt: null, undo: null })
+  const old = step.state.slots[otherSlot(slot)]
   const warm = staysWarm(op, old?.status)
   const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs
   step.edge(15, { ...op, state: 'trial', next: null, warm, deadline: step.nowMs + durationMs })
   if (warm) {
-    step.command({ tag: 'keep', slot: other(slot), restart: false })
-    if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: slot, to: other(slot) })
-  } else if (op.from !== null) step.end(other(slot), true)
+    step.command({ tag: 'keep', slot: otherSlot(slot), restart: false })
+    if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: slot, to: otherSlot(slot) })
+  } else if (op.from !== null) step.end(otherSlot(slot), true)
   activate(step, slot)
 }
 
@@ -42,49 +42,49 @@ export function staysWarm(op: Op, status: string | undefined): boolean {
 }
 
 /** Activates the new process, starting it if necessary. */
-function activate(step: Turn, slot: SlotName): void {
+function activate(step: StepBuilder, slot: SlotName): void {
   const { op, slots } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const status = slots[slot]?.status
   if (op.from !== null && op.handover === 'exclusive' && status === undefined) startOnTrial(step)
   else if (status === 'down' || status === undefined) onExit(step)
-  else if (status === 'bad') takeBack(step, 31, 'health')
+  else if (status === 'bad') beginRollback(step, 31, 'health')
   else if (op.from !== null && op.level === 2) step.takeOver(slot)
   else step.route(slot)
 }
 
 /** Handles an event of the new process after the flip. */
-export function newOneServes(step: Turn, op: Op, event: SlotEvent): void {
-  const failure = failureOf(event)
+export function onNewSlotInTrial(step: StepBuilder, op: Op, event: SlotEvent): void {
+  const failure = failureReason(event)
   // Host memory may have recovered, so the `exited` event that follows restarts the process.
   if (event.tag === 'starved' && !shouldFailFast(step, op)) return
   if (event.tag === 'exited') onExit(step)
-  else if (failure !== null) takeBack(step, 31, failure)
+  else if (failure !== null) beginRollback(step, 31, failure)
   else if (event.tag === 'primary') onPrimary(step, op)
   else if (event.tag === 'healthy') onServing(step)
 }
 
 /** Handles an event of the standby process. */
-export function oldOneIsWarm(step: Turn, op: Op, event: SlotEvent): void {
+export function onOldSlotInTrial(step: StepBuilder, op: Op, event: SlotEvent): void {
   if (event.tag === 'exited' || event.tag === 'ended') {
-    step.slot(other(newSlot(step, op)), null)
+    step.slot(otherSlot(newSlot(step, op)), null)
   } else if (event.tag !== 'release-timeout') return
   // The trial continues without a standby.
-  if (op.warm) warmOver(step)
+  if (op.warm) endWarmPeriod(step)
 }
 
 /** Edge 16: drains and stops the standby process. */
-export function warmOver(step: Turn): void {
+export function endWarmPeriod(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const deadline = step.nowMs + op.observeMs
   step.edge(16, { ...op, warm: false, deadline })
   step.command({ tag: 'disarm' })
-  step.end(other(newSlot(step, op)), true)
+  step.end(otherSlot(newSlot(step, op)), true)
 }
 
 /** Edge 17, or 35 by an operator's `keep`. */
-export function commit(step: Turn, edge: 17 | 35): void {
+export function commit(step: StepBuilder, edge: 17 | 35): void {
   const { op, pointer } = step.state
   assert(op !== null && pointer !== null, 'a commit requires an op and a pointer')
   const next = { ...pointer, seq: nextSeq(step.state), phase: 'committed' as const }
@@ -93,69 +93,69 @@ export function commit(step: Turn, edge: 17 | 35): void {
 }
 
 /** Edge 18: the committed pointer is on disk and the op ends. */
-export function committed(step: Turn): void {
+export function finishCommit(step: StepBuilder): void {
   const { op, live } = step.state
   assert(op?.state === 'committed' && op.next !== null, 'expected a commit with a proposed pointer')
   step.set({ pointer: op.next })
   step.edge(18, null)
   step.command({ tag: 'keep', slot: live, restart: true })
   step.report(op, 'committed', null)
-  if (!isAgain(op)) step.command({ tag: 'gc', keep: keptVersions(step.state) })
+  if (!isControlRestart(op)) step.command({ tag: 'gc', keep: versionsInUse(step.state) })
 }
 
 /** Handles the end of the warm period or of the observation period. */
-export function trialDue(step: Turn): void {
+export function onTrialDeadline(step: StepBuilder): void {
   const { op, slots } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const status = slots[newSlot(step, op)]?.status
   // Keep the standby until the takeover has completed.
   if (op.warm && status === 'taking') step.set({ op: { ...op, deadline: step.nowMs + SECOND } })
-  else if (op.warm) warmOver(step)
+  else if (op.warm) endWarmPeriod(step)
   else if (status === 'healthy') commit(step, 17)
   // Not healthy yet: the next process event decides.
   else step.set({ op: { ...op, deadline: null } })
 }
 
 /** Starts the release on trial, or rolls back if that would exceed `bootsMax`. */
-export function startOnTrial(step: Turn): void {
+export function startOnTrial(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'trial' && op.gen !== null, 'expected a trial with a generation')
-  if (op.boots + 1 > bootsMax) takeBack(step, 31, 'crash-loop')
+  if (op.boots + 1 > bootsMax) beginRollback(step, 31, 'crash-loop')
   else step.exec(newSlot(step, op), op, 'live')
 }
 
 /** Retries a failed pointer write in a minute. */
-export function flipLater(step: Turn): void {
+export function scheduleFlipRetry(step: StepBuilder): void {
   const { op } = step.state
   if (op !== null) step.set({ op: { ...op, deadline: step.nowMs + MINUTE } })
 }
 
-function onExit(step: Turn): void {
+function onExit(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const exits = step.state.slots[newSlot(step, op)]?.exits ?? []
   // Retrying gains nothing while the old version is readily available (S70).
-  if (shouldFailFast(step, op)) takeBack(step, 31, 'exit')
-  else if (isCrashLoop(exits)) takeBack(step, 31, 'crash-loop')
+  if (shouldFailFast(step, op)) beginRollback(step, 31, 'exit')
+  else if (isCrashLoop(exits)) beginRollback(step, 31, 'crash-loop')
   else step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length)) })
 }
 
 /** True if a standby exists, or if retrying would prolong a service gap that a rollback can end. */
-function shouldFailFast(step: Turn, op: Op): boolean {
-  return op.warm || (step.state.gap !== null && wayOf(step, op, 'exit') !== null)
+function shouldFailFast(step: StepBuilder, op: Op): boolean {
+  return op.warm || (step.state.gap !== null && rollbackTargetForOp(step, op, 'exit') !== null)
 }
 
 /** The service gap exceeded the release's limit: aborts or rolls back if possible. */
-export function gapOver(step: Turn): void {
+export function onGapDeadline(step: StepBuilder): void {
   const { op } = step.state
   step.set({ gap: op?.state === 'trial' ? { endMs: null } : null })
-  if (op?.state === 'cutover') notCutOver(step, 'pause')
-  else if (op?.state === 'trial' && wayOf(step, op, 'pause') !== null) takeBack(step, 31, 'pause')
+  if (op?.state === 'cutover') abortHandover(step, 'pause')
+  else if (op?.state === 'trial' && rollbackTargetForOp(step, op, 'pause') !== null) beginRollback(step, 31, 'pause')
 }
 
 /** Releases the old process once the new one has confirmed the takeover. */
-function onPrimary(step: Turn, op: Op): void {
-  const old = other(newSlot(step, op))
+function onPrimary(step: StepBuilder, op: Op): void {
+  const old = otherSlot(newSlot(step, op))
   const status = step.state.slots[old]?.status
   onServing(step)
   const isOver = step.state.op?.state !== 'trial'
@@ -163,7 +163,7 @@ function onPrimary(step: Turn, op: Op): void {
   if (!isOver && canRelease && status !== 'released' && isUp(status)) step.release(old)
 }
 
-function onServing(step: Turn): void {
+function onServing(step: StepBuilder): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const slot = newSlot(step, op)

@@ -3,22 +3,22 @@ import type { JournalDraft } from '../../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../../records/pointer.ts'
 import type { Edge } from './names.ts'
 import { applyLine, edgeLine } from '../fold.ts'
-import { isAgain } from './op.ts'
+import { isControlRestart } from './op.ts'
 import { quarantineLine } from '../quarantine.ts'
-import { whyOf, type Reason } from '../reasons.ts'
+import { quarantineKind, type Reason } from '../reasons.ts'
 import type { Command, Report } from '../commands.ts'
-import type { Op, Slot, SlotName, State } from '../state.ts'
+import type { Op, Slot, SlotName, CutoverState } from '../state.ts'
 
 /** The result of one event. Persist `lines` before executing `commands`. */
 export interface Step {
-  readonly state: State
+  readonly state: CutoverState
   readonly lines: readonly JournalDraft[]
   readonly commands: readonly Command[]
   /** The event matched no edge and changed nothing. */
   readonly ignored: boolean
 }
 
-export function other(slot: SlotName): SlotName {
+export function otherSlot(slot: SlotName): SlotName {
   return slot === 'a' ? 'b' : 'a'
 }
 
@@ -28,13 +28,13 @@ interface StartOptions {
 }
 
 /** Accumulates the state changes, journal lines and commands of a single step. */
-export class Turn {
+export class StepBuilder {
   readonly nowMs: number
-  state: State
+  state: CutoverState
   readonly #lines: JournalDraft[] = []
   readonly #commands: Command[] = []
 
-  constructor(state: State, nowMs: number) {
+  constructor(state: CutoverState, nowMs: number) {
     this.state = state
     this.nowMs = nowMs
   }
@@ -63,7 +63,7 @@ export class Turn {
   }
 
   /** Changes the state without journaling. */
-  set(change: Partial<State>): void {
+  set(change: Partial<CutoverState>): void {
     this.state = { ...this.state, ...change }
   }
 
@@ -145,17 +145,17 @@ export class Turn {
     const { op } = this.state
     if (op === null) return
     this.edge(edge, null)
-    if (!isAgain(op)) this.quarantine(op.release, reason)
+    if (!isControlRestart(op)) this.quarantine(op.release, reason)
     if (isRehearsing(op)) this.command({ tag: 'end-shadow', op: op.op })
     this.command({ tag: 'discard', op: op.op })
-    const isOwn = whyOf(reason) === 'own'
+    const isOwn = quarantineKind(reason) === 'own'
     // A node that only ran a shadow does not count as treated.
     const result = op.turn === 'shadow' ? 'shadowed' : isOwn ? 'failed' : 'dropped'
     this.report(op, result, reason)
   }
 
   quarantine(release: ReleaseName, reason: Reason): boolean {
-    const why = whyOf(reason)
+    const why = quarantineKind(reason)
     if (why === null) return false
     const line = quarantineLine(this.state, release, { why, code: reason }, this.nowMs)
     if (line === null) return false
@@ -164,9 +164,9 @@ export class Turn {
   }
 
   report(op: Op, result: Report['result'], reason: Reason | null): void {
-    const why = reason === null ? null : whyOf(reason)
+    const why = reason === null ? null : quarantineKind(reason)
     const { release, verdicts } = op
-    const again = isAgain(op) ? { again: true as const } : {}
+    const again = isControlRestart(op) ? { again: true as const } : {}
     this.command({ tag: 'report', op: op.op, release, result, why, reason, verdicts, ...again })
   }
 }
@@ -183,12 +183,12 @@ export function isUp(status: string | undefined): boolean {
 }
 
 /** The sequence number of the next pointer. */
-export function nextSeq({ pointer, pending, op }: State): number {
+export function nextSeq({ pointer, pending, op }: CutoverState): number {
   return Math.max(pointer?.seq ?? 0, pending?.seq ?? 0, op?.next?.seq ?? 0) + 1
 }
 
 /** The versions in use, which cleanup must keep. */
-export function keptVersions({ pointer, lastGood, op, slots }: State): readonly ReleaseName[] {
+export function versionsInUse({ pointer, lastGood, op, slots }: CutoverState): readonly ReleaseName[] {
   const referenced = [pointer?.release, pointer?.prev?.release, lastGood, op?.release, op?.from?.release]
   const running = [slots.a, slots.b].flatMap((slot) => [slot?.release, slot?.tree])
   return [...new Set([...referenced, ...running])].filter((name) => typeof name === 'string')

@@ -8,7 +8,7 @@ import { Hasher } from '../../trust/hash.ts'
 const bufferBytes = 1024 * 1024
 
 /** Reads a file sequentially and hashes the bytes read. */
-export class FileReader {
+export class HashingFileReader {
   readonly #disk: Disk
   readonly #path: string
   readonly #size: number
@@ -28,14 +28,14 @@ export class FileReader {
     return this.#offset
   }
 
-  get left(): number {
+  get remaining(): number {
     return this.#size - this.#offset
   }
 
   /** Returns a copy of the next bytes. The caller must bound `count`. Throws `INCOMPLETE`. */
-  async take(count: number): Promise<Bytes> {
+  async read(count: number): Promise<Bytes> {
     assert(count <= bufferBytes, 'a read fits in the buffer')
-    if (count > this.left) throw this.#truncatedError()
+    if (count > this.remaining) throw this.#truncatedError()
     if (this.#buffer.byteLength < count) await this.#fill()
     if (this.#buffer.byteLength < count) throw this.#truncatedError()
     const bytes = this.#buffer.slice(0, count)
@@ -46,7 +46,7 @@ export class FileReader {
   }
 
   /** BLAKE2b-256 of the bytes read so far. Call once; later reads are not hashed. */
-  sum(): Bytes {
+  digest(): Bytes {
     const hasher = this.#hasher
     assert(hasher !== null, 'the digest is taken only once')
     this.#hasher = null
@@ -54,7 +54,7 @@ export class FileReader {
   }
 
   async #fill(): Promise<void> {
-    const size = Math.min(bufferBytes, this.left)
+    const size = Math.min(bufferBytes, this.remaining)
     this.#buffer = await this.#disk.readAt(this.#path, this.#offset, size)
   }
 
@@ -70,12 +70,12 @@ export class FileReader {
  * Writes to a temporary file and renames it to `path` when complete. If `fill` throws, the
  * temporary file is removed and any existing file is untouched.
  */
-export async function writeWhole(
+export async function writeAtomically(
   disk: Disk,
   path: string,
-  fill: (file: FileWriter) => Promise<void>
+  fill: (file: HashingFileWriter) => Promise<void>
 ): Promise<void> {
-  const file = new FileWriter(disk, path)
+  const file = new HashingFileWriter(disk, path)
   try {
     await fill(file)
     await file.finish()
@@ -85,7 +85,7 @@ export async function writeWhole(
   }
 }
 
-export class FileWriter {
+export class HashingFileWriter {
   readonly #disk: Disk
   readonly #path: string
   readonly #hasher = new Hasher()
@@ -108,7 +108,7 @@ export class FileWriter {
   }
 
   /** Appends the hash of everything written. */
-  async sign(): Promise<void> {
+  async writeChecksum(): Promise<void> {
     await this.#enqueue(this.#hasher.final())
   }
 

@@ -1,7 +1,7 @@
 /** Reads a bundle: a single file of statements, evidence and cores for offline transfer. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { coreBlockBytesMax, offlinePapersBytesMax } from '../../base/limits.ts'
+import { coreBlockBytesMax, offlineRecordsBytesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { formatSize } from '../../base/units.ts'
 import { CoreHasher } from '../../artifact/corekey.ts'
@@ -9,18 +9,18 @@ import type { CoreRef } from '../../records/authority/release.ts'
 import {
   bundleSumBytes,
   bundleTag,
-  comparePapers,
+  compareSignedRecords,
   decodeBundleHead,
   decodeFrameHead,
   frameBytesMaxOf,
   frameHeadBytes,
-  readPaper,
+  readSignedRecord,
   type BundleHead,
-  type Paper
+  type SignedRecord
 } from '../../records/bundle.ts'
-import { toShortName } from '../../trust/names.ts'
-import { FileReader } from './file.ts'
-import type { Carried } from './write.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import { HashingFileReader } from './file.ts'
+import type { CoreSource } from './write.ts'
 
 const retryHint = 'copy it again, or export it again'
 
@@ -28,9 +28,9 @@ const retryHint = 'copy it again, or export it again'
 export interface Bundle {
   readonly network: Bytes
   /** In order: trusts by version, other statements, evidence. */
-  readonly papers: readonly Paper[]
+  readonly papers: readonly SignedRecord[]
   /** Blocks are reread from the file, so the consumer must verify them again. */
-  readonly cores: readonly Carried[]
+  readonly cores: readonly CoreSource[]
 }
 
 export interface ReadBundleOptions {
@@ -58,7 +58,7 @@ export async function readBundle(
 ): Promise<Bundle> {
   const stat = await disk.stat(path)
   if (stat?.type !== 'file') throw new OtaError('USAGE', `there is no file "${path}"`)
-  const file = new FileReader(disk, path, { size: stat.size })
+  const file = new HashingFileReader(disk, path, { size: stat.size })
   const head = await readHead(file, path)
   checkNetwork(head, options.network)
   const records = await readRecords(file, head)
@@ -74,12 +74,12 @@ export async function readBundle(
     }
     if (!equal(hasher.core().key, core.key)) throw corruptError(path, 'the blocks of a core differ')
   }
-  const checksum = file.sum()
-  if (!equal(checksum, await file.take(bundleSumBytes))) throw corruptError(path, 'its hash differs')
+  const checksum = file.digest()
+  if (!equal(checksum, await file.read(bundleSumBytes))) throw corruptError(path, 'its hash differs')
   const cores = head.cores.map((core, index) => ({
     core,
     blocks: () =>
-      readBlocks(new FileReader(disk, path, { size: stat.size, at: starts[index] ?? 0 }), core)
+      readBlocks(new HashingFileReader(disk, path, { size: stat.size, at: starts[index] ?? 0 }), core)
   }))
   return { network: head.network, papers: records, cores }
 }
@@ -90,9 +90,9 @@ function corruptError(path: string, detail: string): OtaError {
   })
 }
 
-async function readHead(file: FileReader, path: string): Promise<BundleHead> {
-  const fitsTag = file.left >= bundleTag.byteLength
-  if (!fitsTag || !equal(await file.take(bundleTag.byteLength), bundleTag)) {
+async function readHead(file: HashingFileReader, path: string): Promise<BundleHead> {
+  const fitsTag = file.remaining >= bundleTag.byteLength
+  if (!fitsTag || !equal(await file.read(bundleTag.byteLength), bundleTag)) {
     throw new OtaError('NOT_CANONICAL', `"${path}" is not a bundle`, {
       hint: 'a bundle is written by: ota-publish export -o FILE, or ota-node export -o FILE'
     })
@@ -103,21 +103,21 @@ async function readHead(file: FileReader, path: string): Promise<BundleHead> {
 /** Rejects an export from another network before its content is examined (S8). */
 export function checkNetwork({ network }: Pick<BundleHead, 'network'>, expected: Bytes | null): void {
   if (expected === null || equal(network, expected)) return
-  const [actualName, expectedName] = [toShortName(network), toShortName(expected)]
+  const [actualName, expectedName] = [toShortZ32(network), toShortZ32(expected)]
   throw new OtaError('WRONG_NETWORK', `the export belongs to network ${actualName}, not ${expectedName}`, {
     hint: 'use the --home of that network, or an export of this one'
   })
 }
 
-async function readRecords(file: FileReader, { papers: count }: BundleHead): Promise<Paper[]> {
-  const records: Paper[] = []
+async function readRecords(file: HashingFileReader, { papers: count }: BundleHead): Promise<SignedRecord[]> {
+  const records: SignedRecord[] = []
   let bytes = 0
   for (let index = 0; index < count; index++) {
-    const record = readPaper(await readFrame(file, 'paper'))
+    const record = readSignedRecord(await readFrame(file, 'paper'))
     bytes += record.bytes.byteLength
-    if (bytes > offlinePapersBytesMax) throw tooLong('the statement list', bytes, offlinePapersBytesMax)
+    if (bytes > offlineRecordsBytesMax) throw tooLong('the statement list', bytes, offlineRecordsBytesMax)
     const previous = records.at(-1)
-    if (previous !== undefined && comparePapers(previous, record) >= 0) {
+    if (previous !== undefined && compareSignedRecords(previous, record) >= 0) {
       throw new OtaError('NOT_CANONICAL', `record ${index + 1} of the bundle is out of order`)
     }
     records.push(record)
@@ -126,9 +126,9 @@ async function readRecords(file: FileReader, { papers: count }: BundleHead): Pro
 }
 
 /** The rest of the file must have exactly the length that the header implies. */
-function checkLength(file: FileReader, path: string, { cores }: BundleHead): void {
+function checkLength(file: HashingFileReader, path: string, { cores }: BundleHead): void {
   const need = cores.reduce((total, { blocks, bytes }) => total + blocks * frameHeadBytes + bytes, 0)
-  const have = file.left - bundleSumBytes
+  const have = file.remaining - bundleSumBytes
   if (have === need) return
   const facts = { path, have, need }
   if (have > need) {
@@ -145,22 +145,22 @@ function checkLength(file: FileReader, path: string, { cores }: BundleHead): voi
   )
 }
 
-async function readFrame(file: FileReader, part: 'head' | 'paper'): Promise<Bytes> {
-  const size = decodeFrameHead(await file.take(frameHeadBytes))
+async function readFrame(file: HashingFileReader, part: 'head' | 'paper'): Promise<Bytes> {
+  const size = decodeFrameHead(await file.read(frameHeadBytes))
   const label = part === 'head' ? 'the header' : 'a record'
   if (size > frameBytesMaxOf[part]) throw tooLong(label, size, frameBytesMaxOf[part])
-  return await file.take(size)
+  return await file.read(size)
 }
 
 /** Reads the blocks of one core, within its declared size. */
-async function* readBlocks(file: FileReader, { blocks, bytes }: CoreRef): AsyncGenerator<Bytes> {
+async function* readBlocks(file: HashingFileReader, { blocks, bytes }: CoreRef): AsyncGenerator<Bytes> {
   let remaining = bytes
   for (let index = 0; index < blocks; index++) {
-    const size = decodeFrameHead(await file.take(frameHeadBytes))
+    const size = decodeFrameHead(await file.read(frameHeadBytes))
     const max = Math.min(remaining, coreBlockBytesMax)
     if (size > max) throw tooLong('a block', size, max)
     remaining -= size
-    yield await file.take(size)
+    yield await file.read(size)
   }
 }
 

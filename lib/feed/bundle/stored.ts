@@ -1,16 +1,16 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
-import type { Cores } from '../cores.ts'
-import { atDoor } from '../failure.ts'
+import type { CoreManager } from '../cores.ts'
+import { withStoreErrors } from '../failure.ts'
 
 /** Yields the locally stored blocks of a core one at a time. Never contacts peers. */
-export async function* storedBlocks(cores: Cores, ref: CoreRef): AsyncGenerator<Bytes> {
+export async function* storedBlocks(cores: CoreManager, ref: CoreRef): AsyncGenerator<Bytes> {
   if (!(await cores.isStored(ref.key))) throw missingBlockError(ref, 0)
   const core = await cores.open(ref.key)
   try {
     for (let index = 0; index < ref.blocks; index += 1) {
-      const block = await atDoor('read a block', async () => {
+      const block = await withStoreErrors('read a block', async () => {
         return index < core.length ? await core.get(index, { wait: false }) : null
       })
       if (block === null) throw missingBlockError(ref, index)

@@ -1,31 +1,31 @@
 /** Writes a bundle: a single file of statements, evidence and cores for offline transfer. */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { offlinePapersBytesMax } from '../../base/limits.ts'
+import { offlineRecordsBytesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { CoreHasher } from '../../artifact/corekey.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import {
   bundleTag,
-  comparePapers,
+  compareSignedRecords,
   encodeBundleHead,
   encodeFrameHead,
-  readPaper,
-  type Paper
+  readSignedRecord,
+  type SignedRecord
 } from '../../records/bundle.ts'
-import { writeWhole, type FileWriter } from './file.ts'
+import { writeAtomically, type HashingFileWriter } from './file.ts'
 
 /** A core and a source for its blocks. */
-export interface Carried {
+export interface CoreSource {
   readonly core: CoreRef
   blocks(): AsyncIterable<Bytes>
 }
 
-export interface BundleParts {
+export interface BundleContents {
   readonly network: Bytes
   /** Statements and evidence in any order. Duplicates are written once. */
   readonly papers: readonly Bytes[]
-  readonly cores: readonly Carried[]
+  readonly cores: readonly CoreSource[]
   readonly signal?: AbortSignal
   /** Bytes of blocks written so far. */
   readonly onBytes?: (bytes: number) => void
@@ -36,7 +36,7 @@ export interface BundleParts {
  * not match their core, `OVER_LIMIT` if the format's limits are exceeded, disk errors, or the abort
  * reason.
  */
-export async function writeBundle(disk: Disk, path: string, contents: BundleParts): Promise<void> {
+export async function writeBundle(disk: Disk, path: string, contents: BundleContents): Promise<void> {
   const records = sortRecords(contents.papers)
   const cores = sortCores(contents.cores)
   const head = encodeBundleHead({
@@ -44,7 +44,7 @@ export async function writeBundle(disk: Disk, path: string, contents: BundlePart
     papers: records.length,
     cores: cores.map(({ core }) => core)
   })
-  await writeWhole(disk, path, async (file) => {
+  await writeAtomically(disk, path, async (file) => {
     await file.write(bundleTag)
     for (const bytes of [head, ...records.map((record) => record.bytes)]) await writeFrame(file, bytes)
     let written = 0
@@ -56,31 +56,31 @@ export async function writeBundle(disk: Disk, path: string, contents: BundlePart
         contents.onBytes?.(written)
       }
     }
-    await file.sign()
+    await file.writeChecksum()
   })
 }
 
-async function writeFrame(file: FileWriter, bytes: Bytes): Promise<void> {
+async function writeFrame(file: HashingFileWriter, bytes: Bytes): Promise<void> {
   await file.write(encodeFrameHead(bytes.byteLength))
   await file.write(bytes)
 }
 
 /** Sorts and deduplicates records. Throws `OVER_LIMIT` if they are too large in total. */
-function sortRecords(all: readonly Bytes[]): readonly Paper[] {
-  const records = all.map(readPaper).toSorted(comparePapers)
+function sortRecords(all: readonly Bytes[]): readonly SignedRecord[] {
+  const records = all.map(readSignedRecord).toSorted(compareSignedRecords)
   const bytes = records.reduce((sum, record) => sum + record.bytes.byteLength, 0)
-  if (bytes > offlinePapersBytesMax) {
-    const max = offlinePapersBytesMax
+  if (bytes > offlineRecordsBytesMax) {
+    const max = offlineRecordsBytesMax
     const message = `a bundle can contain at most ${max} bytes of statements, got ${bytes}`
     throw new OtaError('OVER_LIMIT', message)
   }
   return records.filter((record, index) => {
     const previous = records[index - 1]
-    return previous === undefined || comparePapers(previous, record) < 0
+    return previous === undefined || compareSignedRecords(previous, record) < 0
   })
 }
 
-function sortCores(all: readonly Carried[]): readonly Carried[] {
+function sortCores(all: readonly CoreSource[]): readonly CoreSource[] {
   const sorted = all.toSorted((a, b) => compare(a.core.key, b.core.key))
   return sorted.filter(({ core }, index) => !hasKey(sorted[index - 1]?.core, core.key))
 }
@@ -90,7 +90,7 @@ function hasKey(core: CoreRef | undefined, key: Bytes): boolean {
 }
 
 /** Yields the blocks of a core, then throws `HASH_MISMATCH` if they did not match its key. */
-async function* verifiedBlocks(source: Carried): AsyncGenerator<Bytes> {
+async function* verifiedBlocks(source: CoreSource): AsyncGenerator<Bytes> {
   const { core } = source
   const hasher = new CoreHasher()
   let count = 0
@@ -101,10 +101,10 @@ async function* verifiedBlocks(source: Carried): AsyncGenerator<Bytes> {
   }
   const actual = count === 0 ? null : hasher.core()
   if (actual !== null && equal(actual.key, core.key) && actual.bytes === core.bytes) return
-  throw otherCore(core)
+  throw coreMismatchError(core)
 }
 
-export function otherCore(core: CoreRef): OtaError {
+export function coreMismatchError(core: CoreRef): OtaError {
   const facts = { core: toHex(core.key), blocks: core.blocks, bytes: core.bytes }
   return new OtaError('HASH_MISMATCH', 'the blocks do not match the core key', {
     facts

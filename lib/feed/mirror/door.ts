@@ -3,7 +3,7 @@ import { fromText, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
-import { mirrorPlace } from '../../records/mirror-place.ts'
+import { parseMirrorLocation } from '../../records/mirror-place.ts'
 
 /** A request fails if no data arrives for this long. */
 const stallMs = 15 * SECOND
@@ -13,23 +13,23 @@ const requestMs = 120 * SECOND
 const pieceBytes = 256 * 1024
 
 /** A streamed range of a file. */
-export interface Coming {
+export interface RangeStream {
   /** File offset of the first piece. 0 if the server ignores range requests. */
   readonly from: number
   readonly pieces: AsyncIterable<Bytes>
 }
 
 /** Access to the files under one mirror address. */
-export interface Door {
+export interface MirrorTransport {
   /**
    * Streams at least the range `from` to `to` (exclusive), or returns null if the file does not
    * exist. Ending the iteration aborts the request. Throws `NO_PEERS` if unreachable, `TIMEOUT`,
    * `NO_PERMISSION`, or `UNSUPPORTED` for an unexpected response such as a redirect.
    */
-  open(name: string, from: number, to: number): Promise<Coming | null>
+  open(name: string, from: number, to: number): Promise<RangeStream | null>
 }
 
-export interface DoorPorts {
+export interface MirrorTransportDeps {
   readonly clock: Clock
   readonly disk: Disk
   /** Aborts all requests. */
@@ -37,16 +37,16 @@ export interface DoorPorts {
 }
 
 /** Throws `CONFIG_INVALID` for an invalid address. */
-export function openDoor(deps: DoorPorts, address: string): Door {
-  const location = mirrorPlace(address)
-  return location.tag === 'web' ? new HttpTransport(deps, location) : folderDoor(deps.disk, location.path)
+export function createMirrorTransport(deps: MirrorTransportDeps, address: string): MirrorTransport {
+  const location = parseMirrorLocation(address)
+  return location.tag === 'web' ? new HttpTransport(deps, location) : createFolderTransport(deps.disk, location.path)
 }
 
-export function folderDoor(disk: Disk, folder: string): Door {
+export function createFolderTransport(disk: Disk, folder: string): MirrorTransport {
   return new FolderTransport(disk, folder)
 }
 
-class FolderTransport implements Door {
+class FolderTransport implements MirrorTransport {
   readonly #disk: Disk
   readonly #folder: string
 
@@ -55,7 +55,7 @@ class FolderTransport implements Door {
     this.#folder = folder
   }
 
-  async open(name: string, from: number, to: number): Promise<Coming | null> {
+  async open(name: string, from: number, to: number): Promise<RangeStream | null> {
     const path = `${this.#folder}/${name}`
     const stat = await this.#disk.stat(path)
     if (stat === null && (await this.#disk.stat(this.#folder)) === null) {
@@ -74,19 +74,19 @@ class FolderTransport implements Door {
   }
 }
 
-class HttpTransport implements Door {
-  readonly #deps: DoorPorts
+class HttpTransport implements MirrorTransport {
+  readonly #deps: MirrorTransportDeps
   readonly #base: string
   readonly #authHeaders: Readonly<Record<string, string>>
 
-  constructor(deps: DoorPorts, { url, login }: { readonly url: string; readonly login: string }) {
+  constructor(deps: MirrorTransportDeps, { url, login }: { readonly url: string; readonly login: string }) {
     this.#deps = deps
     this.#base = url
     const bytes = String.fromCharCode(...fromText(login))
     this.#authHeaders = login === '' ? {} : { authorization: `Basic ${btoa(bytes)}` }
   }
 
-  async open(name: string, from: number, to: number): Promise<Coming | null> {
+  async open(name: string, from: number, to: number): Promise<RangeStream | null> {
     const stop = new AbortController()
     const watchdog = new RequestWatchdog(this.#deps, (error) => stop.abort(error))
     try {
@@ -99,7 +99,7 @@ class HttpTransport implements Door {
           'accept-encoding': 'identity'
         }
       })
-      watchdog.alive()
+      watchdog.reset()
       const start = bodyOffset(response, from)
       if (start === null || response.body === null) {
         watchdog.end()
@@ -144,7 +144,7 @@ async function* streamBody(
 ): AsyncGenerator<Bytes> {
   try {
     for await (const piece of body) {
-      watchdog.alive()
+      watchdog.reset()
       yield piece
     }
   } catch (error) {
@@ -168,13 +168,13 @@ function translateNetworkError(error: unknown): unknown {
 
 /** Aborts a request when it stalls, times out or is cancelled. */
 class RequestWatchdog {
-  readonly #deps: DoorPorts
+  readonly #deps: MirrorTransportDeps
   readonly #cancelDeadline: () => void
   readonly #onStall: () => void
   readonly #onAbort: () => void
   #cancelStallTimer: () => void
 
-  constructor(deps: DoorPorts, stop: (error: OtaError) => void) {
+  constructor(deps: MirrorTransportDeps, stop: (error: OtaError) => void) {
     this.#deps = deps
     this.#onStall = () => {
       stop(new OtaError('TIMEOUT', `no data received for ${stallMs / SECOND} s`))
@@ -188,7 +188,7 @@ class RequestWatchdog {
     if (deps.signal.aborted) this.#onAbort()
   }
 
-  alive(): void {
+  reset(): void {
     this.#cancelStallTimer()
     this.#cancelStallTimer = this.#deps.clock.after(stallMs, this.#onStall)
   }

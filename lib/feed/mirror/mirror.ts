@@ -8,20 +8,20 @@ import {
   mirrorIndexBytesMax,
   type MirrorIndex
 } from '../../records/mirror.ts'
-import { toName } from '../../trust/names.ts'
-import type { Coming, Door } from './door.ts'
-import { CoreTree } from './tree.ts'
+import { toZ32 } from '../../trust/names.ts'
+import type { RangeStream, MirrorTransport } from './door.ts'
+import { CoreMerkleTree } from './tree.ts'
 
 /** Maximum size of one range request for blocks. */
-export const runBytesMax = 4 * 1024 * 1024
+export const maxRangeBytes = 4 * 1024 * 1024
 
 /** Reads the files of one mirror. Content is untrusted, and every read has a size limit. */
-export class Mirror {
+export class MirrorClient {
   readonly name: string
-  readonly #transport: Door
+  readonly #transport: MirrorTransport
 
   /** `name` is the address shown to users. */
-  constructor(name: string, transport: Door) {
+  constructor(name: string, transport: MirrorTransport) {
     this.name = name
     this.#transport = transport
   }
@@ -33,21 +33,21 @@ export class Mirror {
   }
 
   async statement(id: Bytes): Promise<Bytes | null> {
-    return await this.#readFile(`statements/${toName(id)}`, statementBytesMax)
+    return await this.#readFile(`statements/${toZ32(id)}`, statementBytesMax)
   }
 
   async evidence(id: Bytes): Promise<Bytes | null> {
-    return await this.#readFile(`evidence/${toName(id)}`, evidenceBytesMax)
+    return await this.#readFile(`evidence/${toZ32(id)}`, evidenceBytesMax)
   }
 
   /** Reads a core's Merkle tree. Throws `HASH_MISMATCH` or `LENGTH_EXCEEDED` on a mismatch. */
-  async tree(core: CoreRef): Promise<CoreTree | null> {
+  async tree(core: CoreRef): Promise<CoreMerkleTree | null> {
     const size = coreTableBytes(core.blocks)
     const stream = await this.#transport.open(coreFile(core), 0, size)
     if (stream === null) return null
     const reader = new ExactReader(stream)
     try {
-      return new CoreTree(core, await reader.take(size))
+      return new CoreMerkleTree(core, await reader.take(size))
     } finally {
       await reader.close()
     }
@@ -57,17 +57,17 @@ export class Mirror {
    * Yields the verified blocks `first` to `last`, throwing `HASH_MISMATCH` at the first bad one. If
    * the server ignores ranges, the leading bytes are skipped.
    */
-  async *blocks(tree: CoreTree, first: number, last: number): AsyncGenerator<[number, Bytes]> {
-    const end = tree.place(last)
-    const start = tree.place(first).start
+  async *blocks(tree: CoreMerkleTree, first: number, last: number): AsyncGenerator<[number, Bytes]> {
+    const end = tree.blockRange(last)
+    const start = tree.blockRange(first).start
     const stream = await this.#transport.open(coreFile(tree.core), start, end.start + end.size)
     if (stream === null) return
     const reader = new ExactReader(stream)
     try {
       await reader.skip(start - stream.from)
       for (let index = first; index <= last; index++) {
-        const block = await reader.take(tree.place(index).size)
-        if (!tree.holds(index, block)) {
+        const block = await reader.take(tree.blockRange(index).size)
+        if (!tree.verifyBlock(index, block)) {
           throw new OtaError('HASH_MISMATCH', 'a block does not match the signed core')
         }
         yield [index, block]
@@ -95,7 +95,7 @@ export class Mirror {
 }
 
 function coreFile({ key }: CoreRef): string {
-  return `cores/${toName(key)}`
+  return `cores/${toZ32(key)}`
 }
 
 /** Reads exact byte counts from a stream, consuming no more of it than needed. */
@@ -103,7 +103,7 @@ class ExactReader {
   readonly #pieces: AsyncIterator<Bytes>
   #rest: Bytes = new Uint8Array()
 
-  constructor({ pieces }: Coming) {
+  constructor({ pieces }: RangeStream) {
     this.#pieces = pieces[Symbol.asyncIterator]()
   }
 

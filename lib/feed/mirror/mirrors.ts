@@ -1,15 +1,15 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
-import type { Clock, Dice, Disk, Log } from '../../base/ports.ts'
+import type { Clock, Random, Disk, Log } from '../../base/ports.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
-import { inBackground, Life } from '../../base/life.ts'
+import { inBackground, Resource } from '../../base/life.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import type { AuthId } from '../../records/frames/authority.ts'
 import { withoutLogin } from '../../records/mirror-place.ts'
-import { openDoor } from './door.ts'
-import { Mirror } from './mirror.ts'
-import type { CoreTree } from './tree.ts'
+import { createMirrorTransport } from './door.ts'
+import { MirrorClient } from './mirror.ts'
+import type { CoreMerkleTree } from './tree.ts'
 
 /** Poll intervals. A node without peers polls more often. */
 const pollMs = 10 * MINUTE
@@ -19,7 +19,7 @@ const firstPollMs = 2 * SECOND
 const maxFilesPerPoll = 512
 
 /** Validates and stores statements and evidence from mirrors, as for those from peers. */
-export interface MirrorTaker {
+export interface MirrorConsumer {
   /** Selects the listed statements to download. */
   wants(ids: readonly AuthId[]): readonly Bytes[]
   /** Receives a requested statement. Returns false if it shows that the mirror misbehaves. */
@@ -31,15 +31,15 @@ export interface MirrorTaker {
   hasPeers(): boolean
 }
 
-export interface MirrorsOptions {
+export interface MirrorSetOptions {
   /** Mirror addresses, as configured. */
   readonly urls: readonly string[]
   readonly network: Bytes
 }
 
-export interface MirrorPorts {
+export interface MirrorSetDeps {
   readonly clock: Clock
-  readonly dice: Dice
+  readonly random: Random
   readonly disk: Disk
   readonly log: Log
 }
@@ -65,26 +65,26 @@ const cooldownMs: Partial<Record<Code, number>> = {
  * The consumer validates statements, blocks are verified against their core key, and every length
  * is bounded.
  */
-export class Mirrors extends Life {
-  readonly #deps: MirrorPorts
-  readonly #mirrors: readonly Mirror[]
+export class MirrorSet extends Resource {
+  readonly #deps: MirrorSetDeps
+  readonly #mirrors: readonly MirrorClient[]
   readonly #network: Bytes
-  readonly #cooldowns = new Map<Mirror, { code: Code; text: string; untilMs: number }>()
+  readonly #cooldowns = new Map<MirrorClient, { code: Code; text: string; untilMs: number }>()
   /** Hex keys of the cores that each mirror lacks. Cleared when its index is reread. */
-  readonly #missingCores = new Map<Mirror, Set<string>>()
+  readonly #missingCores = new Map<MirrorClient, Set<string>>()
   readonly #stop = new AbortController()
-  #consumer: MirrorTaker | null = null
+  #consumer: MirrorConsumer | null = null
   #cancel: () => void = () => undefined
   #polling: Promise<void> = Promise.resolve()
 
   /** Throws `CONFIG_INVALID` for an invalid address. */
-  constructor(deps: MirrorPorts, { urls, network }: MirrorsOptions) {
+  constructor(deps: MirrorSetDeps, { urls, network }: MirrorSetOptions) {
     super()
     this.#deps = deps
     this.#network = network
     const { signal } = this.#stop
     this.#mirrors = urls.map(
-      (url) => new Mirror(withoutLogin(url), openDoor({ ...deps, signal }, url))
+      (url) => new MirrorClient(withoutLogin(url), createMirrorTransport({ ...deps, signal }, url))
     )
   }
 
@@ -104,42 +104,42 @@ export class Mirrors extends Life {
   }
 
   /** Starts polling the mirrors for statements and evidence. */
-  follow(consumer: MirrorTaker): void {
+  follow(consumer: MirrorConsumer): void {
     if (this.#mirrors.length === 0) return
     this.#consumer = consumer
     this.#pollAfter(firstPollMs)
   }
 
   /** A mirror that may have this core, or null. */
-  pick(core: CoreRef): Mirror | null {
+  pick(core: CoreRef): MirrorClient | null {
     const name = toHex(core.key)
     const candidates = this.#mirrors.filter(
       (mirror) => this.#activeCooldown(mirror) === null && this.#missingCores.get(mirror)?.has(name) !== true
     )
-    return candidates[Math.floor(this.#deps.dice.next() * candidates.length)] ?? null
+    return candidates[Math.floor(this.#deps.random.next() * candidates.length)] ?? null
   }
 
   /** Reads a core's Merkle tree from a mirror. Returns null if the mirror lacks the core. */
-  async treeOf(mirror: Mirror, core: CoreRef): Promise<CoreTree | null> {
+  async readMerkleTree(mirror: MirrorClient, core: CoreRef): Promise<CoreMerkleTree | null> {
     const tree = await mirror.tree(core)
-    if (tree === null) this.lacks(mirror, core)
+    if (tree === null) this.markMissing(mirror, core)
     return tree
   }
 
-  lacks(mirror: Mirror, core: CoreRef): void {
+  markMissing(mirror: MirrorClient, core: CoreRef): void {
     const missing = this.#missingCores.get(mirror) ?? new Set<string>()
     this.#missingCores.set(mirror, missing.add(toHex(core.key)))
   }
 
   /** Logs the error and puts the mirror on cooldown. */
-  drop(mirror: Mirror, { code, message }: OtaError): void {
+  drop(mirror: MirrorClient, { code, message }: OtaError): void {
     if (this.#stop.signal.aborted || this.#activeCooldown(mirror) !== null) return
     const untilMs = this.#deps.clock.steadyMs() + (cooldownMs[code] ?? HOUR)
     this.#cooldowns.set(mirror, { code, text: message, untilMs })
     this.#deps.log('mirror-dropped', { mirror: mirror.name, code, text: message })
   }
 
-  #activeCooldown(mirror: Mirror): { code: Code; text: string; untilMs: number } | null {
+  #activeCooldown(mirror: MirrorClient): { code: Code; text: string; untilMs: number } | null {
     const cooldown = this.#cooldowns.get(mirror)
     if (cooldown === undefined) return null
     if (cooldown.untilMs > this.#deps.clock.steadyMs()) return cooldown
@@ -149,7 +149,7 @@ export class Mirrors extends Life {
 
   #pollAfter(delayMs: number): void {
     if (this.#stop.signal.aborted) return
-    const { clock, dice: random } = this.#deps
+    const { clock, random } = this.#deps
     // Jitter keeps nodes that start together from polling together.
     const jitteredMs = delayMs * (0.8 + 0.4 * random.next())
     this.#cancel = clock.after(jitteredMs, () => {
@@ -173,7 +173,7 @@ export class Mirrors extends Life {
     this.#pollAfter(consumer.hasPeers() ? pollMs : pollAloneMs)
   }
 
-  async #read(mirror: Mirror, consumer: MirrorTaker): Promise<void> {
+  async #read(mirror: MirrorClient, consumer: MirrorConsumer): Promise<void> {
     const index = await mirror.index()
     if (index === null) throw new OtaError('INCOMPLETE', 'it has no file "index"')
     if (!equal(index.network, this.#network)) {
@@ -191,9 +191,9 @@ export class Mirrors extends Life {
 
   /** Re-evaluates after each statement, since a first trust unlocks the others (S16, S20). */
   async #readStatements(
-    mirror: Mirror,
+    mirror: MirrorClient,
     listed: readonly AuthId[],
-    consumer: MirrorTaker
+    consumer: MirrorConsumer
   ): Promise<void> {
     const requested = new Set<string>()
     while (requested.size < maxFilesPerPoll && !this.#stop.signal.aborted) {

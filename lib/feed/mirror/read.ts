@@ -1,13 +1,13 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
-import { offlinePapersBytesMax } from '../../base/limits.ts'
+import { offlineRecordsBytesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
-import { comparePapers, readPaper, type Paper } from '../../records/bundle.ts'
-import { toName } from '../../trust/names.ts'
+import { compareSignedRecords, readSignedRecord, type SignedRecord } from '../../records/bundle.ts'
+import { toZ32 } from '../../trust/names.ts'
 import { checkNetwork, type Bundle, type ReadBundleOptions } from '../bundle/read.ts'
-import { folderDoor } from './door.ts'
-import { Mirror } from './mirror.ts'
+import { createFolderTransport } from './door.ts'
+import { MirrorClient } from './mirror.ts'
 
 /**
  * Reads and verifies a mirror folder as if it were a bundle, writing nothing. Throws `USAGE` if the
@@ -18,7 +18,7 @@ export async function readMirror(
   folder: string,
   options: ReadBundleOptions
 ): Promise<Bundle> {
-  const mirror = new Mirror(folder, folderDoor(disk, folder))
+  const mirror = new MirrorClient(folder, createFolderTransport(disk, folder))
   const index = await mirror.index()
   if (index === null) {
     throw new OtaError('USAGE', `"${folder}" is not a mirror: it has no file "index"`, {
@@ -26,25 +26,25 @@ export async function readMirror(
     })
   }
   checkNetwork(index, options.network)
-  const records: Paper[] = []
+  const records: SignedRecord[] = []
   let bytes = 0
   const addRecord = (content: Bytes | null, name: string): void => {
     if (content === null) throw incompleteError(folder, name)
     bytes += content.byteLength
-    if (bytes > offlinePapersBytesMax) {
-      const message = `the statements of "${folder}" have more than ${offlinePapersBytesMax} bytes`
+    if (bytes > offlineRecordsBytesMax) {
+      const message = `the statements of "${folder}" have more than ${offlineRecordsBytesMax} bytes`
       throw new OtaError('LENGTH_EXCEEDED', message)
     }
-    records.push(readPaper(content))
+    records.push(readSignedRecord(content))
   }
   for (const { id } of index.statements) {
     options.signal?.throwIfAborted()
-    addRecord(await mirror.statement(id), `statements/${toName(id)}`)
+    addRecord(await mirror.statement(id), `statements/${toZ32(id)}`)
   }
-  for (const id of index.evidence) addRecord(await mirror.evidence(id), `evidence/${toName(id)}`)
+  for (const id of index.evidence) addRecord(await mirror.evidence(id), `evidence/${toZ32(id)}`)
   const cores = index.cores.map((core) => ({ core, blocks: () => readBlocks(mirror, core) }))
   for (const { core, blocks } of cores) {
-    const name = `cores/${toName(core.key)}`
+    const name = `cores/${toZ32(core.key)}`
     try {
       for await (const _ of blocks()) options.signal?.throwIfAborted()
     } catch (error) {
@@ -57,10 +57,10 @@ export async function readMirror(
       })
     }
   }
-  return { network: index.network, papers: records.toSorted(comparePapers), cores }
+  return { network: index.network, papers: records.toSorted(compareSignedRecords), cores }
 }
 
-async function* readBlocks(mirror: Mirror, core: CoreRef): AsyncGenerator<Bytes> {
+async function* readBlocks(mirror: MirrorClient, core: CoreRef): AsyncGenerator<Bytes> {
   const tree = await mirror.tree(core)
   if (tree === null) throw new OtaError('INCOMPLETE', 'a core is missing')
   for await (const [, block] of mirror.blocks(tree, 0, core.blocks - 1)) yield block

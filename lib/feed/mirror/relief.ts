@@ -4,40 +4,40 @@ import { isOtaError } from '../../base/errors.ts'
 import { SECOND } from '../../base/units.ts'
 import { inBackground } from '../../base/life.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
-import { translated } from '../failure.ts'
+import { translateStoreError } from '../failure.ts'
 import type { PeerAlarm } from '../peers/sources.ts'
-import { runBytesMax, type Mirror } from './mirror.ts'
-import type { Mirrors } from './mirrors.ts'
-import type { CoreTree } from './tree.ts'
+import { maxRangeBytes, type MirrorClient } from './mirror.ts'
+import type { MirrorSet } from './mirrors.ts'
+import type { CoreMerkleTree } from './tree.ts'
 
 /** Idle time before falling back to a mirror, with and without peers that have the core. */
 const delayWithPeersMs = 5 * SECOND
 const delayWithoutPeersMs = SECOND
 
-export type MakeRelief = (core: Hypercore, events: ReliefPorts) => Relief
+export type MirrorFallbackFactory = (core: Hypercore, events: MirrorFallbackEvents) => MirrorFallback
 
-export interface ReliefPorts {
+export interface MirrorFallbackEvents {
   readonly onAlarm: ((alarm: PeerAlarm) => void) | undefined
   /** A block was received and stored. */
-  readonly came: (index: number, block: Bytes) => void
+  readonly onBlock: (index: number, block: Bytes) => void
   /** A valid block could not be stored. */
-  readonly broken: (error: unknown) => void
+  readonly onStoreError: (error: unknown) => void
 }
 
 /**
  * Downloads ranges of a core's blocks from mirrors while no peer delivers any. Blocks enter
  * hypercore with a proof, like those from peers, so this node can serve them in turn.
  */
-export class Relief {
-  readonly #mirrors: Mirrors
+export class MirrorFallback {
+  readonly #mirrors: MirrorSet
   readonly #ref: CoreRef
   readonly #core: Hypercore
-  readonly #events: ReliefPorts
-  #tree: CoreTree | null = null
+  readonly #events: MirrorFallbackEvents
+  #tree: CoreMerkleTree | null = null
   #isBusy = false
   #closed = false
 
-  constructor(mirrors: Mirrors, ref: CoreRef, core: Hypercore, events: ReliefPorts) {
+  constructor(mirrors: MirrorSet, ref: CoreRef, core: Hypercore, events: MirrorFallbackEvents) {
     this.#mirrors = mirrors
     this.#ref = ref
     this.#core = core
@@ -50,7 +50,7 @@ export class Relief {
   }
 
   /** Called periodically with the missing blocks and the time since a peer last delivered one. */
-  look(
+  poll(
     missing: ReadonlySet<number>,
     { idleMs, hasPeers }: { readonly idleMs: number; readonly hasPeers: boolean }
   ): void {
@@ -68,10 +68,10 @@ export class Relief {
     this.#closed = true
   }
 
-  async #downloadRange(mirror: Mirror, missing: ReadonlySet<number>): Promise<void> {
+  async #downloadRange(mirror: MirrorClient, missing: ReadonlySet<number>): Promise<void> {
     const mirrors = this.#mirrors
     try {
-      this.#tree ??= await mirrors.treeOf(mirror, this.#ref)
+      this.#tree ??= await mirrors.readMerkleTree(mirror, this.#ref)
       if (this.#tree === null || this.#closed) return
       const [first, last] = nextRange(this.#tree, missing)
       let count = 0
@@ -81,7 +81,7 @@ export class Relief {
         if (!missing.has(index)) continue
         if (!(await this.#storeBlock(this.#tree, index, block))) return
       }
-      if (count === 0) mirrors.lacks(mirror, this.#ref)
+      if (count === 0) mirrors.markMissing(mirror, this.#ref)
     } catch (error) {
       if (!isOtaError(error)) throw error
       mirrors.drop(mirror, error)
@@ -94,31 +94,31 @@ export class Relief {
   }
 
   /** Stores a block with its proof. Returns false on failure or if closed. */
-  async #storeBlock(tree: CoreTree, index: number, block: Bytes): Promise<boolean> {
+  async #storeBlock(tree: CoreMerkleTree, index: number, block: Bytes): Promise<boolean> {
     try {
       if (this.#core.length < tree.core.blocks) await this.#core.core.verify(tree.upgrade())
       if (!(await this.#core.has(index))) await this.#core.core.verify(tree.proof(index, block))
       if (this.#closed) return false
-      this.#events.came(index, block)
+      this.#events.onBlock(index, block)
       return true
     } catch (error) {
       // The hashes were already verified, so this is a local failure.
-      if (!this.#closed) this.#events.broken(translated(error, 'store a block'))
+      if (!this.#closed) this.#events.onStoreError(translateStoreError(error, 'store a block'))
       return false
     }
   }
 }
 
 /** The next range to request: from the first missing block to the size limit or a large gap. */
-function nextRange(tree: CoreTree, missing: ReadonlySet<number>): readonly [number, number] {
+function nextRange(tree: CoreMerkleTree, missing: ReadonlySet<number>): readonly [number, number] {
   const sorted = [...missing].toSorted((a, b) => a - b)
   const first = sorted[0] ?? 0
   let last = first
   for (const index of sorted) {
-    const { start, size } = tree.place(index)
-    const end = tree.place(last)
+    const { start, size } = tree.blockRange(index)
+    const end = tree.blockRange(last)
     const isNear = start - (end.start + end.size) <= maxGapBytes
-    if (!isNear || start + size - tree.place(first).start > runBytesMax) break
+    if (!isNear || start + size - tree.blockRange(first).start > maxRangeBytes) break
     last = index
   }
   return [first, last]

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { CoreHasher, leafHash, parentOf, type TreeNode } from '../../artifact/corekey.ts'
+import { CoreHasher, leafHash, merkleParent, type MerkleNode } from '../../artifact/corekey.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import { coreTableBytes, decodeCoreTable } from '../../records/mirror.ts'
 
@@ -9,10 +9,10 @@ import { coreTableBytes, decodeCoreTable } from '../../records/mirror.ts'
  * The Merkle tree of a core, built from the hash table at the start of its mirror file and checked
  * against the core key. Verifies single blocks and produces hypercore proofs for them.
  */
-export class CoreTree {
+export class CoreMerkleTree {
   readonly core: CoreRef
-  readonly #nodes = new Map<number, TreeNode>()
-  readonly #roots: readonly TreeNode[]
+  readonly #nodes = new Map<number, MerkleNode>()
+  readonly #roots: readonly MerkleNode[]
   readonly #starts: readonly number[]
   readonly #treeHash: Bytes
 
@@ -37,11 +37,11 @@ export class CoreTree {
   }
 
   /** Offset and size of a block in the core file. */
-  place(index: number): { readonly start: number; readonly size: number } {
+  blockRange(index: number): { readonly start: number; readonly size: number } {
     return { start: this.#starts[index] ?? 0, size: this.#leaf(index).size }
   }
 
-  holds(index: number, block: Bytes): boolean {
+  verifyBlock(index: number, block: Bytes): boolean {
     const { size, hash } = this.#leaf(index)
     return block.byteLength === size && equal(leafHash(block), hash)
   }
@@ -67,7 +67,7 @@ export class CoreTree {
 
   /** The hypercore proof of a block: its sibling hashes up to a root. */
   proof(index: number, value: Bytes): object {
-    const nodes: TreeNode[] = []
+    const nodes: MerkleNode[] = []
     let offset = index
     for (let half = 1; ; half *= 2) {
       const parent = this.#nodes.get((offset - (offset % 2)) * half * 2 + 2 * half - 1)
@@ -80,22 +80,22 @@ export class CoreTree {
     return { fork: 0, block, hash: null, seek: null, upgrade: null, manifest: null }
   }
 
-  #leaf(index: number): TreeNode {
+  #leaf(index: number): MerkleNode {
     const leaf = this.#nodes.get(2 * index)
     assert(leaf !== undefined, 'the block index is within the core')
     return leaf
   }
 
   /** Builds all nodes above the leaves and returns the roots. */
-  #buildNodes(leaves: readonly { readonly size: number; readonly hash: Bytes }[]): readonly TreeNode[] {
-    const roots: TreeNode[] = []
+  #buildNodes(leaves: readonly { readonly size: number; readonly hash: Bytes }[]): readonly MerkleNode[] {
+    const roots: MerkleNode[] = []
     for (const [n, leaf] of leaves.entries()) {
-      let node: TreeNode = { index: 2 * n, ...leaf }
+      let node: MerkleNode = { index: 2 * n, ...leaf }
       this.#nodes.set(node.index, node)
       for (let k = n + 1; k % 2 === 0; k /= 2) {
         const left = roots.pop()
         assert(left !== undefined, 'an even count has a left neighbour')
-        node = parentOf(left, node)
+        node = merkleParent(left, node)
         this.#nodes.set(node.index, node)
       }
       roots.push(node)

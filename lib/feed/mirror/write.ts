@@ -10,17 +10,17 @@ import {
   encodeMirrorIndex,
   type BlockEntry
 } from '../../records/mirror.ts'
-import { toName } from '../../trust/names.ts'
-import { writeWhole } from '../bundle/file.ts'
-import { otherCore, type Carried } from '../bundle/write.ts'
-import { CoreTree } from './tree.ts'
+import { toZ32 } from '../../trust/names.ts'
+import { writeAtomically } from '../bundle/file.ts'
+import { coreMismatchError, type CoreSource } from '../bundle/write.ts'
+import { CoreMerkleTree } from './tree.ts'
 
-export interface MirrorParts {
+export interface MirrorContents {
   readonly network: Bytes
   readonly statements: readonly { readonly id: AuthId; readonly bytes: Bytes }[]
   readonly evidence: readonly { readonly id: Bytes; readonly bytes: Bytes }[]
   /** Cores to write. Those already present are not rewritten. */
-  readonly cores: readonly Carried[]
+  readonly cores: readonly CoreSource[]
   /** Cores to keep if present. All other cores are removed. */
   readonly keep: readonly CoreRef[]
   readonly signal?: AbortSignal
@@ -28,7 +28,7 @@ export interface MirrorParts {
 }
 
 /** The cores now in the mirror, and the number of block bytes written. */
-export interface MirrorMade {
+export interface WriteMirrorResult {
   readonly cores: readonly CoreRef[]
   readonly written: number
 }
@@ -41,8 +41,8 @@ export interface MirrorMade {
 export async function writeMirror(
   disk: Disk,
   folder: string,
-  contents: MirrorParts
-): Promise<MirrorMade> {
+  contents: MirrorContents
+): Promise<WriteMirrorResult> {
   for (const name of ['', '/statements', '/evidence', '/cores']) {
     await disk.makeFolder(`${folder}${name}`, 0o755)
   }
@@ -65,10 +65,10 @@ export async function writeMirror(
     if (!isKnown && (await hasCore(disk, folder, core))) cores.push(core)
   }
   for (const { id, bytes } of contents.statements) {
-    await writeIfChanged(disk, `${folder}/statements/${toName(id.id)}`, bytes)
+    await writeIfChanged(disk, `${folder}/statements/${toZ32(id.id)}`, bytes)
   }
   for (const { id, bytes } of contents.evidence) {
-    await writeIfChanged(disk, `${folder}/evidence/${toName(id)}`, bytes)
+    await writeIfChanged(disk, `${folder}/evidence/${toZ32(id)}`, bytes)
   }
   const index = encodeMirrorIndex({
     network: contents.network,
@@ -91,7 +91,7 @@ export async function writeMirror(
 }
 
 function corePath(folder: string, { key }: CoreRef): string {
-  return `${folder}/cores/${toName(key)}`
+  return `${folder}/cores/${toZ32(key)}`
 }
 
 /** Checking the size is enough, because core files are written atomically. */
@@ -103,8 +103,8 @@ async function hasCore(disk: Disk, folder: string, core: CoreRef): Promise<boole
 async function writeCore(
   disk: Disk,
   path: string,
-  source: Carried,
-  { signal, onBytes }: Pick<MirrorParts, 'signal' | 'onBytes'>
+  source: CoreSource,
+  { signal, onBytes }: Pick<MirrorContents, 'signal' | 'onBytes'>
 ): Promise<void> {
   const { core } = source
   const entries: BlockEntry[] = []
@@ -114,32 +114,32 @@ async function writeCore(
   }
   const table = encodeCoreTable(entries)
   decodeCoreTable(table, core)
-  const tree = new CoreTree(core, table)
-  await writeWhole(disk, path, async (file) => {
+  const tree = new CoreMerkleTree(core, table)
+  await writeAtomically(disk, path, async (file) => {
     await file.write(table)
     let [index, bytes] = [0, 0]
     for await (const block of source.blocks()) {
       signal?.throwIfAborted()
       // The source files may have changed since the first pass.
-      if (index >= core.blocks || !tree.holds(index, block)) throw otherCore(core)
+      if (index >= core.blocks || !tree.verifyBlock(index, block)) throw coreMismatchError(core)
       await file.write(block)
       index += 1
       bytes += block.byteLength
       onBytes?.(bytes)
     }
-    if (index !== core.blocks) throw otherCore(core)
+    if (index !== core.blocks) throw coreMismatchError(core)
   })
 }
 
 async function writeIfChanged(disk: Disk, path: string, bytes: Bytes): Promise<void> {
   const existing = await disk.read(path)
   if (existing !== null && equal(existing, bytes)) return
-  await writeWhole(disk, path, async (file) => await file.write(bytes))
+  await writeAtomically(disk, path, async (file) => await file.write(bytes))
 }
 
 /** Removes unlisted files, but only those whose names follow the mirror's naming scheme. */
 async function removeUnlisted(disk: Disk, folder: string, keep: readonly Bytes[]): Promise<void> {
-  const names = new Set(keep.map(toName))
+  const names = new Set(keep.map(toZ32))
   for (const name of await disk.list(folder)) {
     if (!/^[a-z0-9]{52}(\.part)?$/.test(name) || names.has(name)) continue
     await disk.remove(`${folder}/${name}`)

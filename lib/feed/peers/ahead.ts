@@ -11,7 +11,7 @@ const minLatencyGrowth = 1.1
  * Adapts the number of requests in flight to one peer to slightly above its bandwidth-delay
  * product. The peer never idles, and a slow peer does not tie up blocks that others could send.
  */
-export class Ahead {
+export class RequestWindow {
   readonly #maxWindow: number
   #window = minWindow
   #latencyMs: number | null = null
@@ -27,7 +27,7 @@ export class Ahead {
   }
 
   /** Number of requests that saturates the peer. Further ones only queue. */
-  get busy(): number {
+  get saturation(): number {
     const share = Number.isFinite(this.#minLatencyMs)
       ? this.#minLatencyMs / (this.#minLatencyMs + targetQueueMs)
       : 1
@@ -40,7 +40,7 @@ export class Ahead {
   }
 
   /** Records a response time. `inflight` counts the pending requests when this one was sent. */
-  answered(elapsedMs: number, inflight: number): void {
+  recordResponse(elapsedMs: number, inflight: number): void {
     const ms = Math.max(1, elapsedMs)
     const previous = this.#latencyMs ?? ms
     this.#latencyMs = previous + smoothing * (ms - previous)

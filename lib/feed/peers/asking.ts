@@ -5,14 +5,14 @@ import { fetchPeersMax } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import { inBackground } from '../../base/life.ts'
-import { Ahead } from './ahead.ts'
-import { Fellows } from './fellows.ts'
-import { hedged } from './hedge.ts'
-import { Missing } from './missing.ts'
-import { Proofs } from './proofs.ts'
-import { rarest } from './rarest.ts'
-import { Requests } from './requests.ts'
-import { Showing } from './showing.ts'
+import { RequestWindow } from './ahead.ts'
+import { DownloadingPeers } from './fellows.ts'
+import { decideHedge } from './hedge.ts'
+import { MissingBlocks } from './missing.ts'
+import { ProofOverlap } from './proofs.ts'
+import { pickRarestBlock } from './rarest.ts'
+import { ReplicatorAdapter } from './requests.ts'
+import { HaveBatcher } from './showing.ts'
 
 /** Limits per peer. */
 const maxInflightBytes = 2 * MIB
@@ -22,48 +22,48 @@ interface PendingRequest {
   readonly peer: HypercorePeer
   readonly ms: number
   /** Requests in flight to the peer when this one was sent, including itself. */
-  readonly among: number
+  readonly inflight: number
   /** Number of times the request was hedged. */
   readonly tries: number
 }
 
-export interface AskingPorts {
+export interface BlockSchedulerDeps {
   readonly clock: Clock
   /** Whether this peer has moved to its data connection. */
-  readonly isLeft: (peer: HypercorePeer) => boolean
+  readonly isMigrated: (peer: HypercorePeer) => boolean
   /** A block from a peer was verified and stored. */
-  readonly came: (index: number, block: Bytes, from: HypercorePeer) => void
+  readonly onBlock: (index: number, block: Bytes, from: HypercorePeer) => void
 }
 
 /**
  * Decides which block of a core to request from which peer. Each block is requested from one peer,
  * and from a second only if the first is late.
  */
-export class Asking {
-  readonly #deps: AskingPorts
+export class BlockScheduler {
+  readonly #deps: BlockSchedulerDeps
   readonly #core: Hypercore
-  readonly #requests: Requests
-  readonly #downloaders: Fellows
-  readonly #haveBatcher: Showing
-  readonly #missing = new Missing()
-  readonly #proofs = new Proofs()
+  readonly #requests: ReplicatorAdapter
+  readonly #downloaders: DownloadingPeers
+  readonly #haveBatcher: HaveBatcher
+  readonly #missing = new MissingBlocks()
+  readonly #proofs = new ProofOverlap()
   /** Requested first, because these blocks (head or index) determine which others are needed. */
   readonly #priority = new Set<number>()
   readonly #pending = new Map<number, PendingRequest>()
   readonly #readyPeers = new Set<HypercorePeer>()
-  readonly #windows = new WeakMap<HypercorePeer, Ahead>()
+  readonly #windows = new WeakMap<HypercorePeer, RequestWindow>()
   #maxWindow = maxInflightBytes / (64 * KIB)
 
-  constructor(deps: AskingPorts, core: Hypercore) {
+  constructor(deps: BlockSchedulerDeps, core: Hypercore) {
     this.#deps = deps
     this.#core = core
-    this.#downloaders = new Fellows(deps.clock, core)
-    this.#requests = new Requests(core.core.replicator, {
-      free: (peer) => this.#onPeerReady(peer),
-      came: (index, block, from) => this.#onBlock(index, block, from),
-      stored: (run) => this.#haveBatcher.add(run)
+    this.#downloaders = new DownloadingPeers(deps.clock, core)
+    this.#requests = new ReplicatorAdapter(core.core.replicator, {
+      onPeerReady: (peer) => this.#onPeerReady(peer),
+      onBlock: (index, block, from) => this.#onBlock(index, block, from),
+      onStored: (run) => this.#haveBatcher.add(run)
     })
-    this.#haveBatcher = new Showing(deps.clock, (runs) => this.#requests.show(runs))
+    this.#haveBatcher = new HaveBatcher(deps.clock, (runs) => this.#requests.announce(runs))
     // Other peers can be used only once the first response has revealed the core's length.
     core.on('append', () => this.#fillAll())
   }
@@ -90,14 +90,14 @@ export class Asking {
   }
 
   /** Records that a block is stored, from any source. */
-  forget(index: number): void {
+  markStored(index: number): void {
     this.#proofs.add(index)
     this.#missing.delete(index)
     this.#priority.delete(index)
   }
 
   /** Called periodically to reissue lost or late requests. */
-  look(): void {
+  poll(): void {
     for (const index of this.#pending.keys()) {
       if (this.#requests.count(index) === 0) this.#pending.delete(index)
     }
@@ -108,7 +108,7 @@ export class Asking {
   }
 
   close(): void {
-    this.#haveBatcher.now()
+    this.#haveBatcher.flush()
     this.#requests.close()
     this.#missing.reset([])
     this.#priority.clear()
@@ -117,11 +117,11 @@ export class Asking {
   #onBlock(index: number, block: Bytes, from: HypercorePeer): void {
     const request = this.#pending.get(index)
     this.#pending.delete(index)
-    this.forget(index)
+    this.markStored(index)
     if (request?.peer === from) {
-      this.#windowFor(from).answered(this.#deps.clock.steadyMs() - request.ms, request.among)
+      this.#windowFor(from).recordResponse(this.#deps.clock.steadyMs() - request.ms, request.inflight)
     }
-    this.#deps.came(index, block, from)
+    this.#deps.onBlock(index, block, from)
   }
 
   /** Coalesces a burst of peer updates into one scheduling pass. */
@@ -150,21 +150,21 @@ export class Asking {
       const inflight = [...this.#pending.keys()]
       const index = this.#nextBlock(peer, inflight)
       if (index === null || this.#canWait(peer, index, inflight)) return
-      if (this.#requests.isHeld(index)) {
+      if (this.#requests.isStored(index)) {
         // The block arrived while the missing list was being computed.
-        this.forget(index)
+        this.markStored(index)
         continue
       }
-      if (!this.#requests.ask(peer, index, this.#core.length)) return
+      if (!this.#requests.request(peer, index, this.#core.length)) return
       const ms = this.#deps.clock.steadyMs()
-      this.#pending.set(index, { peer, ms, among: peer.inflight, tries: 0 })
+      this.#pending.set(index, { peer, ms, inflight: peer.inflight, tries: 0 })
     }
   }
 
   /** Whether the peer can take a request, given its window and the limit on active peers. */
   #canRequest(peer: HypercorePeer): boolean {
     if (peer.paused || peer.removed || !peer.remoteUploading) return false
-    if (this.#deps.isLeft(peer)) return false
+    if (this.#deps.isMigrated(peer)) return false
     if (peer.inflight >= this.#windowSize(peer)) return false
     if (peer.inflight > 0) return true
     return this.#core.peers.filter(({ inflight }) => inflight > 0).length < fetchPeersMax
@@ -172,7 +172,7 @@ export class Asking {
 
   /** Defers a block if the peer is saturated and a pending response will shorten its proof. */
   #canWait(peer: HypercorePeer, index: number, inflight: readonly number[]): boolean {
-    if (peer.inflight < this.#windowFor(peer).busy || this.#priority.has(index)) return false
+    if (peer.inflight < this.#windowFor(peer).saturation || this.#priority.has(index)) return false
     return this.#proofs.repeated(index, inflight) > 0
   }
 
@@ -181,7 +181,7 @@ export class Asking {
     const has = (index: number): boolean => index < contiguous || peer.remoteBitfield.get(index)
     const isCandidate = (index: number): boolean => !this.#pending.has(index) && has(index)
     for (const index of this.#priority) if (isCandidate(index)) return index
-    return rarest(filtered(this.#missing.near(), isCandidate), this.#downloaders.rarity(peer), {
+    return pickRarestBlock(filtered(this.#missing.candidates(), isCandidate), this.#downloaders.rarity(peer), {
       isWhole: contiguous >= this.#core.length,
       repeated: (index) => this.#proofs.repeated(index, inflight)
     })
@@ -195,14 +195,14 @@ export class Asking {
     for (const peer of this.#core.peers) {
       if (peer === originalPeer || peer.inflight > 0 || !this.#canRequest(peer)) continue
       if (index >= peer.remoteContiguousLength && !peer.remoteBitfield.get(index)) continue
-      const decision = hedged(first, this.#windowFor(peer), context.isEnd)
+      const decision = decideHedge(first, this.#windowFor(peer), context.isEnd)
       if (decision === 'no') continue
       // The first request also fetches the core's length and can go to only one peer at a time.
       const isMoved = decision === 'instead' || this.#core.length === 0
-      if (!isMoved && !this.#requests.askToo(index, peer)) continue
+      if (!isMoved && !this.#requests.duplicate(index, peer)) continue
       if (isMoved && !this.#requests.move(index, peer)) this.#pending.delete(index)
       else if (isMoved) {
-        this.#pending.set(index, { peer, ms: context.nowMs, among: peer.inflight, tries: tries + 1 })
+        this.#pending.set(index, { peer, ms: context.nowMs, inflight: peer.inflight, tries: tries + 1 })
       } else this.#pending.set(index, { ...request, tries: tries + 1 })
       return
     }
@@ -212,10 +212,10 @@ export class Asking {
     return Math.min(this.#maxWindow, this.#windowFor(peer).window)
   }
 
-  #windowFor(peer: HypercorePeer): Ahead {
+  #windowFor(peer: HypercorePeer): RequestWindow {
     const existing = this.#windows.get(peer)
     if (existing !== undefined) return existing
-    const window = new Ahead(maxInflightRequests)
+    const window = new RequestWindow(maxInflightRequests)
     this.#windows.set(peer, window)
     this.#requests.watch(peer, 0)
     return window

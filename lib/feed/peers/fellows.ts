@@ -1,15 +1,15 @@
 import type Hypercore from 'hypercore'
 import type { HypercorePeer } from 'hypercore'
 import type { Clock } from '../../base/ports.ts'
-import type { Fellow, Rarity } from './rarest.ts'
+import type { Downloader, Rarity } from './rarest.ts'
 
 const refreshIntervalMs = 100
 
 /** Tracks the peers that are downloading the same core, for rarest-first block selection. */
-export class Fellows {
+export class DownloadingPeers {
   readonly #clock: Clock
   readonly #core: Hypercore
-  #downloaders: readonly Fellow[] = []
+  #downloaders: readonly Downloader[] = []
   #refreshedMs = -Infinity
 
   constructor(clock: Clock, core: Hypercore) {
@@ -24,7 +24,7 @@ export class Fellows {
       this.#refreshedMs = nowMs
       this.#downloaders = this.#core.peers.filter((other) => this.#isFetching(other)).map(toDownloader)
     }
-    return { lot: idFromKey(peer.stream.publicKey), fellows: this.#downloaders }
+    return { id: idFromKey(peer.stream.publicKey), downloaders: this.#downloaders }
   }
 
   #isFetching(peer: HypercorePeer): boolean {
@@ -32,11 +32,11 @@ export class Fellows {
   }
 }
 
-function toDownloader(peer: HypercorePeer): Fellow {
+function toDownloader(peer: HypercorePeer): Downloader {
   const contiguous = peer.remoteContiguousLength
   const { remoteBitfield } = peer
   return {
-    lot: idFromKey(peer.remotePublicKey),
+    id: idFromKey(peer.remotePublicKey),
     has: (block) => block < contiguous || remoteBitfield.get(block)
   }
 }

@@ -7,7 +7,7 @@ const lateFactor = 3
 /** Moving a request may transfer the block twice, so it must save at least this much. */
 const minSavingMs = SECOND
 
-export interface Promised {
+export interface PeerLatency {
   /** Usual response time, or null before the first response. */
   readonly answerMs: number | null
 }
@@ -18,9 +18,9 @@ export interface Promised {
  * are slow. The delay doubles with each try.
  * - `instead`: all blocks are requested and the idle peer is clearly faster, so move it.
  */
-export function hedged(
-  pending: Promised & { readonly elapsedMs: number; readonly tries: number },
-  idlePeer: Promised,
+export function decideHedge(
+  pending: PeerLatency & { readonly elapsedMs: number; readonly tries: number },
+  idlePeer: PeerLatency,
   isEndgame: boolean
 ): 'beside' | 'instead' | 'no' {
   const usualMs = pending.answerMs ?? 0

@@ -2,7 +2,7 @@
 const scanLength = 512
 
 /** The wanted blocks of a core that are not stored yet, in ascending order. */
-export class Missing {
+export class MissingBlocks {
   #order: readonly number[] = []
   #remaining = new Set<number>()
   #firstMissing = 0
@@ -29,7 +29,7 @@ export class Missing {
    * Yields a bounded number of candidates: the lowest missing blocks, which are needed first, then
    * a range that rotates on each call, for peers that have none of the lowest.
    */
-  *near(): Generator<number> {
+  *candidates(): Generator<number> {
     while (this.#firstMissing < this.#order.length && !this.#remaining.has(this.#order[this.#firstMissing] ?? -1)) {
       this.#firstMissing += 1
     }

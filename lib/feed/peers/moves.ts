@@ -6,7 +6,7 @@ import type { HypercorePeer } from 'hypercore'
  * there. Pending requests complete on the old connection and are not repeated. If the data
  * connection fails, the download moves back.
  */
-export class Moves {
+export class ConnectionMigration {
   readonly #core: Hypercore
   readonly #getDataStream: (stream: object) => object | null
   /** Data connections on which the core was opened, by swarm stream. */
@@ -18,23 +18,23 @@ export class Moves {
     this.#getDataStream = getDataStream
   }
 
-  isLeft(peer: HypercorePeer): boolean {
+  isMigrated(peer: HypercorePeer): boolean {
     return this.#migrated.has(peer)
   }
 
   /** Opens the core to a peer, on its data connection if there is one. */
-  ask(stream: object): void {
+  attach(stream: object): void {
     const data = this.#getDataStream(stream)
     if (data !== null) this.#dataStreams.set(stream, data)
     this.#core.replicate(data ?? stream)
   }
 
   /** Advances migrations. Returns the swarm channels that are drained and can be closed. */
-  look(streams: readonly object[]): readonly HypercorePeer[] {
+  poll(streams: readonly object[]): readonly HypercorePeer[] {
     for (const [stream, data] of this.#dataStreams) {
       if (this.#getDataStream(stream) === data) continue
       this.#dataStreams.delete(stream)
-      if (streams.includes(stream)) this.ask(stream)
+      if (streams.includes(stream)) this.attach(stream)
     }
     const { peers } = this.#core
     const migrated = peers.slice().filter(({ stream }) => {

@@ -6,7 +6,7 @@ const defaultWindowMs = 5 * SECOND
 const resolutionMs = 100
 
 /** Measures throughput over a sliding window. Timestamps must be monotonic. */
-export class Pace {
+export class RateMeter {
   readonly #windowMs: number
   readonly #startedMs: number
   #samples: { readonly ms: number; bytes: number }[] = []

@@ -7,7 +7,7 @@ const maxLevels = 32
  * both carry its hashes, at 40 bytes per level. With twenty sequential requests in flight each
  * block carries six to eight hashes; with scattered ones, one or two.
  */
-export class Proofs {
+export class ProofOverlap {
   /** Ancestors of stored blocks. Their children are verified. */
   readonly #known = new Set<number>()
 

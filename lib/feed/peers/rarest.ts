@@ -1,19 +1,19 @@
 /** Rarest-first block selection. */
 
 /** A peer that is downloading the same core. */
-export interface Fellow {
+export interface Downloader {
   /** An id derived from the peer's public key, so all nodes agree on it. */
-  readonly lot: number
+  readonly id: number
   has(block: number): boolean
 }
 
 export interface Rarity {
   /** This node's id. */
-  readonly lot: number
-  readonly fellows: readonly Fellow[]
+  readonly id: number
+  readonly downloaders: readonly Downloader[]
 }
 
-export interface Choosing {
+export interface SelectionCriteria {
   /** The peer has the whole core. */
   readonly isWhole: boolean
   /** Number of the block's proof hashes that are already in flight. */
@@ -31,10 +31,10 @@ const maxTies = 128
  * assigns to this node. Downloaders then exchange blocks. Ties go to the cheapest proof, then to
  * the lowest index.
  */
-export function rarest(
+export function pickRarestBlock(
   blocks: Iterable<number>,
-  { lot: id, fellows: downloaders }: Rarity,
-  { isWhole, repeated }: Choosing
+  { id, downloaders }: Rarity,
+  { isWhole, repeated }: SelectionCriteria
 ): number | null {
   let best: number | null = null
   let bestCost = Infinity
@@ -57,9 +57,9 @@ export function rarest(
 }
 
 /** Rendezvous hashing: a block is assigned to the downloader with the highest hash. */
-function isAssigned(block: number, id: number, downloaders: readonly Fellow[]): boolean {
+function isAssigned(block: number, id: number, downloaders: readonly Downloader[]): boolean {
   const own = mix(id, block)
-  return downloaders.every((peer) => mix(peer.lot, block) < own || peer.lot === id)
+  return downloaders.every((peer) => mix(peer.id, block) < own || peer.id === id)
 }
 
 /** The MurmurHash3 finaliser over both inputs. */

@@ -1,19 +1,19 @@
 import type { HypercorePeer, Replicator } from 'hypercore'
 import type { Bytes } from '../../base/bytes.ts'
-import type { Run } from './showing.ts'
+import type { BlockRun } from './showing.ts'
 
 export interface RequestEvents {
   /** The peer may have new blocks or capacity for a request. */
-  free(peer: HypercorePeer): void
+  onPeerReady(peer: HypercorePeer): void
   /** A block from a peer was verified and stored. */
-  came(index: number, block: Bytes, from: HypercorePeer): void
+  onBlock(index: number, block: Bytes, from: HypercorePeer): void
   /** Blocks were stored. Peers are not told until `announce` is called. */
-  stored(run: Run): void
+  onStored(run: BlockRun): void
 }
 
 interface Hooks {
-  now: RequestEvents | null
-  readonly show: (run: Run) => void
+  listener: RequestEvents | null
+  readonly show: (run: BlockRun) => void
 }
 
 const hooksByReplicator = new WeakMap<Replicator, Hooks>()
@@ -27,22 +27,22 @@ const wantHandle = { addWant() {}, removeWant() {} }
  * Requests single blocks through hypercore's private replicator API, which `test/contract` covers.
  * Hypercore's own scheduler stays idle because no session requests a range.
  */
-export class Requests {
+export class ReplicatorAdapter {
   readonly #replicator: Replicator
   readonly #hooks: Hooks
 
   constructor(replicator: Replicator, listener: RequestEvents) {
     this.#replicator = replicator
     this.#hooks = hooksByReplicator.get(replicator) ?? installHooks(replicator)
-    this.#hooks.now = listener
+    this.#hooks.listener = listener
   }
 
   close(): void {
-    this.#hooks.now = null
+    this.#hooks.listener = null
   }
 
   /** Tells all peers that these blocks are available. */
-  show(runs: readonly Run[]): void {
+  announce(runs: readonly BlockRun[]): void {
     this.#replicator.cork()
     for (const run of runs) this.#hooks.show(run)
     this.#replicator.uncork()
@@ -50,11 +50,11 @@ export class Requests {
 
   /* oxlint-disable no-underscore-dangle -- hypercore's own names */
   /** Returns false if the request cannot be sent now or the block is already requested. */
-  ask(peer: HypercorePeer, index: number, length: number): boolean {
+  request(peer: HypercorePeer, index: number, length: number): boolean {
     return peer._requestRangeBlock(index, length)
   }
 
-  isHeld(index: number): boolean {
+  isStored(index: number): boolean {
     return this.#replicator.core.bitfield.get(index)
   }
 
@@ -64,7 +64,7 @@ export class Requests {
   }
 
   /** Requests a pending block from a second peer. The first response cancels the other request. */
-  askToo(index: number, to: HypercorePeer): boolean {
+  duplicate(index: number, to: HypercorePeer): boolean {
     const block = this.#replicator._blocks.get(index)
     return block !== null && block.inflight.length > 0 && to._requestBlock(block)
   }
@@ -86,22 +86,22 @@ export class Requests {
 
 function installHooks(replicator: Replicator): Hooks {
   const have = replicator.onhave.bind(replicator)
-  const hooks: Hooks = { now: null, show: ({ start, length }) => have(start, length) }
+  const hooks: Hooks = { listener: null, show: ({ start, length }) => have(start, length) }
   hooksByReplicator.set(replicator, hooks)
   replicator.onhave = (start, length, isGone = false) => {
-    if (isGone || hooks.now === null) have(start, length, isGone)
-    else hooks.now.stored({ start, length })
+    if (isGone || hooks.listener === null) have(start, length, isGone)
+    else hooks.listener.onStored({ start, length })
   }
   replicator.hotswaps = noHotswaps
   const update = replicator.updatePeer.bind(replicator)
   replicator.updatePeer = (peer) => {
     // Schedule first, so that the initial request fetches a block along with the core's length.
-    hooks.now?.free(peer)
+    hooks.listener?.onPeerReady(peer)
     update(peer)
   }
   const onData = replicator._ondata.bind(replicator)
   replicator._ondata = (peer, request, data) => {
-    if (data.block !== null) hooks.now?.came(data.block.index, data.block.value, peer)
+    if (data.block !== null) hooks.listener?.onBlock(data.block.index, data.block.value, peer)
     onData(peer, request, data)
   }
   return hooks

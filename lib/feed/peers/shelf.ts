@@ -7,7 +7,7 @@ const maxCacheBytes = 8 * MIB
  * Caches downloaded blocks until they are read, which saves a sequential reader the disk access.
  * When full it evicts the highest indices, which remain available on disk.
  */
-export class Shelf {
+export class BlockCache {
   readonly #unread = new Map<number, Bytes>()
   #bytes = 0
   /** The last block read. Patches are read in small pieces, so it is often needed again. */
@@ -26,12 +26,12 @@ export class Shelf {
     const block = this.#unread.get(index)
     if (block === undefined) return null
     this.#evict(index)
-    this.wasRead(index, block)
+    this.setLastRead(index, block)
     return block
   }
 
   /** Caches a block that was just read. */
-  wasRead(index: number, block: Bytes): void {
+  setLastRead(index: number, block: Bytes): void {
     this.#last = { index, block }
   }
 

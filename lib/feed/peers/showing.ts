@@ -7,40 +7,40 @@ import type { Clock } from '../../base/ports.ts'
 const flushIntervalMs = 100
 
 /** Consecutive blocks. */
-export interface Run {
+export interface BlockRun {
   readonly start: number
   readonly length: number
 }
 
 /** Batches the announcements of newly stored blocks. */
-export class Showing {
+export class HaveBatcher {
   readonly #clock: Clock
-  readonly #announce: (runs: readonly Run[]) => void
+  readonly #announce: (runs: readonly BlockRun[]) => void
   #blocks: number[] = []
   #cancel: (() => void) | null = null
 
-  constructor(clock: Clock, announce: (runs: readonly Run[]) => void) {
+  constructor(clock: Clock, announce: (runs: readonly BlockRun[]) => void) {
     this.#clock = clock
     this.#announce = announce
   }
 
-  add({ start, length }: Run): void {
+  add({ start, length }: BlockRun): void {
     for (let i = 0; i < length; i += 1) this.#blocks.push(start + i)
-    this.#cancel ??= this.#clock.after(flushIntervalMs, () => this.now())
+    this.#cancel ??= this.#clock.after(flushIntervalMs, () => this.flush())
   }
 
   /** Announces pending blocks immediately. */
-  now(): void {
+  flush(): void {
     this.#cancel?.()
     this.#cancel = null
-    const runs = runsOf(this.#blocks)
+    const runs = toBlockRuns(this.#blocks)
     this.#blocks = []
     if (runs.length > 0) this.#announce(runs)
   }
 }
 
 /** Merges distinct block indices, in any order, into runs. */
-export function runsOf(blocks: readonly number[]): readonly Run[] {
+export function toBlockRuns(blocks: readonly number[]): readonly BlockRun[] {
   const runs: { start: number; length: number }[] = []
   for (const block of blocks.toSorted((a, b) => a - b)) {
     const last = runs.at(-1)

@@ -3,11 +3,11 @@ import type { HypercorePeer } from 'hypercore'
 import { toHex } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import { fetchPeersMax } from '../../base/limits.ts'
-import type { Clock, Dice, Log } from '../../base/ports.ts'
+import type { Clock, Random, Log } from '../../base/ports.ts'
 import { KIB, MINUTE, SECOND } from '../../base/units.ts'
-import { isStoreFull, translated } from '../failure.ts'
-import { Moves } from './moves.ts'
-import { Pace } from './pace.ts'
+import { isStoreFull, translateStoreError } from '../failure.ts'
+import { ConnectionMigration } from './moves.ts'
+import { RateMeter } from './pace.ts'
 
 /** A download starts with one peer per `bytesPerPeer` missing, but at least this many. */
 const minPeers = 2
@@ -45,7 +45,7 @@ export interface PeerAlarm {
 }
 
 /** Peers that are temporarily skipped, by hex key. Shared by all downloads of a store. */
-export class Resting {
+export class PeerCooldowns {
   readonly #until = new Map<string, number>()
 
   add(peer: string, untilMs: number): void {
@@ -60,11 +60,11 @@ export class Resting {
   }
 }
 
-export interface SourcePorts {
+export interface PeerSelectorDeps {
   readonly clock: Clock
-  readonly dice: Dice
+  readonly random: Random
   readonly log: Log
-  readonly resting: Resting
+  readonly resting: PeerCooldowns
   readonly streams: () => readonly object[]
   readonly dataOf: (stream: object) => object | null
   readonly onAlarm: ((alarm: PeerAlarm) => void) | undefined
@@ -73,17 +73,17 @@ export interface SourcePorts {
 }
 
 interface PeerStats {
-  readonly pace: Pace
+  readonly pace: RateMeter
   /** Since when the peer has continuously had pending requests. Null while idle. */
   sinceMs: number | null
   blockMs: number
 }
 
 /** Chooses the peers for one download: starts with a few, adds more over time, drops bad ones. */
-export class Sources {
-  readonly #deps: SourcePorts
+export class PeerSelector {
+  readonly #deps: PeerSelectorDeps
   readonly #core: Hypercore
-  readonly #migration: Moves
+  readonly #migration: ConnectionMigration
   readonly #triedAtMs = new Map<object, number>()
   readonly #stats = new Map<HypercorePeer, PeerStats>()
   #startedMs: number
@@ -91,14 +91,14 @@ export class Sources {
   #lastMs: number
   #hadPeer = false
 
-  constructor(deps: SourcePorts, core: Hypercore) {
+  constructor(deps: PeerSelectorDeps, core: Hypercore) {
     this.#deps = deps
     this.#core = core
-    this.#migration = new Moves(core, deps.dataOf)
+    this.#migration = new ConnectionMigration(core, deps.dataOf)
     this.#startedMs = deps.clock.steadyMs()
     this.#lastMs = this.#startedMs
     core.on('verification-error', (error, request, _data, from) => {
-      const storeError = translated(error, 'store a block')
+      const storeError = translateStoreError(error, 'store a block')
       if (isInvalidProof(error)) this.#dropForInvalidProof(from, request?.block?.index ?? null)
       // A local storage failure is not the peer's fault.
       else if (isStoreFull(storeError)) deps.onBroken(storeError)
@@ -118,18 +118,18 @@ export class Sources {
   }
 
   /** Peers in use that advertise the core. */
-  get answering(): readonly HypercorePeer[] {
+  get activePeers(): readonly HypercorePeer[] {
     return this.#core.peers.filter(
-      (peer) => peer.remoteLength > 0 && !peer.paused && !this.isLeft(peer)
+      (peer) => peer.remoteLength > 0 && !peer.paused && !this.isMigrated(peer)
     )
   }
 
   /** Whether this channel was superseded by the peer's data connection. */
-  isLeft(peer: HypercorePeer): boolean {
-    return this.#migration.isLeft(peer)
+  isMigrated(peer: HypercorePeer): boolean {
+    return this.#migration.isMigrated(peer)
   }
 
-  noteBlock(from: HypercorePeer, bytes: number): void {
+  recordBlock(from: HypercorePeer, bytes: number): void {
     const nowMs = this.#deps.clock.steadyMs()
     this.#lastMs = nowMs
     const stats = this.#statsFor(from, nowMs)
@@ -141,23 +141,23 @@ export class Sources {
    * Whether all connected peers were tried and none advertises any of these blocks. False for an
    * empty set.
    */
-  isHopeless(missing: ReadonlySet<number>): boolean {
+  isUnavailable(missing: ReadonlySet<number>): boolean {
     if (missing.size === 0 || this.#untriedStreams(this.#deps.clock.steadyMs()).length > 0) return false
-    return !this.answering.some((peer) => advertisesAny(peer, missing))
+    return !this.activePeers.some((peer) => advertisesAny(peer, missing))
   }
 
   /** Drops bad peers and adds new ones. `bytesLeft` is the size of the missing blocks. */
-  look(missing: ReadonlySet<number>, bytesLeft: number, isWaiting: boolean): void {
+  poll(missing: ReadonlySet<number>, bytesLeft: number, isWaiting: boolean): void {
     const nowMs = this.#deps.clock.steadyMs()
     for (const peer of this.#core.peers.slice()) {
       if (this.#isOnCooldown(peer, nowMs)) this.#close(peer)
     }
-    for (const peer of this.#migration.look(this.#deps.streams())) this.#close(peer)
+    for (const peer of this.#migration.poll(this.#deps.streams())) this.#close(peer)
     this.#dropBad(nowMs)
-    if (this.answering.length >= fetchPeersMax && nowMs - this.#lastMs >= idleMs) {
+    if (this.activePeers.length >= fetchPeersMax && nowMs - this.#lastMs >= idleMs) {
       this.#dropUnhelpful(missing, nowMs)
     }
-    const activeCount = this.answering.length
+    const activeCount = this.activePeers.length
     if (activeCount > 0) this.#hadPeer = true
     const wanted = Math.max(minPeers, Math.ceil(bytesLeft / bytesPerPeer))
     const isMore = isWaiting || missing.size > 0
@@ -167,7 +167,7 @@ export class Sources {
   /** Frees the slots of peers that have none of the missing blocks. */
   #dropUnhelpful(missing: ReadonlySet<number>, nowMs: number): void {
     if (missing.size === 0 || this.#untriedStreams(nowMs).length === 0) return
-    for (const peer of this.answering) if (!advertisesAny(peer, missing)) this.#close(peer)
+    for (const peer of this.activePeers) if (!advertisesAny(peer, missing)) this.#close(peer)
   }
 
   #addPeers(nowMs: number, activeCount: number, wanted: number): void {
@@ -184,10 +184,10 @@ export class Sources {
       slots > 0 && untried.length > 0;
       slots -= 1
     ) {
-      const [stream] = untried.splice(Math.floor(this.#deps.dice.next() * untried.length), 1)
+      const [stream] = untried.splice(Math.floor(this.#deps.random.next() * untried.length), 1)
       if (stream === undefined) break
       this.#triedAtMs.set(stream, nowMs)
-      this.#migration.ask(stream)
+      this.#migration.attach(stream)
     }
   }
 
@@ -217,7 +217,7 @@ export class Sources {
 
   /** Drops slow peers if there is a better option, and silent peers if there is any other (S85). */
   #dropBad(nowMs: number): void {
-    const peers = this.answering
+    const peers = this.activePeers
     const open = new Set(peers)
     for (const peer of this.#stats.keys()) if (!open.has(peer)) this.#stats.delete(peer)
     for (const peer of peers) {
@@ -228,9 +228,9 @@ export class Sources {
     const isFull = peers.length >= fetchPeersMax && this.#untriedStreams(nowMs).length > 0
     for (const peer of peers) {
       const { sinceMs, blockMs, pace } = this.#statsFor(peer, nowMs)
-      if (sinceMs === null || this.answering.length < 2) continue
+      if (sinceMs === null || this.activePeers.length < 2) continue
       const rate = pace.rate(nowMs)
-      const others = this.answering.filter((other) => other !== peer)
+      const others = this.activePeers.filter((other) => other !== peer)
       const best = Math.max(...others.map((other) => this.#statsFor(other, nowMs).pace.rate(nowMs)))
       const isSlow = nowMs - sinceMs >= slowAfterMs && rate < slowBytes
       if (isSlow && (isFull || best > fasterFactor * Math.max(rate, 1))) {
@@ -283,7 +283,7 @@ export class Sources {
   #statsFor(peer: HypercorePeer, nowMs: number): PeerStats {
     const existing = this.#stats.get(peer)
     if (existing !== undefined) return existing
-    const stats = { pace: new Pace(nowMs, slowAfterMs), sinceMs: null, blockMs: nowMs }
+    const stats = { pace: new RateMeter(nowMs, slowAfterMs), sinceMs: null, blockMs: nowMs }
     this.#stats.set(peer, stats)
     return stats
   }

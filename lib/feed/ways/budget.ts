@@ -6,7 +6,7 @@ import { OtaError } from '../../base/errors.ts'
 /** The budget as a percentage of the cheapest full download. */
 const budgetPercent = 120
 
-export interface Budget {
+export interface DownloadBudgetInput {
   /** Stored bytes of the tree core. */
   readonly treeBytes: number
   /** Size of the solid stream, or null if this node cannot use it. */
@@ -16,13 +16,13 @@ export interface Budget {
 }
 
 /** Maximum block bytes stored for one release before it is put on hold. */
-export function budgetOf({ treeBytes, solidBytes, lostBytes }: Budget): number {
+export function downloadBudget({ treeBytes, solidBytes, lostBytes }: DownloadBudgetInput): number {
   const best = Math.min(treeBytes, solidBytes ?? treeBytes)
   return Math.ceil((best * budgetPercent) / 100) + lostBytes
 }
 
 /** Holds the release until the operator intervenes or a newer one appears. */
-export function overBudget(limit: number, stored: number): OtaError {
+export function overBudgetError(limit: number, stored: number): OtaError {
   const message = `fetch budget exceeded: the release has used ${stored} of ${limit} bytes`
   return new OtaError('HELD', message, {
     facts: { have: stored, need: limit },

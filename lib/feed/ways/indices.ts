@@ -2,10 +2,10 @@ import { equal, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
-import { decodeIndex, type IndexItem } from '../../artifact/patch/core-index.ts'
-import { chainMax, type Step } from '../../artifact/route.ts'
+import { decodePatchIndex, type PatchIndexItem } from '../../artifact/patch/core-index.ts'
+import { maxChainLength, type ChainStep } from '../../artifact/route.ts'
 import type { Artifact, CoreRef } from '../../records/authority/release.ts'
-import type { Fetch } from '../fetch.ts'
+import type { CoreDownload } from '../fetch.ts'
 
 /** After this time the download proceeds without the index, which chunks do not need. */
 const timeoutMs = 10 * SECOND
@@ -15,7 +15,7 @@ const ignoredCodes = ['PATCH_FAILED', 'BAD_TREE', 'LENGTH_EXCEEDED', 'NO_PEERS',
 
 interface LoaderDeps {
   readonly log: Log
-  readonly open: (ref: CoreRef) => Promise<Fetch>
+  readonly open: (ref: CoreRef) => Promise<CoreDownload>
 }
 
 interface LoaderOptions {
@@ -25,7 +25,7 @@ interface LoaderOptions {
 }
 
 /** Downloads the index blocks of patch cores, which list the available routes. */
-export class Indices {
+export class PatchIndexLoader {
   readonly #deps: LoaderDeps
   readonly #options: LoaderOptions
 
@@ -35,11 +35,11 @@ export class Indices {
   }
 
   /** Returns an empty list if there is no patch core or its index is unavailable. */
-  async of({ patch }: Artifact): Promise<readonly IndexItem[]> {
+  async load({ patch }: Artifact): Promise<readonly PatchIndexItem[]> {
     if (patch === null) return []
     try {
       const download = await this.#deps.open(patch)
-      return decodeIndex(await download.block(0, timeoutMs), patch.blocks)
+      return decodePatchIndex(await download.block(0, timeoutMs), patch.blocks)
     } catch (error) {
       this.#options.signal?.throwIfAborted()
       if (!isOtaError(error) || !ignoredCodes.some((code) => isOtaError(error, code))) throw error
@@ -49,17 +49,17 @@ export class Indices {
   }
 
   /** Loads the releases that could form a patch chain. Loads none if a direct patch applies. */
-  async leadingTo(items: readonly IndexItem[]): Promise<readonly Step[]> {
-    const steps: Step[] = []
+  async loadChainSteps(items: readonly PatchIndexItem[]): Promise<readonly ChainStep[]> {
+    const steps: ChainStep[] = []
     let frontier = items
-    for (let length = 1; length < chainMax; length += 1) {
+    for (let length = 1; length < maxChainLength; length += 1) {
       const from = frontier.flatMap((item) => (item.kind === 'patch' ? [item.from] : []))
       if (from.some((digest) => this.#isLocal(digest))) break
       const next = this.#options.others.filter(
         (other) => includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
       )
       const loaded = await Promise.all(
-        next.map(async (artifact) => ({ artifact, items: await this.of(artifact) }))
+        next.map(async (artifact) => ({ artifact, items: await this.load(artifact) }))
       )
       steps.push(...loaded)
       frontier = loaded.flatMap((step) => step.items)

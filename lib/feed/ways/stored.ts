@@ -1,18 +1,18 @@
 /** Counts the stored and remaining bytes of a release for the download budget. */
 import { equal } from '../../base/bytes.ts'
-import type { IndexItem } from '../../artifact/patch/core-index.ts'
-import type { Route } from '../../artifact/route.ts'
+import type { PatchIndexItem } from '../../artifact/patch/core-index.ts'
+import type { DownloadRoute } from '../../artifact/route.ts'
 import type { Artifact, CoreRef } from '../../records/authority/release.ts'
-import type { Fetch } from '../fetch.ts'
-import { blocksAt, bytesOfBlocks, type Place } from './patch-core.ts'
+import type { CoreDownload } from '../fetch.ts'
+import { routeBlocks, bytesOfBlocks, type PatchLocation } from './patch-core.ts'
 
-type OpenDownload = (ref: CoreRef) => Promise<Fetch>
+type OpenDownload = (ref: CoreRef) => Promise<CoreDownload>
 
 /** Bytes stored locally from the release's tree core and patch core. */
 export async function storedBytes(
   open: OpenDownload,
   artifact: Artifact,
-  items: readonly IndexItem[]
+  items: readonly PatchIndexItem[]
 ): Promise<number> {
   const { tree, patch } = artifact
   let bytes = tree.bytes - (await missingTreeBytes(open, tree))
@@ -24,7 +24,7 @@ export async function storedBytes(
 }
 
 /** Bytes still to download for a route. */
-export async function toComeBytes(open: OpenDownload, artifact: Artifact, route: Route): Promise<number> {
+export async function remainingBytes(open: OpenDownload, artifact: Artifact, route: DownloadRoute): Promise<number> {
   const { tree, patch } = artifact
   if (route.tag === 'chunks') return Math.min(route.cost, await missingTreeBytes(open, tree))
   if (route.tag !== 'chain') {
@@ -49,7 +49,7 @@ async function missingTreeBytes(open: OpenDownload, tree: CoreRef): Promise<numb
   return Math.round((tree.bytes * missing.length) / tree.blocks)
 }
 
-async function missingRouteBytes(open: OpenDownload, patch: CoreRef, location: Place): Promise<number> {
-  const missing = await (await open(patch)).missing(blocksAt(location))
+async function missingRouteBytes(open: OpenDownload, patch: CoreRef, location: PatchLocation): Promise<number> {
+  const missing = await (await open(patch)).missing(routeBlocks(location))
   return bytesOfBlocks(location, missing)
 }

@@ -1,16 +1,16 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk, Log } from '../../base/ports.ts'
-import { routesOf, type Route, type Step } from '../../artifact/route.ts'
-import type { IndexItem } from '../../artifact/patch/core-index.ts'
-import type { TreeWork } from '../../artifact/work.ts'
+import { rankRoutes, type DownloadRoute, type ChainStep } from '../../artifact/route.ts'
+import type { PatchIndexItem } from '../../artifact/patch/core-index.ts'
+import type { TreeWorker } from '../../artifact/work.ts'
 import type { Artifact, CoreRef } from '../../records/authority/release.ts'
-import { budgetOf, overBudget } from './budget.ts'
-import type { Fetch } from '../fetch.ts'
-import { Indices } from './indices.ts'
-import { openRoute, type Place } from './patch-core.ts'
-import type { Gauge } from '../progress.ts'
-import { storedBytes, toComeBytes } from './stored.ts'
+import { downloadBudget, overBudgetError } from './budget.ts'
+import type { CoreDownload } from '../fetch.ts'
+import { PatchIndexLoader } from './indices.ts'
+import { openRoute, type PatchLocation } from './patch-core.ts'
+import type { ProgressTracker } from '../progress.ts'
+import { storedBytes, remainingBytes } from './stored.ts'
 
 /** A local tree that can be the base of a patch. */
 export interface LocalTree {
@@ -18,7 +18,7 @@ export interface LocalTree {
   readonly treeDigest: Bytes
 }
 
-export interface Wanted {
+export interface TreeRequest {
   readonly artifact: Artifact
   readonly into: string
   readonly bases: readonly LocalTree[]
@@ -29,21 +29,21 @@ export interface Wanted {
 }
 
 /** Route failures for one tree. Kept across attempts so that a bad route is not retried. */
-export interface Failures {
+export interface RouteFailures {
   /** Routes that produced invalid data. */
   readonly wrong: Set<string>
   /** Cost of the largest failed route other than chunks. */
   lostBytes: number
 }
 
-export interface WaysPorts {
+export interface TreeDownloaderDeps {
   readonly disk: Disk
   readonly log: Log
-  readonly work: TreeWork
-  readonly gauge: Gauge
-  readonly failures: Failures
+  readonly work: TreeWorker
+  readonly progress: ProgressTracker
+  readonly failures: RouteFailures
   /** Opens a core for this download. Repeated calls return the same object. */
-  readonly open: (ref: CoreRef) => Promise<Fetch>
+  readonly open: (ref: CoreRef) => Promise<CoreDownload>
   /** True without any connection, when switching routes would not help. */
   readonly isAlone: () => boolean
 }
@@ -65,32 +65,32 @@ class CostExceeded extends Error {}
  * Downloads one tree by trying its routes in order of cost. Chunks are always among them. Every
  * route verifies the result against the signed digest.
  */
-export class Ways {
-  readonly #deps: WaysPorts
-  readonly #request: Wanted
-  readonly #indices: Indices
+export class TreeDownloader {
+  readonly #deps: TreeDownloaderDeps
+  readonly #request: TreeRequest
+  readonly #indices: PatchIndexLoader
   /** Routes that no peer currently serves. */
   readonly #unavailable = new Set<string>()
 
-  constructor(deps: WaysPorts, request: Wanted) {
+  constructor(deps: TreeDownloaderDeps, request: TreeRequest) {
     this.#deps = deps
     this.#request = request
-    this.#indices = new Indices(deps, request)
+    this.#indices = new PatchIndexLoader(deps, request)
   }
 
   /** Builds the tree and returns the route used. Throws the last route's error, or `HELD`. */
-  async go(): Promise<Route['tag']> {
+  async download(): Promise<DownloadRoute['tag']> {
     const { artifact, bases, lgwinMax } = this.#request
     const local = bases.map(({ treeDigest }) => treeDigest)
-    const items = await this.#indices.of(artifact)
-    const others = await this.#indices.leadingTo(items)
-    const routes = routesOf({ artifact, items, local, others, lgwinMax })
+    const items = await this.#indices.load(artifact)
+    const others = await this.#indices.loadChainSteps(items)
+    const routes = rankRoutes({ artifact, items, local, others, lgwinMax })
     let lastError: unknown = null
     let remaining = this.#withoutFailed(await this.#ordered(routes, items))
     for (let route = remaining.shift(); route !== undefined; route = remaining.shift()) {
       const maxCost = this.#isCostUnknown(route, items) ? (remaining[0]?.cost ?? Infinity) : Infinity
       if (!(await this.#fitsBudget(route, items, maxCost))) {
-        lastError = overBudget(this.#budget(items), await this.#storedBytes(items))
+        lastError = overBudgetError(this.#budget(items), await this.#storedBytes(items))
         continue
       }
       try {
@@ -112,7 +112,7 @@ export class Ways {
   }
 
   /** Prefers chunks to solid if an unlisted local tree may have most. The head tells cheaply. */
-  async #ordered(routes: readonly Route[], items: readonly IndexItem[]): Promise<Route[]> {
+  async #ordered(routes: readonly DownloadRoute[], items: readonly PatchIndexItem[]): Promise<DownloadRoute[]> {
     const [first, ...rest] = routes
     const chunks = routes.find(({ tag }) => tag === 'chunks')
     if (first?.tag !== 'solid' || chunks === undefined) return [...routes]
@@ -120,7 +120,7 @@ export class Ways {
     return [chunks, first, ...rest.filter((route) => route !== chunks)]
   }
 
-  #isCostUnknown(route: Route, items: readonly IndexItem[]): boolean {
+  #isCostUnknown(route: DownloadRoute, items: readonly PatchIndexItem[]): boolean {
     const { bases, reuse } = this.#request
     if (route.tag !== 'chunks' || bases.length + reuse.length === 0) return false
     const isKnown = (digest: Bytes): boolean =>
@@ -128,7 +128,7 @@ export class Ways {
     return !bases.some(({ treeDigest }) => isKnown(treeDigest))
   }
 
-  #withoutFailed(routes: readonly Route[]): Route[] {
+  #withoutFailed(routes: readonly DownloadRoute[]): DownloadRoute[] {
     const { wrong } = this.#deps.failures
     const hadPatch = routes.some((route) => usesPatch(route) && wrong.has(routeKey(route)))
     const usable = routes.filter(
@@ -138,14 +138,14 @@ export class Ways {
     return usable.length > 0 ? usable : routes.filter(({ tag }) => tag === 'chunks')
   }
 
-  #canFallBack(route: Route, error: unknown): boolean {
+  #canFallBack(route: DownloadRoute, error: unknown): boolean {
     if (invalidDataCodes.some((code) => isOtaError(error, code))) return true
     // Only a chain needs extra space, for its intermediate trees.
     if (isOtaError(error, 'NO_SPACE')) return route.tag === 'chain'
     return unavailableCodes.some((code) => isOtaError(error, code)) && !this.#deps.isAlone()
   }
 
-  async #recordFailure(route: Route, error: unknown): Promise<void> {
+  async #recordFailure(route: DownloadRoute, error: unknown): Promise<void> {
     if (!isOtaError(error)) return
     const { failures, log } = this.#deps
     const isInvalid = invalidDataCodes.some((code) => isOtaError(error, code))
@@ -158,32 +158,32 @@ export class Ways {
   }
 
   /** Whether the stored bytes plus the rest of this route fit the download budget. */
-  async #fitsBudget(route: Route, items: readonly IndexItem[], costMax: number): Promise<boolean> {
+  async #fitsBudget(route: DownloadRoute, items: readonly PatchIndexItem[], costMax: number): Promise<boolean> {
     const { open, log } = this.#deps
     const { artifact } = this.#request
     const stored = await this.#storedBytes(items)
-    const toCome = Math.min(costMax, await toComeBytes(open, artifact, route))
+    const toCome = Math.min(costMax, await remainingBytes(open, artifact, route))
     const limit = this.#budget(items)
     if (toCome === 0 || stored + toCome <= limit) return true
     log('fetch-budget', { route: route.tag, stored, toCome, limit })
     return false
   }
 
-  async #storedBytes(items: readonly IndexItem[]): Promise<number> {
+  async #storedBytes(items: readonly PatchIndexItem[]): Promise<number> {
     return await storedBytes(this.#deps.open, this.#request.artifact, items)
   }
 
-  #budget(items: readonly IndexItem[]): number {
+  #budget(items: readonly PatchIndexItem[]): number {
     const { artifact, lgwinMax } = this.#request
     const { wrong, lostBytes } = this.#deps.failures
     const solid = items.find((item) => item.kind === 'solid' && item.place.lgwin <= lgwinMax)
     // If the solid stream failed, the budget must allow for chunks instead.
     const isUsable = !this.#unavailable.has('solid') && !wrong.has('solid')
     const solidBytes = solid?.kind === 'solid' && isUsable ? solid.place.bytes : null
-    return budgetOf({ treeBytes: artifact.tree.bytes, solidBytes, lostBytes })
+    return downloadBudget({ treeBytes: artifact.tree.bytes, solidBytes, lostBytes })
   }
 
-  async #runRoute(route: Route, isLast: boolean, maxCost: number): Promise<void> {
+  async #runRoute(route: DownloadRoute, isLast: boolean, maxCost: number): Promise<void> {
     const { artifact, into, bases } = this.#request
     if (route.tag === 'chunks') await this.#fetchChunks(isLast, maxCost)
     else if (route.tag === 'solid') {
@@ -199,19 +199,19 @@ export class Ways {
   }
 
   async #applyPatch(artifact: Artifact, step: PatchStep): Promise<void> {
-    const { work, open, gauge: progress } = this.#deps
+    const { work, open, progress } = this.#deps
     if (artifact.patch === null) throw new OtaError('PATCH_FAILED', 'there is no patch core')
     const download = await open(artifact.patch)
-    download.isLastWay = step.isLast
-    progress.onto(step.tag, download)
+    download.isLastRoute = step.isLast
+    progress.setRoute(step.tag, download)
     const patch = await openRoute(download, step.place)
-    progress.tell()
+    progress.report()
     const { from, into } = step
     await work.unpackPatch({ artifact, patch, from, into, signal: this.#request.signal })
   }
 
   /** Builds and verifies each intermediate tree next to `into`, and removes them afterwards. */
-  async #applyChain(steps: readonly Step[], from: LocalTree): Promise<void> {
+  async #applyChain(steps: readonly ChainStep[], from: LocalTree): Promise<void> {
     const { disk } = this.#deps
     const { into } = this.#request
     const scratch = `${into}.steps`
@@ -235,20 +235,20 @@ export class Ways {
   }
 
   async #fetchChunks(isLast: boolean, maxCost: number): Promise<void> {
-    const { work, open, gauge: progress } = this.#deps
+    const { work, open, progress } = this.#deps
     const { artifact, into, bases, reuse, signal } = this.#request
     const { tree } = artifact
     const download = await open(tree)
-    download.isLastWay = isLast
-    progress.onto('chunks', download)
+    download.isLastRoute = isLast
+    progress.setRoute('chunks', download)
     const average = tree.bytes / tree.blocks
     await work.unpackTree({
       artifact,
       readBlock: async (index) => await download.block(index),
       onNeed: async (needed) => {
         if (needed.length * average > maxCost) throw new CostExceeded('the next route is cheaper')
-        await download.ask(needed, average)
-        progress.tell()
+        await download.request(needed, average)
+        progress.report()
       },
       into,
       reuse: [...bases.map(({ folder }) => folder), ...reuse],
@@ -259,16 +259,16 @@ export class Ways {
 
 interface PatchStep {
   readonly tag: 'patch' | 'chain' | 'solid'
-  readonly place: Place
+  readonly place: PatchLocation
   readonly from: LocalTree | null
   readonly into: string
   readonly isLast: boolean
 }
 
-function usesPatch({ tag }: Route): boolean {
+function usesPatch({ tag }: DownloadRoute): boolean {
   return tag === 'patch' || tag === 'chain'
 }
 
-function routeKey(route: Route): string {
+function routeKey(route: DownloadRoute): string {
   return usesPatch(route) && 'from' in route ? `${route.tag} ${toHex(route.from)}` : route.tag
 }

@@ -7,13 +7,13 @@ import { HELLO_FEATURE } from '../../records/frames/hello.ts'
 import { FRAME } from '../../records/frames/index.ts'
 import { encodeData } from '../../records/frames/link.ts'
 import type { KeyPair } from '../../trust/keys.ts'
-import { Later } from '../later.ts'
+import { TimerGroup } from '../later.ts'
 import type { Peer } from '../peer.ts'
-import type { WireOptions } from '../options.ts'
-import type { Hub } from '../ports.ts'
-import { Listener } from './listener.ts'
-import { Moderation } from './moderation.ts'
-import { secure, type DataStream } from './secure.ts'
+import type { GossipOptions } from '../options.ts'
+import type { GossipContext } from '../ports.ts'
+import { DataListener } from './listener.ts'
+import { ReadCoalescer } from './moderation.ts'
+import { noiseHandshake, type DataStream } from './secure.ts'
 
 /** Delay before redialling a peer that was unreachable or disconnected at once. */
 const redialDelayMs = 5 * MINUTE
@@ -25,9 +25,9 @@ const idleCheckIntervalMs = 30 * SECOND
 /** Traffic per check interval that still counts as idle: keep-alives and announcements. */
 const idleBytes = 4_096
 
-type DataOptions = Pick<WireOptions, 'host' | 'dataPort'>
+type DataOptions = Pick<GossipOptions, 'host' | 'dataPort'>
 
-export interface DataPorts {
+export interface DataConnectionsDeps {
   /** The swarm key pair. Null on an app's swarm, which has no data connections. */
   readonly pair: () => KeyPair | null
   readonly opened: (stream: DataStream, peer: Peer) => void
@@ -60,22 +60,22 @@ interface PeerState {
  * gets at most one, dialled on demand. Only current gossip peers are accepted, and the connection
  * closes when the peer leaves.
  */
-export class Data {
-  readonly #context: Pick<Hub, 'clock' | 'log'>
+export class DataConnections {
+  readonly #context: Pick<GossipContext, 'clock' | 'log'>
   readonly #options: DataOptions
-  readonly #deps: DataPorts
+  readonly #deps: DataConnectionsDeps
   readonly #states = new Map<Peer, PeerState>()
-  readonly #listener: Listener
-  readonly #timers: Later
-  readonly #readCoalescer: Moderation
+  readonly #listener: DataListener
+  readonly #timers: TimerGroup
+  readonly #readCoalescer: ReadCoalescer
 
-  constructor(context: Pick<Hub, 'clock' | 'log'>, options: DataOptions, deps: DataPorts) {
+  constructor(context: Pick<GossipContext, 'clock' | 'log'>, options: DataOptions, deps: DataConnectionsDeps) {
     this.#context = context
     this.#options = options
     this.#deps = deps
-    this.#timers = new Later(context.clock)
-    this.#readCoalescer = new Moderation(context.clock)
-    this.#listener = new Listener({
+    this.#timers = new TimerGroup(context.clock)
+    this.#readCoalescer = new ReadCoalescer(context.clock)
+    this.#listener = new DataListener({
       isPeer: (host) => [...this.#states.keys()].some((peer) => peer.host === host),
       greet: async (socket) => await this.#accept(socket)
     })
@@ -122,13 +122,13 @@ export class Data {
   /**
    * Handles DATA. The first port announced is kept; the host is always the peer's swarm address.
    */
-  told(peer: Peer, port: number): void {
+  handlePort(peer: Peer, port: number): void {
     const state = this.#states.get(peer)
     if (state !== undefined) state.port ??= port
   }
 
   /** Returns the data connection to a peer. If there is none, starts dialling and returns null. */
-  to(peer: Peer): DataStream | null {
+  getOrDial(peer: Peer): DataStream | null {
     const state = this.#states.get(peer)
     if (state === undefined) return null
     state.usedMs = this.#context.clock.steadyMs()
@@ -152,7 +152,7 @@ export class Data {
     if (state.isDialling || clock.steadyMs() < state.untilMs) return
     state.isDialling = true
     const socket = connect({ host: peer.host, port })
-    const stream = await secure(clock, socket, { isInitiator: true, pair })
+    const stream = await noiseHandshake(clock, socket, { isInitiator: true, pair })
     state.isDialling = false
     if (stream !== null && equal(stream.remotePublicKey, peer.key)) {
       return this.#adopt(state, stream, { socket, outbound: true })
@@ -165,7 +165,7 @@ export class Data {
   async #accept(socket: Socket): Promise<void> {
     const pair = this.#deps.pair()
     if (pair === null) return
-    const stream = await secure(this.#context.clock, socket, { isInitiator: false, pair })
+    const stream = await noiseHandshake(this.#context.clock, socket, { isInitiator: false, pair })
     if (stream === null) return
     // After a reconnect the old entry lingers briefly, so use the newest.
     const state = [...this.#states.values()].findLast(({ peer }) =>

@@ -5,7 +5,7 @@ import { noop } from '../../base/noop.ts'
 /** Beyond this many pending handshakes, the oldest is dropped. */
 const maxPendingHandshakes = 32
 
-export interface ListenerPorts {
+export interface DataListenerDeps {
   /** Whether a swarm peer has this address. Other connections are refused. */
   readonly isPeer: (host: string) => boolean
   /** Runs the handshake. Resolves once the peer is authenticated or the socket is closed. */
@@ -17,12 +17,12 @@ export interface ListenerPorts {
  * Pending handshakes are capped and evicted oldest first, so an honest one, which takes a single
  * round trip, completes even during a flood.
  */
-export class Listener {
-  readonly #deps: ListenerPorts
+export class DataListener {
+  readonly #deps: DataListenerDeps
   readonly #handshaking = new Set<Socket>()
   #server: Server | null = null
 
-  constructor(deps: ListenerPorts) {
+  constructor(deps: DataListenerDeps) {
     this.#deps = deps
   }
 
@@ -33,7 +33,7 @@ export class Listener {
   }
 
   /** Number of pending handshakes. */
-  get greeting(): number {
+  get pendingHandshakes(): number {
     return this.#handshaking.size
   }
 

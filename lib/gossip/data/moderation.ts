@@ -32,8 +32,8 @@ interface SocketState {
   readonly socket: Socket
   sinceMs: number
   /** The socket's byte counters at `sinceMs`. */
-  came: number
-  went: number
+  bytesRead: number
+  bytesWritten: number
   measures: number
   /** Pause length from the last measurement. 0 disables pausing. */
   waitMs: number
@@ -46,7 +46,7 @@ interface SocketState {
  *
  * Quiet connections are not paused, and faster connections get shorter pauses.
  */
-export class Moderation {
+export class ReadCoalescer {
   readonly #clock: Clock
   /** Resume time of each paused socket. */
   readonly #paused = new Map<Socket, number>()
@@ -59,7 +59,7 @@ export class Moderation {
   /** Coalesces reads on a socket until it closes. */
   watch(socket: Socket): void {
     const nowMs = this.#clock.steadyMs()
-    const state: SocketState = { socket, sinceMs: nowMs, came: 0, went: 0, measures: 0, waitMs: 0 }
+    const state: SocketState = { socket, sinceMs: nowMs, bytesRead: 0, bytesWritten: 0, measures: 0, waitMs: 0 }
     socket.on('data', ({ length }) => this.#onData(state, length))
     socket.once('close', () => this.#paused.delete(socket))
   }
@@ -101,16 +101,16 @@ function pauseLength(state: SocketState, nowMs: number): number {
   const elapsedMs = nowMs - state.sinceMs
   if (elapsedMs < measureMs) return state.waitMs
   const { bytesRead, bytesWritten } = state.socket
-  const receiveRate = (bytesRead - state.came) / elapsedMs
-  const sendRate = (bytesWritten - state.went) / elapsedMs
+  const receiveRate = (bytesRead - state.bytesRead) / elapsedMs
+  const sendRate = (bytesWritten - state.bytesWritten) / elapsedMs
   // After a long idle period, treat the socket as new.
   state.measures = elapsedMs < 4 * measureMs ? state.measures + 1 : 0
   const isProbe = state.measures % probeEvery === 0
   const limitMs = Math.min(maxPauseMs, maxSentPerPause / sendRate)
   state.waitMs = isProbe ? 0 : receiveRate <= slowRate ? limitMs : Math.min(limitMs, maxReceivedPerPause / receiveRate)
   state.sinceMs = nowMs
-  state.came = bytesRead
-  state.went = bytesWritten
+  state.bytesRead = bytesRead
+  state.bytesWritten = bytesWritten
   return state.waitMs
 }
 

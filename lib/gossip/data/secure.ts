@@ -21,7 +21,7 @@ interface HandshakeOptions {
 }
 
 /** Runs a Noise handshake on a socket. On failure or timeout, closes it and returns null. */
-export async function secure(
+export async function noiseHandshake(
   clock: Clock,
   socket: Socket,
   { isInitiator, pair }: HandshakeOptions

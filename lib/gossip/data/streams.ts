@@ -1,7 +1,7 @@
 import type { Bytes } from '../../base/bytes.ts'
-import type { Links } from '../links.ts'
+import type { ConnectionManager } from '../links.ts'
 import type { Peer } from '../peer.ts'
-import type { Data } from './data.ts'
+import type { DataConnections } from './data.ts'
 
 interface StreamInfo {
   readonly key: Bytes
@@ -18,12 +18,12 @@ export type StreamListener = (stream: object, info: StreamInfo) => void
 
 interface Sources {
   /** Swarm connections. */
-  readonly links: Pick<Links, 'streams'>
-  readonly data: Data
+  readonly links: Pick<ConnectionManager, 'streams'>
+  readonly data: DataConnections
 }
 
 /** Notifies listeners of the streams available for replication. */
-export class Streams {
+export class ReplicationStreams {
   /** Lazy, because the sources are constructed after this object. */
   readonly #sources: () => Sources
   readonly #listeners = new Set<StreamListener>()
@@ -54,7 +54,7 @@ export class Streams {
         return peer.isBehind
       },
       isData,
-      data: () => (isData ? null : this.#sources().data.to(peer))
+      data: () => (isData ? null : this.#sources().data.getOrDial(peer))
     }
   }
 }

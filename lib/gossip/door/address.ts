@@ -1,7 +1,7 @@
 /** Parses and formats peer addresses. */
 import { fromHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { fromName, toName } from '../../trust/names.ts'
+import { fromZ32, toZ32 } from '../../trust/names.ts'
 
 export interface HostPort {
   readonly host: string
@@ -16,7 +16,7 @@ export interface StaticPeer extends HostPort {
 
 /** Formats `HOST:PORT#KEY`, with the key in z-base-32. */
 export function formatPeer({ host, port, key }: StaticPeer): string {
-  return `${host}:${port}#${toName(key)}`
+  return `${host}:${port}#${toZ32(key)}`
 }
 
 /** Parses `HOST:PORT#KEY`, with the key in z-base-32 or hex. Throws `USAGE`. */
@@ -24,7 +24,7 @@ export function parsePeer(text: string): StaticPeer {
   const separator = text.indexOf('#')
   if (separator < 0) throw addressError(text, 'need HOST:PORT#KEY')
   const keyText = text.slice(separator + 1)
-  const key = /^[0-9a-f]{64}$/.test(keyText) ? fromHex(keyText) : fromName(keyText)
+  const key = /^[0-9a-f]{64}$/.test(keyText) ? fromHex(keyText) : fromZ32(keyText)
   return { ...parseHostPort(text.slice(0, separator)), key }
 }
 

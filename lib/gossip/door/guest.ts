@@ -3,26 +3,26 @@ import type { Connection } from 'hyperswarm'
 import { copy, type Bytes } from '../../base/bytes.ts'
 import { noop } from '../../base/noop.ts'
 import type { StaticPeer } from './address.ts'
-import { topicOf, type Meeting } from './shards.ts'
-import type { Door } from './swarm.ts'
-import { Topics } from './topics.ts'
+import { discoveryTopic, type TopicSubscription } from './shards.ts'
+import type { SwarmAdapter } from './swarm.ts'
+import { JoinedTopics } from './topics.ts'
 
 /**
  * Joins the network's topic on a hyperswarm owned by the embedding app. The app uses the same
  * connections, so only the gossip channel is ever closed, never a connection.
  */
-export class GuestSwarm implements Door {
+export class SharedSwarm implements SwarmAdapter {
   readonly #swarm: Hyperswarm
   readonly #onConnection: (stream: Connection) => void
-  readonly #topics: Topics
-  #subscriptions: readonly Meeting[]
+  readonly #topics: JoinedTopics
+  #subscriptions: readonly TopicSubscription[]
   #isClosed = false
 
   /** `swarm` is typed as `object` so that the public types do not depend on hyperswarm. */
   constructor(network: Bytes, swarm: object, onConnection: (stream: Connection) => void) {
-    this.#subscriptions = [{ topic: topicOf(network), announces: true }]
+    this.#subscriptions = [{ topic: discoveryTopic(network), announces: true }]
     this.#swarm = swarm as Hyperswarm
-    this.#topics = new Topics(this.#swarm)
+    this.#topics = new JoinedTopics(this.#swarm)
     this.#onConnection = onConnection
   }
 
@@ -37,16 +37,16 @@ export class GuestSwarm implements Door {
   async open(onError: (error: unknown) => void): Promise<void> {
     this.#swarm.on('connection', this.#onConnection)
     for (const connection of this.#swarm.connections) this.#onConnection(connection)
-    this.#topics.meet(this.#subscriptions, onError)
+    this.#topics.update(this.#subscriptions, onError)
   }
 
   refresh(onError: (error: unknown) => void): void {
     this.#topics.refresh(onError)
   }
 
-  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void {
+  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
     this.#subscriptions = subscriptions
-    if (!this.#isClosed) this.#topics.meet(subscriptions, onError)
+    if (!this.#isClosed) this.#topics.update(subscriptions, onError)
   }
 
   /** Only leaves the topics. Suspending the swarm is up to the app. */
@@ -56,7 +56,7 @@ export class GuestSwarm implements Door {
 
   async resume(): Promise<void> {
     // If leaving fails, the topic is left when its records expire.
-    if (!this.#isClosed) this.#topics.meet(this.#subscriptions, noop)
+    if (!this.#isClosed) this.#topics.update(this.#subscriptions, noop)
   }
 
   revisit(): void {
@@ -66,7 +66,7 @@ export class GuestSwarm implements Door {
   /** Rejoins the topics. The key belongs to the app and cannot be rotated. */
   async renew(onError: (error: unknown) => void): Promise<boolean> {
     await this.#topics.leave().catch(onError)
-    if (!this.#isClosed) this.#topics.meet(this.#subscriptions, onError)
+    if (!this.#isClosed) this.#topics.update(this.#subscriptions, onError)
     return false
   }
 

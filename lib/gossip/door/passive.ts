@@ -2,10 +2,10 @@ import { toHex, type Bytes } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { HELLO_ROLE } from '../../records/frames/hello.ts'
 import { formatPeer, parsePeer, type StaticPeer } from './address.ts'
-import { Later } from '../later.ts'
+import { TimerGroup } from '../later.ts'
 import type { Peer } from '../peer.ts'
-import { pick } from '../pick.ts'
-import type { Hub } from '../ports.ts'
+import { sampleItems } from '../pick.ts'
+import type { GossipContext } from '../ports.ts'
 
 const maxCachedPeers = 256
 /** A peer must stay connected this long to be cached, which excludes transient peers and floods. */
@@ -14,13 +14,13 @@ const minConnectedMs = 10 * MINUTE
 /** A cached peer that does not connect within this time is removed. */
 const dialTimeoutMs = 15 * SECOND
 
-export interface PassiveDials {
+export interface PeerCacheDialler {
   visit(peer: StaticPeer): void
   forget(key: Bytes): void
 }
 
 /** Persistence for the cache. Losing it is harmless. */
-export interface PassiveStore {
+export interface PeerCacheStore {
   /** The saved `HOST:PORT#KEY` addresses. Invalid entries are ignored. */
   readonly kept: readonly string[]
   readonly keep: (peers: readonly string[]) => void
@@ -31,19 +31,19 @@ export interface PassiveStore {
  * an attacker dominates the DHT topic (S37). Eviction is random, so recent arrivals cannot displace
  * all other entries.
  */
-export class Passive {
-  readonly #context: Pick<Hub, 'clock' | 'dice'>
-  readonly #store: PassiveStore
-  readonly #dialler: PassiveDials
-  readonly #timers: Later
+export class PeerCache {
+  readonly #context: Pick<GossipContext, 'clock' | 'random'>
+  readonly #store: PeerCacheStore
+  readonly #dialler: PeerCacheDialler
+  readonly #timers: TimerGroup
   readonly #connected = new Set<string>()
   readonly #peers = new Map<string, StaticPeer>()
 
-  constructor(context: Pick<Hub, 'clock' | 'dice'>, store: PassiveStore, dialler: PassiveDials) {
+  constructor(context: Pick<GossipContext, 'clock' | 'random'>, store: PeerCacheStore, dialler: PeerCacheDialler) {
     this.#context = context
     this.#store = store
     this.#dialler = dialler
-    this.#timers = new Later(context.clock)
+    this.#timers = new TimerGroup(context.clock)
     for (const text of store.kept.slice(0, maxCachedPeers)) {
       const peer = tryParsePeer(text)
       if (peer !== null) this.#peers.set(toHex(peer.key), peer)
@@ -61,7 +61,7 @@ export class Passive {
   /** Dials `count` random cached peers that are not connected, and removes those that fail. */
   visit(count: number): void {
     const disconnected = [...this.#peers].filter(([name]) => !this.#connected.has(name))
-    for (const [name, peer] of pick(this.#context.dice, disconnected, count)) {
+    for (const [name, peer] of sampleItems(this.#context.random, disconnected, count)) {
       this.#dialler.visit(peer)
       this.#timers.once(`visit ${name}`, dialTimeoutMs, () => {
         this.#dialler.forget(peer.key)
@@ -91,7 +91,7 @@ export class Passive {
     const name = toHex(peer.key)
     const isNew = !this.#peers.has(name)
     const isFull = isNew && this.#peers.size >= maxCachedPeers
-    const [evicted] = isFull ? pick(this.#context.dice, [...this.#peers.keys()], 1) : []
+    const [evicted] = isFull ? sampleItems(this.#context.random, [...this.#peers.keys()], 1) : []
     if (evicted !== undefined) this.#peers.delete(evicted)
     this.#peers.set(name, peer)
     this.#save()

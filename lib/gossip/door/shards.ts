@@ -3,7 +3,7 @@ import { fromText, type Bytes } from '../../base/bytes.ts'
 import { hash } from '../../trust/hash.ts'
 
 /** A DHT topic to look up and, optionally, to announce on. */
-export interface Meeting {
+export interface TopicSubscription {
   readonly topic: Bytes
   readonly announces: boolean
 }
@@ -13,7 +13,7 @@ const nodesPerTopic = 2_048
 const bitsMax = 16
 
 /** With 0 bits, the network-wide topic. Topics do not depend on time, so clock skew is harmless. */
-export function topicOf(network: Bytes, bits = 0, shard = 0): Bytes {
+export function discoveryTopic(network: Bytes, bits = 0, shard = 0): Bytes {
   return hash([fromText('upswell/topic/1'), Uint8Array.of(bits, shard >> 8, shard & 255)], network)
 }
 
@@ -33,26 +33,26 @@ export function shardBitsFor(nodes: number, currentBits: number): number {
  * The rotation connects the shards and nodes with different size estimates. Shard 0 also announces
  * on the network-wide topic, for new nodes that do not know the fleet size.
  */
-export function meetingsFor(
+export function topicsForNode(
   network: Bytes,
   key: Bytes,
   { bits, turn }: { readonly bits: number; readonly turn: number }
-): readonly Meeting[] {
-  const networkWide = { topic: topicOf(network), announces: true }
+): readonly TopicSubscription[] {
+  const networkWide = { topic: discoveryTopic(network), announces: true }
   if (bits === 0) return [networkWide]
   const shards = 2 ** bits
-  const own = shardOf(network, key, bits)
+  const own = shardForKey(network, key, bits)
   const other = (own + (turn % shards)) % shards
-  const bridge = other === own ? topicOf(network) : topicOf(network, bits, other)
+  const bridge = other === own ? discoveryTopic(network) : discoveryTopic(network, bits, other)
   return [
-    { topic: topicOf(network, bits, own), announces: true },
+    { topic: discoveryTopic(network, bits, own), announces: true },
     ...(own === 0 ? [networkWide] : []),
     ...(own === 0 && other === own ? [] : [{ topic: bridge, announces: false }])
   ]
 }
 
 /** Uses the per-boot swarm key, so the shard reveals nothing about the reporting key. */
-export function shardOf(network: Bytes, key: Bytes, bits: number): number {
+export function shardForKey(network: Bytes, key: Bytes, bits: number): number {
   const [high = 0, low = 0] = hash([network, key])
   return ((high << 8) | low) >> (16 - bits)
 }

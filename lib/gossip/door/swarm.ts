@@ -8,8 +8,8 @@ import type { Clock } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
 import type { KeyPair } from '../../trust/keys.ts'
 import { formatPeer, type HostPort, type StaticPeer } from './address.ts'
-import { topicOf, type Meeting } from './shards.ts'
-import { Topics } from './topics.ts'
+import { discoveryTopic, type TopicSubscription } from './shards.ts'
+import { JoinedTopics } from './topics.ts'
 
 /**
  * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
@@ -48,7 +48,7 @@ class DirectDialDht extends HyperDHT {
   readonly #addresses = new Map<string, DhtAddress>()
 
   /** Records a peer's address. Host names are resolved on every call, since they may change. */
-  async learn({ key, host, port }: StaticPeer): Promise<void> {
+  async addAddress({ key, host, port }: StaticPeer): Promise<void> {
     const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
     const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
     this.#addresses.set(toHex(key), { host: resolved.host, port })
@@ -66,11 +66,11 @@ interface SwarmInstance {
   readonly keyPair: KeyPair
   readonly dht: DirectDialDht
   readonly swarm: Hyperswarm
-  readonly topics: Topics
+  readonly topics: JoinedTopics
 }
 
 /** The swarm operations that gossip needs, on either its own swarm or an app's. */
-export interface Door {
+export interface SwarmAdapter {
   /** The swarm key in use. */
   readonly key: Bytes
   /** Null if the key pair belongs to an app. */
@@ -78,7 +78,7 @@ export interface Door {
   open(onError: (error: unknown) => void): Promise<void>
   refresh(onError: (error: unknown) => void): void
   /** Replaces the set of joined topics. */
-  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void
+  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void
   /** Closes all connections and stops dialling and listening until `resume`. */
   suspend(): Promise<void>
   resume(): Promise<void>
@@ -98,12 +98,12 @@ export interface Door {
 }
 
 /** The node's own hyperswarm. Accepts connections and keeps redialling static peers. */
-export class Swarm implements Door {
+export class OwnedSwarm implements SwarmAdapter {
   readonly #clock: Clock
   readonly #options: SwarmOptions
   readonly #onConnection: (stream: Connection) => void
   #instance: SwarmInstance
-  #subscriptions: readonly Meeting[]
+  #subscriptions: readonly TopicSubscription[]
   #isClosed = false
   #renewal: Promise<boolean> | null = null
 
@@ -111,7 +111,7 @@ export class Swarm implements Door {
     this.#clock = clock
     this.#options = options
     this.#onConnection = onConnection
-    this.#subscriptions = [{ topic: topicOf(options.network), announces: true }]
+    this.#subscriptions = [{ topic: discoveryTopic(options.network), announces: true }]
     this.#instance = this.#createInstance(options.keyPair ?? options.freshPair())
   }
 
@@ -133,7 +133,7 @@ export class Swarm implements Door {
     this.#instance.topics.refresh(onError)
   }
 
-  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void {
+  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
     this.#subscriptions = subscriptions
     this.#join(this.#instance, onError)
   }
@@ -197,7 +197,7 @@ export class Swarm implements Door {
     const { dht, swarm } = this.#instance
     // Cached hosts are IP addresses, so there is no DNS lookup that could fail.
     const dial = (): void => void (this.#isClosed || swarm.destroyed || swarm.joinPeer(peer.key))
-    dht.learn(peer).then(dial, noop)
+    dht.addAddress(peer).then(dial, noop)
   }
 
   forget(key: Bytes): void {
@@ -237,7 +237,7 @@ export class Swarm implements Door {
       backoffs
     })
     swarm.on('connection', this.#onConnection)
-    return { keyPair, dht, swarm, topics: new Topics(swarm) }
+    return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
   }
 
   async #open(instance: SwarmInstance, onError: (error: unknown) => void): Promise<void> {
@@ -259,14 +259,14 @@ export class Swarm implements Door {
   #join({ topics }: SwarmInstance, onError: (error: unknown) => void): void {
     const { bootstrap, rendezvous } = this.#options
     if (this.#isClosed || (bootstrap === 'none' && !rendezvous)) return
-    topics.meet(this.#subscriptions, onError)
+    topics.update(this.#subscriptions, onError)
   }
 
   /** Adds a static peer, retrying until its host name resolves. */
   #dialStaticPeer(instance: SwarmInstance, peer: StaticPeer, onError: (error: unknown) => void): void {
     const isClosed = (): boolean => this.#isClosed || instance.swarm.destroyed
     if (isClosed()) return
-    instance.dht.learn(peer).then(
+    instance.dht.addAddress(peer).then(
       () => {
         if (!isClosed()) instance.swarm.joinPeer(peer.key)
       },

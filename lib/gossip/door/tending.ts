@@ -1,9 +1,9 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
-import { Later } from '../later.ts'
-import type { Hub } from '../ports.ts'
-import { meetingsFor, shardBitsFor } from './shards.ts'
-import type { Door } from './swarm.ts'
+import { TimerGroup } from '../later.ts'
+import type { GossipContext } from '../ports.ts'
+import { topicsForNode, shardBitsFor } from './shards.ts'
+import type { SwarmAdapter } from './swarm.ts'
 
 /** Interval for rereading the fleet size and rotating to another shard. */
 const reshardIntervalMs = HOUR
@@ -16,7 +16,7 @@ const rotationsPerHour = HOUR / rotationIntervalMs
 /** If wall time gains this much on monotonic time, the machine was suspended. */
 const sleepThresholdMs = 2 * MINUTE
 
-export interface TendingOptions {
+export interface SwarmMaintenanceOptions {
   readonly network: Bytes
   /** Fleet size from the census, or 0 if unknown. */
   readonly fleetSize: () => number
@@ -29,25 +29,25 @@ export interface TendingOptions {
  * Periodic swarm upkeep: adjusts sharding to the fleet size, rotates peers, and reconnects after a
  * system suspend, which kills connections silently.
  */
-export class Tending {
-  readonly #context: Pick<Hub, 'clock' | 'dice' | 'log'>
-  readonly #swarm: Pick<Door, 'key' | 'meet' | 'refresh' | 'revisit'>
-  readonly #options: TendingOptions
-  readonly #timers: Later
+export class SwarmMaintenance {
+  readonly #context: Pick<GossipContext, 'clock' | 'random' | 'log'>
+  readonly #swarm: Pick<SwarmAdapter, 'key' | 'meet' | 'refresh' | 'revisit'>
+  readonly #options: SwarmMaintenanceOptions
+  readonly #timers: TimerGroup
   #bits = 0
   #turn: number
   #lastCheck: { readonly wallMs: number; readonly steadyMs: number }
 
   constructor(
-    context: Pick<Hub, 'clock' | 'dice' | 'log'>,
-    swarm: Pick<Door, 'key' | 'meet' | 'refresh' | 'revisit'>,
-    options: TendingOptions
+    context: Pick<GossipContext, 'clock' | 'random' | 'log'>,
+    swarm: Pick<SwarmAdapter, 'key' | 'meet' | 'refresh' | 'revisit'>,
+    options: SwarmMaintenanceOptions
   ) {
     this.#context = context
     this.#swarm = swarm
     this.#options = options
-    this.#timers = new Later(context.clock)
-    this.#turn = Math.floor(context.dice.next() * 65_536)
+    this.#timers = new TimerGroup(context.clock)
+    this.#turn = Math.floor(context.random.next() * 65_536)
     this.#lastCheck = this.#now()
   }
 
@@ -67,7 +67,7 @@ export class Tending {
   }
 
   /** Redials static peers and repeats the topic lookups now. */
-  wake(): void {
+  reconnect(): void {
     this.#swarm.revisit(this.#options.report)
     this.#swarm.refresh(this.#options.report)
   }
@@ -88,7 +88,7 @@ export class Tending {
     if (this.#bits !== previousBits) this.#context.log('gossip-shards', { nodes, shards: 2 ** this.#bits })
     if (this.#bits > 0 || previousBits > 0) {
       const sharding = { bits: this.#bits, turn: this.#turn }
-      this.#swarm.meet(meetingsFor(this.#options.network, this.#swarm.key, sharding), this.#options.report)
+      this.#swarm.meet(topicsForNode(this.#options.network, this.#swarm.key, sharding), this.#options.report)
     }
     this.#timers.once('move', reshardIntervalMs, () => this.#reshard())
   }
@@ -99,7 +99,7 @@ export class Tending {
     this.#lastCheck = now
     if (gapMs > sleepThresholdMs) {
       this.#context.log('gossip-awake', { sleptMs: gapMs })
-      this.wake()
+      this.reconnect()
     }
     this.#timers.once('look', sleepCheckIntervalMs, () => this.#checkForSleep())
   }

@@ -1,10 +1,10 @@
 import type Hyperswarm from 'hyperswarm'
 import type { Discovery } from 'hyperswarm'
 import { toHex } from '../../base/bytes.ts'
-import type { Meeting } from './shards.ts'
+import type { TopicSubscription } from './shards.ts'
 
 /** Tracks the topics that a swarm has joined. Leaving a topic does not close connections. */
-export class Topics {
+export class JoinedTopics {
   readonly #swarm: Pick<Hyperswarm, 'join'>
   readonly #joined = new Map<
     string,
@@ -16,7 +16,7 @@ export class Topics {
   }
 
   /** Joins the given topics and leaves all others. */
-  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void {
+  update(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
     const wanted = new Map(subscriptions.map((entry) => [toHex(entry.topic), entry]))
     for (const [name, { discovery, announces }] of this.#joined) {
       if (wanted.get(name)?.announces === announces) continue

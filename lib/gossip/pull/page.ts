@@ -5,7 +5,7 @@ import { authIdsMax } from '../../records/frames/authority.ts'
  * half of the frame holds the most urgent and the other half rotates through the rest. Padding the
  * list therefore cannot hide a pause, and every entry is eventually sent.
  */
-export function pageOf<T>(list: readonly T[], page: number, max = authIdsMax): readonly T[] {
+export function selectIdPage<T>(list: readonly T[], page: number, max = authIdsMax): readonly T[] {
   if (list.length <= max) return list
   const fixedCount = Math.floor(max / 2)
   const rest = list.slice(fixedCount)

@@ -14,13 +14,13 @@ import {
 } from '../../records/frames/authority.ts'
 import { FRAME } from '../../records/frames/index.ts'
 import { statementId } from '../../trust/ids.ts'
-import { Bucket } from '../bucket.ts'
-import { Later } from '../later.ts'
+import { TokenBucket } from '../bucket.ts'
+import { TimerGroup } from '../later.ts'
 import type { Peer } from '../peer.ts'
-import { pick } from '../pick.ts'
-import type { Hub } from '../ports.ts'
-import { pageOf } from './page.ts'
-import { Questions } from './questions.ts'
+import { sampleItems } from '../pick.ts'
+import type { GossipContext } from '../ports.ts'
+import { selectIdPage } from './page.ts'
+import { StatementRequester } from './questions.ts'
 
 /** Batches the announcements of statements that arrive together. */
 const headsDelayMs = 20
@@ -39,15 +39,15 @@ const retryMs = 250
 const samePairMs = MINUTE
 
 interface State {
-  readonly serve: Bytes[]
+  readonly serveQueue: Bytes[]
   /** When the oldest queued id was requested. */
   serveSinceMs: number
-  readonly idsOut: Bucket
-  readonly idsIn: Bucket
-  readonly authOut: Bucket
-  readonly headsOut: Bucket
+  readonly idsOut: TokenBucket
+  readonly idsIn: TokenBucket
+  readonly authOut: TokenBucket
+  readonly headsOut: TokenBucket
   /** The last digest sent to the peer, in hex. */
-  told: string
+  sentDigest: string
   lastPair: string
   lastPairMs: number
   /** Page counter for id lists that exceed one frame. */
@@ -62,23 +62,23 @@ interface State {
  * Synchronises authority statements. Peers compare digests, exchange ids and request the missing
  * statements, newest trust first. Nothing is pushed, and unsolicited statements are rejected.
  */
-export class Pull {
-  readonly #context: Hub
+export class StatementSync {
+  readonly #context: GossipContext
   readonly #penalize: (peer: Peer, reason: string) => void
   readonly #states = new Map<Peer, State>()
-  readonly #requests: Questions
+  readonly #requests: StatementRequester
   readonly #unsubscribe: () => void
-  readonly #timers: Later
+  readonly #timers: TimerGroup
   /** Encoded id lists by the peer's trust version. Cleared when the trust state changes. */
   readonly #listCache = new Map<number, Bytes>()
   #heads: Heads
 
-  constructor(context: Hub, penalize: (peer: Peer, reason: string) => void) {
+  constructor(context: GossipContext, penalize: (peer: Peer, reason: string) => void) {
     this.#context = context
     this.#penalize = penalize
     this.#heads = context.authority.heads()
-    this.#timers = new Later(context.clock)
-    this.#requests = new Questions(context)
+    this.#timers = new TimerGroup(context.clock)
+    this.#requests = new StatementRequester(context)
     this.#unsubscribe = context.authority.onChange(() => this.#onAuthorityChange())
   }
 
@@ -95,17 +95,17 @@ export class Pull {
 
   joined(peer: Peer): void {
     const { clock } = this.#context
-    const rate = (burst: number, perSecond: number): Bucket =>
-      new Bucket(clock, { burst, perSecond: () => perSecond })
+    const rate = (burst: number, perSecond: number): TokenBucket =>
+      new TokenBucket(clock, { burst, perSecond: () => perSecond })
     this.#requests.joined(peer)
     this.#states.set(peer, {
-      serve: [],
+      serveQueue: [],
       serveSinceMs: 0,
       idsOut: rate(3, 0.2),
       idsIn: rate(5, 0.25),
       authOut: rate(16, 0.4),
       headsOut: rate(3, 1),
-      told: toHex(this.#heads.digest),
+      sentDigest: toHex(this.#heads.digest),
       lastPair: '',
       lastPairMs: 0,
       turn: 0,
@@ -122,7 +122,7 @@ export class Pull {
    * Requests every peer's id list even if the digests match. Used when a statement is known to
    * exist that no peer's digest reflects (S39, S40, S44).
    */
-  askAll(): void {
+  requestAllIds(): void {
     for (const peer of this.#states.keys()) this.#requestIds(peer)
   }
 
@@ -134,23 +134,23 @@ export class Pull {
     this.#requests.left(peer)
   }
 
-  heads(peer: Peer, heads: Heads): void {
+  handleHeads(peer: Peer, heads: Heads): void {
     peer.heads = heads
-    if (this.agrees(peer)) return
+    if (this.isInSync(peer)) return
     this.#timers.once(`compare ${peer.label}`, compareDelayMs, () => this.#compare(peer))
   }
 
   /** Whether the peer's authority digest equals ours. */
-  agrees(peer: Peer): boolean {
+  isInSync(peer: Peer): boolean {
     return peer.heads !== null && equal(peer.heads.digest, this.#heads.digest)
   }
 
   /** Handles AUTH_IDS. An empty list is a request for ours. */
-  ids(peer: Peer, ids: readonly AuthId[]): void {
+  handleIds(peer: Peer, ids: readonly AuthId[]): void {
     const state = this.#states.get(peer)
     if (state === undefined || !state.idsIn.take()) return
     this.#timers.cancel(`compare ${peer.label}`)
-    this.#requests.offered(peer, ids)
+    this.#requests.recordOffers(peer, ids)
     const own = this.#context.authority.list(0)
     if (ids.length > 0) {
       if (hasMore(own, ids)) this.#compare(peer)
@@ -160,16 +160,16 @@ export class Pull {
   }
 
   /** Handles AUTH_WANT. Statements are served in order, rate-limited per connection. */
-  wanted(peer: Peer, ids: readonly Bytes[]): void {
+  handleWant(peer: Peer, ids: readonly Bytes[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    if (state.serve.length === 0) state.serveSinceMs = this.#context.clock.steadyMs()
-    state.serve.push(...ids.slice(0, 2 * authWantMax - state.serve.length))
+    if (state.serveQueue.length === 0) state.serveSinceMs = this.#context.clock.steadyMs()
+    state.serveQueue.push(...ids.slice(0, 2 * authWantMax - state.serveQueue.length))
     this.#serve(peer, state)
   }
 
   /** Handles AUTH. */
-  auth(peer: Peer, bytes: Bytes): void {
+  handleStatement(peer: Peer, bytes: Bytes): void {
     if (!this.#states.has(peer)) return
     let id: Bytes
     try {
@@ -178,7 +178,7 @@ export class Pull {
       if (!isOtaError(error)) throw error
       return this.#penalize(peer, `auth: ${error.message}`)
     }
-    if (!this.#requests.answered(peer, id)) return this.#penalize(peer, 'auth: unsolicited statement')
+    if (!this.#requests.recordReply(peer, id)) return this.#penalize(peer, 'auth: unsolicited statement')
     this.#ingest(peer, bytes).catch((error: unknown) => {
       // Log local failures, such as disk errors, without penalising the peer.
       if (isOtaError(error))
@@ -188,9 +188,9 @@ export class Pull {
   }
 
   /** Sends HEADS, which also marks the end of a reply to SUM. */
-  tell(peer: Peer): void {
+  sendHeads(peer: Peer): void {
     const state = this.#states.get(peer)
-    if (state !== undefined) state.told = toHex(this.#heads.digest)
+    if (state !== undefined) state.sentDigest = toHex(this.#heads.digest)
     peer.send(FRAME.heads, encodeHeads(this.#heads))
   }
 
@@ -201,7 +201,7 @@ export class Pull {
     }
     // Honest peers offer only statements they have validated.
     if (isPeerFault(verdict)) this.#penalize(peer, `auth: ${verdict.tag}`)
-    this.#requests.ask()
+    this.#requests.requestMissing()
   }
 
   #onAuthorityChange(): void {
@@ -210,7 +210,7 @@ export class Pull {
     this.#requests.changed()
     if (equal(heads.digest, this.#heads.digest)) return
     this.#heads = heads
-    const delayMs = this.#requests.isAsking ? catchUpDelayMs : headsDelayMs
+    const delayMs = this.#requests.hasPending ? catchUpDelayMs : headsDelayMs
     this.#timers.once('heads', delayMs, () => {
       this.#announce(initialFanout)
       this.#timers.once('rest', notifyRestDelayMs, () => this.#announce(Infinity))
@@ -224,12 +224,12 @@ export class Pull {
    */
   #announce(count: number): void {
     const digest = toHex(this.#heads.digest)
-    const unnotified = [...this.#states].filter(([, { told: sentDigest }]) => sentDigest !== digest)
-    const outOfSync = unnotified.filter(([peer]) => !this.agrees(peer))
-    const first = pick(this.#context.dice, outOfSync, count)
+    const unnotified = [...this.#states].filter(([, { sentDigest }]) => sentDigest !== digest)
+    const outOfSync = unnotified.filter(([peer]) => !this.isInSync(peer))
+    const first = sampleItems(this.#context.random, outOfSync, count)
     let waitMs = 0
     for (const [peer, state] of count === Infinity ? unnotified : first) {
-      if (state.headsOut.take()) this.tell(peer)
+      if (state.headsOut.take()) this.sendHeads(peer)
       else waitMs = Math.max(waitMs, state.headsOut.waitMs())
       this.#compare(peer)
     }
@@ -238,7 +238,7 @@ export class Pull {
 
   #compare(peer: Peer): void {
     const state = this.#states.get(peer)
-    if (state === undefined || peer.heads === null || this.agrees(peer)) return
+    if (state === undefined || peer.heads === null || this.isInSync(peer)) return
     const pair = toHex(this.#heads.digest) + toHex(peer.heads.digest)
     const nowMs = this.#context.clock.steadyMs()
     if (pair === state.lastPair && nowMs < state.lastPairMs + this.#context.scaled(samePairMs)) return
@@ -265,7 +265,7 @@ export class Pull {
     const cached = this.#listCache.get(peerTrust)
     if (cached !== undefined) return cached
     const all = this.#context.authority.list(peerTrust)
-    if (all.length > authIdsMax) return encodeAuthIds(pageOf(all, state.turn++))
+    if (all.length > authIdsMax) return encodeAuthIds(selectIdPage(all, state.turn++))
     const list = encodeAuthIds(all)
     // Peers can claim any version, so bound the cache.
     if (this.#listCache.size >= maxCachedLists) this.#listCache.clear()
@@ -288,14 +288,14 @@ export class Pull {
   /** Whether a low-priority peer should still yield to others. The wait is bounded. */
   #shouldYield({ serveSinceMs }: State): boolean {
     if (this.#context.clock.steadyMs() >= serveSinceMs + maxLowPriorityWaitMs) return false
-    return [...this.#states].some(([peer, { serve: serveQueue }]) => {
+    return [...this.#states].some(([peer, { serveQueue }]) => {
       return serveQueue.length > 0 && !peer.isBehind
     })
   }
 
   #serve(peer: Peer, state: State): void {
     if (state.cancelServe !== null) return
-    while (state.serve.length > 0) {
+    while (state.serveQueue.length > 0) {
       const mustYield = peer.isBehind && this.#shouldYield(state)
       if (mustYield || !state.authOut.take()) {
         const waitMs = mustYield ? retryMs : state.authOut.waitMs()
@@ -305,7 +305,7 @@ export class Pull {
         })
         return
       }
-      const id = state.serve.shift()
+      const id = state.serveQueue.shift()
       const bytes = id === undefined ? null : this.#context.authority.read(id)
       if (bytes !== null) peer.send(FRAME.auth, bytes)
     }

@@ -7,10 +7,10 @@ import {
   type AuthId
 } from '../../records/frames/authority.ts'
 import { FRAME } from '../../records/frames/index.ts'
-import { Later } from '../later.ts'
+import { TimerGroup } from '../later.ts'
 import type { Peer } from '../peer.ts'
-import { shed } from '../pick.ts'
-import type { Hub } from '../ports.ts'
+import { evictOldest } from '../pick.ts'
+import type { GossipContext } from '../ports.ts'
 
 /** Delay before also asking another peer. Doubles with each peer asked. */
 const initialRetryMs = 2 * SECOND
@@ -30,18 +30,18 @@ interface State {
   /** Signature count of each statement received from this peer since our set last changed. */
   readonly answered: Map<string, number>
   /** Number of statements the peer offered but did not deliver. */
-  unkept: number
+  undelivered: number
 }
 
 /** Requests each missing statement from one peer, and from further peers if that one is slow. */
-export class Questions {
-  readonly #context: Hub
+export class StatementRequester {
+  readonly #context: GossipContext
   readonly #states = new Map<Peer, State>()
-  readonly #timers: Later
+  readonly #timers: TimerGroup
 
-  constructor(context: Hub) {
+  constructor(context: GossipContext) {
     this.#context = context
-    this.#timers = new Later(context.clock)
+    this.#timers = new TimerGroup(context.clock)
   }
 
   close(): void {
@@ -50,43 +50,43 @@ export class Questions {
   }
 
   joined(peer: Peer): void {
-    this.#states.set(peer, { offers: [], asked: new Map(), answered: new Map(), unkept: 0 })
+    this.#states.set(peer, { offers: [], asked: new Map(), answered: new Map(), undelivered: 0 })
   }
 
   left(peer: Peer): void {
     const state = this.#states.get(peer)
     this.#states.delete(peer)
-    if (state !== undefined && state.asked.size > 0) this.ask()
+    if (state !== undefined && state.asked.size > 0) this.requestMissing()
   }
 
   /** Records a peer's id list and requests the missing statements. */
-  offered(peer: Peer, ids: readonly AuthId[]): void {
+  recordOffers(peer: Peer, ids: readonly AuthId[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
     state.offers = ids.map((offer) => ({ ...offer, name: toHex(offer.id) }))
-    if (state.unkept === 0) this.#requestFrom([[peer, state]])
-    else this.ask()
+    if (state.undelivered === 0) this.#requestFrom([[peer, state]])
+    else this.requestMissing()
   }
 
   /** Records a reply. Returns false if the statement was not requested from this peer. */
-  answered(peer: Peer, id: Bytes): boolean {
+  recordReply(peer: Peer, id: Bytes): boolean {
     const state = this.#states.get(peer)
     const name = toHex(id)
     if (state?.asked.delete(name) !== true) return false
     const sigs = state.offers.find((offer) => equal(offer.id, id))?.sigs ?? 0
     state.answered.set(name, sigs)
-    shed(state.answered, 4 * authIdsMax)
+    evictOldest(state.answered, 4 * authIdsMax)
     return true
   }
 
   /** Call when the local set changes: previously unusable statements may now be valid. */
   changed(): void {
     for (const { answered } of this.#states.values()) answered.clear()
-    this.ask()
+    this.requestMissing()
   }
 
   /** Whether a recent request for a statement that is still needed is pending. */
-  get isAsking(): boolean {
+  get hasPending(): boolean {
     const nowMs = this.#context.clock.steadyMs()
     return [...this.#states.values()].some(({ offers, asked }) => {
       const pending = offers.filter(({ name }) => nowMs < (asked.get(name) ?? -requestTtlMs) + initialRetryMs)
@@ -98,8 +98,8 @@ export class Questions {
    * Requests outstanding offers, from the most reliable peers first. Otherwise a peer that offers
    * statements but never delivers could cause repeated delays (S44).
    */
-  ask(): void {
-    this.#requestFrom([...this.#states].toSorted(([, a], [, b]) => a.unkept - b.unkept))
+  requestMissing(): void {
+    this.#requestFrom([...this.#states].toSorted(([, a], [, b]) => a.undelivered - b.undelivered))
   }
 
   #requestFrom(peers: readonly (readonly [Peer, State])[]): void {
@@ -121,7 +121,7 @@ export class Questions {
       }
       peer.send(FRAME.authWant, encodeAuthWant(wanted))
     }
-    if (retryTimes.size > 0) this.#timers.once('ask', initialRetryMs, () => this.ask())
+    if (retryTimes.size > 0) this.#timers.once('ask', initialRetryMs, () => this.requestMissing())
   }
 
   /** For each pending hex id, when another peer may be asked. Also expires old requests. */
@@ -131,7 +131,7 @@ export class Questions {
       for (const [name, atMs] of state.asked) {
         if (nowMs >= atMs + requestTtlMs) {
           state.asked.delete(name)
-          state.unkept += 1
+          state.undelivered += 1
         } else {
           const { lastMs, count } = asked.get(name) ?? { lastMs: 0, count: 0 }
           asked.set(name, { lastMs: Math.max(lastMs, atMs), count: count + 1 })

@@ -2,7 +2,7 @@ import { toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import type { SetRef } from '../../records/frames/set-ref.ts'
-import { shed } from '../pick.ts'
+import { evictOldest } from '../pick.ts'
 import type { AuthoritySource } from '../ports.ts'
 
 const beaconType = 51
@@ -13,7 +13,7 @@ const maxSeenDigests = 64
  * Detects beacons with an authority digest that this node has never had, reporting each digest
  * once. Callers decide whether to wait or keep searching for the statements (S39, S40).
  */
-export class Claims {
+export class BeaconDigestTracker {
   readonly #network: Bytes
   readonly #authority: AuthoritySource
   readonly #seen = new Set<string>()
@@ -31,7 +31,7 @@ export class Claims {
     const name = toHex(digest)
     if (this.#seen.has(name)) return false
     this.#seen.add(name)
-    shed(this.#seen, maxSeenDigests)
+    evictOldest(this.#seen, maxSeenDigests)
     return true
   }
 

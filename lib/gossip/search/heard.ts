@@ -5,7 +5,7 @@ import { MINUTE, SECOND } from '../../base/units.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import type { Hello } from '../../records/frames/hello.ts'
 import type { SetRef } from '../../records/frames/set-ref.ts'
-import type { Hub } from '../ports.ts'
+import type { GossipContext } from '../ports.ts'
 
 /** The evidence set that holds the latest beacon of each key. */
 export const beaconSet: SetRef = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
@@ -13,9 +13,9 @@ export const beaconSet: SetRef = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0
 const maxFutureSeconds = (5 * MINUTE) / SECOND
 
 /** Time and sequence number of the newest local beacon, or zeros if there is none. */
-export function newestBeacon({ pool, network }: Pick<Hub, 'pool' | 'network'>): HeardBeacon {
+export function newestBeacon({ pool, network }: Pick<GossipContext, 'pool' | 'network'>): BeaconPosition {
   const set = pool.sets().find(({ ref }) => ref.type === beaconSet.type)
-  let newest: HeardBeacon = { beaconTsS: 0, beaconSeq: 0 }
+  let newest: BeaconPosition = { beaconTsS: 0, beaconSeq: 0 }
   for (const { wire } of set?.members ?? []) {
     const evidence = tryDecodeEvidence(wire, network)
     if (evidence !== null && evidence.tsS > newest.beaconTsS) {
@@ -25,11 +25,11 @@ export function newestBeacon({ pool, network }: Pick<Hub, 'pool' | 'network'>): 
   return newest
 }
 
-export type HeardBeacon = Pick<Hello, 'beaconTsS' | 'beaconSeq'>
+export type BeaconPosition = Pick<Hello, 'beaconTsS' | 'beaconSeq'>
 
 /** Whether the peer reports a newer beacon than this node has. */
 export function knowsNewerBeacon(
-  context: Pick<Hub, 'pool' | 'network' | 'clock'>,
+  context: Pick<GossipContext, 'pool' | 'network' | 'clock'>,
   hello: Hello | null
 ) {
   if (hello === null || hello.beaconTsS === 0) return false

@@ -1,28 +1,28 @@
 import { toHex } from '../../base/bytes.ts'
 import type { Log } from '../../base/ports.ts'
-import type { Passive } from '../door/passive.ts'
-import type { Door } from '../door/swarm.ts'
-import type { Exchange } from '../exchange.ts'
-import type { Links } from '../links.ts'
-import type { Rungs } from './search.ts'
+import type { PeerCache } from '../door/passive.ts'
+import type { SwarmAdapter } from '../door/swarm.ts'
+import type { PeerExchange } from '../exchange.ts'
+import type { ConnectionManager } from '../links.ts'
+import type { SearchActions } from './search.ts'
 
 /** Step 2 dials this many exchanged keys, and as many cached peers. */
 const extraDials = 8
 const outOfBandMessage = 'no peer has the missing statements: import them from a file'
 
-export interface Reach {
+export interface SearchStepDeps {
   readonly log: Log
-  readonly door: Pick<Door, 'key' | 'refresh' | 'revisit' | 'renew'>
-  readonly links: Pick<Links, 'peers' | 'leave' | 'shedInbound'>
-  readonly exchange: Pick<Exchange, 'reachOut'>
-  readonly passive: Pick<Passive, 'visit'>
+  readonly swarm: Pick<SwarmAdapter, 'key' | 'refresh' | 'revisit' | 'renew'>
+  readonly links: Pick<ConnectionManager, 'peers' | 'leave' | 'shedInbound'>
+  readonly exchange: Pick<PeerExchange, 'reachOut'>
+  readonly peerCache: Pick<PeerCache, 'visit'>
   /** Returns the error handler for a named step. */
   readonly failed: (step: string) => (error: unknown) => void
 }
 
 /** The actions for finding better-informed peers, least disruptive first (S37, S39, S40). */
-export function rungsOf(deps: Reach): Rungs {
-  const { log, door: swarm, links, exchange, passive: peerCache, failed } = deps
+export function createSearchSteps(deps: SearchStepDeps): SearchActions {
+  const { log, swarm, links, exchange, peerCache, failed } = deps
   return {
     1: () => swarm.refresh(failed('refresh')),
     2: () => {
@@ -37,7 +37,7 @@ export function rungsOf(deps: Reach): Rungs {
 }
 
 /** Rejoins with a new key, which forces an eclipse attacker to start over. */
-function renew({ log, door: swarm, links, failed }: Reach): void {
+function renew({ log, swarm, links, failed }: SearchStepDeps): void {
   const oldPeers = links.peers
   const report = failed('renew')
   const renewed = swarm.renew(report, () => {

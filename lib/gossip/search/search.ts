@@ -1,23 +1,23 @@
 import { SECOND } from '../../base/units.ts'
-import { begin, climb, ground, type Ladder, type Rung } from './ladder.ts'
-import type { Hub } from '../ports.ts'
+import { beginSearch, advanceSearch, idleSearch, type SearchState, type SearchStep } from './ladder.ts'
+import type { GossipContext } from '../ports.ts'
 
 /** A whole fleet goes stale at the same moment and must not reconnect all at once. */
 const jitterMs = 30 * SECOND
 
 /** The action for each step. */
-export type Rungs = Readonly<Record<Rung, () => void>>
+export type SearchActions = Readonly<Record<SearchStep, () => void>>
 
 /** Searches for statements that current peers do not provide, escalating every five minutes. */
-export class Search {
-  readonly #context: Hub
-  readonly #actions: Rungs
+export class StatementSearch {
+  readonly #context: GossipContext
+  readonly #actions: SearchActions
   /** Queries all peers before each step, including those that joined since the last one. */
   readonly #queryPeers: () => void
-  #state: Ladder = ground
+  #state: SearchState = idleSearch
   #cancel: (() => void) | null = null
 
-  constructor(context: Hub, actions: Rungs, queryPeers: () => void) {
+  constructor(context: GossipContext, actions: SearchActions, queryPeers: () => void) {
     this.#context = context
     this.#actions = actions
     this.#queryPeers = queryPeers
@@ -28,32 +28,32 @@ export class Search {
     return this.#state.rung
   }
 
-  get isOn(): boolean {
+  get isRunning(): boolean {
     return this.#state.dueMs !== null
   }
 
   start(): void {
-    this.#state = begin(this.#state, this.#context.clock.steadyMs())
+    this.#state = beginSearch(this.#state, this.#context.clock.steadyMs())
     if (this.#cancel === null) this.#advance()
   }
 
   stop(): void {
     this.#cancel?.()
     this.#cancel = null
-    if (this.isOn) this.#context.log('search-over', { rung: this.rung })
-    this.#state = ground
+    if (this.isRunning) this.#context.log('search-over', { rung: this.rung })
+    this.#state = idleSearch
   }
 
   close(): void {
     this.#cancel?.()
     this.#cancel = null
-    this.#state = ground
+    this.#state = idleSearch
   }
 
   #advance(): void {
-    const { clock, dice: random, log } = this.#context
+    const { clock, random, log } = this.#context
     const nowMs = clock.steadyMs()
-    const { ladder: state, rung: step } = climb(this.#state, nowMs)
+    const { ladder: state, rung: step } = advanceSearch(this.#state, nowMs)
     this.#state = state
     // Set the timer first, because the step may stop the search.
     const waitMs = Math.max(1, (state.dueMs ?? nowMs) - nowMs) + random.next() * jitterMs

@@ -4,11 +4,11 @@ import { encodeHeads } from '../../records/frames/authority.ts'
 import type { Running } from '../../records/frames/hello.ts'
 import { FRAME } from '../../records/frames/index.ts'
 import { encodeBehind, encodeRuns } from '../../records/frames/standing.ts'
-import { Bucket } from '../bucket.ts'
-import { Later } from '../later.ts'
+import { TokenBucket } from '../bucket.ts'
+import { TimerGroup } from '../later.ts'
 import type { Peer } from '../peer.ts'
-import type { Hub } from '../ports.ts'
-import { judgePeer, type PeerVerdict } from './verdict.ts'
+import type { GossipContext } from '../ports.ts'
+import { classifyPeer, type PeerVerdict } from './verdict.ts'
 
 /** First protocol version with the RUNS and BEHIND frames. */
 const minProtocolVersion = 2
@@ -16,23 +16,23 @@ const minProtocolVersion = 2
 const pollIntervalMs = 10 * SECOND
 
 /** A release that the fleet has completed. */
-export interface Newest {
+export interface NewestRelease {
   readonly release: Bytes
   readonly epoch: number
   readonly seq: number
 }
 
-export interface AdviceOptions {
+export interface VersionExchangeOptions {
   /** The release this node runs. */
   readonly running: () => Running | null
   /** The newest release the fleet has completed in a channel, or null if unknown. */
-  readonly newest: (channel: string) => Newest | null
+  readonly newest: (channel: string) => NewestRelease | null
 }
 
 interface State {
-  readonly in: Bucket
+  readonly rateLimit: TokenBucket
   /** The last release sent in BEHIND, in hex, to avoid repeats. */
-  told: string
+  notifiedRelease: string
   verdict: PeerVerdict
 }
 
@@ -40,20 +40,20 @@ interface State {
  * Exchanges running releases with peers and notifies those that are behind. Peer claims are
  * untrusted: a release is shown to the user only once its signed statement has arrived.
  */
-export class Advice {
-  readonly #context: Hub
-  readonly #options: AdviceOptions
+export class VersionExchange {
+  readonly #context: GossipContext
+  readonly #options: VersionExchangeOptions
   readonly #states = new Map<Peer, State>()
   /** The release that each peer claims is newer than ours. */
   readonly #claims = new Map<Peer, Bytes>()
-  readonly #timers: Later
+  readonly #timers: TimerGroup
   /** Starts empty, because the node behind `running` is constructed after this object. */
   #announced = releaseKey(null)
 
-  constructor(context: Hub, options: AdviceOptions) {
+  constructor(context: GossipContext, options: VersionExchangeOptions) {
     this.#context = context
     this.#options = options
-    this.#timers = new Later(context.clock)
+    this.#timers = new TimerGroup(context.clock)
     this.#schedulePoll()
   }
 
@@ -64,9 +64,9 @@ export class Advice {
   }
 
   joined(peer: Peer): void {
-    const limit = new Bucket(this.#context.clock, { burst: 8, perSecond: () => SECOND / MINUTE })
-    this.#states.set(peer, { in: limit, told: '', verdict: 'none' })
-    this.look()
+    const limit = new TokenBucket(this.#context.clock, { burst: 8, perSecond: () => SECOND / MINUTE })
+    this.#states.set(peer, { rateLimit: limit, notifiedRelease: '', verdict: 'none' })
+    this.classifyPeers()
   }
 
   left(peer: Peer): void {
@@ -74,14 +74,14 @@ export class Advice {
     this.#claims.delete(peer)
   }
 
-  runs(peer: Peer, running: Running | null): void {
-    if (this.#states.get(peer)?.in.take() !== true) return
+  handleRuns(peer: Peer, running: Running | null): void {
+    if (this.#states.get(peer)?.rateLimit.take() !== true) return
     peer.running = running
-    this.look()
+    this.classifyPeers()
   }
 
-  behind(peer: Peer, release: Bytes): void {
-    if (this.#states.get(peer)?.in.take() !== true) return
+  handleBehind(peer: Peer, release: Bytes): void {
+    if (this.#states.get(peer)?.rateLimit.take() !== true) return
     const previous = this.#claims.get(peer)
     this.#claims.set(peer, release)
     if (previous !== undefined && equal(previous, release)) return
@@ -105,7 +105,7 @@ export class Advice {
     if (running === null) return 'none'
     const { authority } = this.#context
     const { trustVersion, digest } = authority.heads()
-    return judgePeer(running, {
+    return classifyPeer(running, {
       height: authority.height(running.channel),
       completed: this.#options.newest(running.channel),
       agrees: trustVersion > 0 && peer.heads !== null && equal(peer.heads.digest, digest)
@@ -113,7 +113,7 @@ export class Advice {
   }
 
   /** Reclassifies all peers and notifies those behind. Returns whether any verdict changed. */
-  look(): boolean {
+  classifyPeers(): boolean {
     let hasChanged = false
     const lowest = this.#context.authority.protoLow()
     for (const [peer, state] of this.#states) {
@@ -124,8 +124,8 @@ export class Advice {
       peer.isOutdated = (peer.hello?.high ?? lowest) < lowest
       if (verdict !== 'behind' || peer.running === null || peer.version < minProtocolVersion) continue
       const newest = this.#options.newest(peer.running.channel)
-      if (newest === null || state.told === toHex(newest.release)) continue
-      state.told = toHex(newest.release)
+      if (newest === null || state.notifiedRelease === toHex(newest.release)) continue
+      state.notifiedRelease = toHex(newest.release)
       peer.send(FRAME.behind, encodeBehind(newest.release))
     }
     return hasChanged
@@ -134,7 +134,7 @@ export class Advice {
   #schedulePoll(): void {
     this.#timers.once('look', this.#context.scaled(pollIntervalMs), () => {
       this.#announceRunning()
-      if (this.look()) this.#context.changed()
+      if (this.classifyPeers()) this.#context.changed()
       this.#schedulePoll()
     })
   }

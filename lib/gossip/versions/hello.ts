@@ -2,12 +2,12 @@ import { SECOND } from '../../base/units.ts'
 import { HELLO_FEATURE, HELLO_ROLE, type Hello } from '../../records/frames/hello.ts'
 import { wireVersions } from '../../records/frames/standing.ts'
 import { compareOrder } from '../../trust/belief/order.ts'
-import type { WireOptions } from '../options.ts'
-import type { Hub } from '../ports.ts'
+import type { GossipOptions } from '../options.ts'
+import type { GossipContext } from '../ports.ts'
 import { newestBeacon } from '../search/heard.ts'
 
 /** Builds the HELLO that this node sends when a channel opens. */
-export function helloOf(context: Hub, options: WireOptions, shardBits: number): Hello {
+export function buildHello(context: GossipContext, options: GossipOptions, shardBits: number): Hello {
   const { keyPair, membership, nodePair, servesBytes, running, versions } = options
   const { trustVersion, digest } = context.authority.heads()
   const roles =
@@ -29,14 +29,14 @@ export function helloOf(context: Hub, options: WireOptions, shardBits: number): 
 }
 
 /** Whether the fleet has completed a newer release than this node runs. */
-function isBehindFleet({ running, newest }: WireOptions): boolean {
+function isBehindFleet({ running, newest }: GossipOptions): boolean {
   const local = running?.() ?? null
   const completed = local === null ? null : (newest?.(local.channel) ?? null)
   return local !== null && completed !== null && compareOrder(local, completed) < 0
 }
 
 /** Data connections are unavailable on an app's swarm. */
-function supportsDataConnections({ swarm, dataPort }: WireOptions): boolean {
+function supportsDataConnections({ swarm, dataPort }: GossipOptions): boolean {
   return swarm === undefined && dataPort !== 'off'
 }
 

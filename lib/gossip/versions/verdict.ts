@@ -12,18 +12,18 @@ import { compareOrder } from '../../trust/belief/order.ts'
 export type PeerVerdict = 'none' | 'current' | 'behind' | 'ahead' | 'unadmitted'
 
 /** The position of a release in its channel. */
-export type Order = Pick<Running, 'epoch' | 'seq'>
+export type ReleasePosition = Pick<Running, 'epoch' | 'seq'>
 
-export interface Known {
+export interface PeerVerdictContext {
   /** The highest position ever admitted locally in the peer's channel, or null. */
-  readonly height: Order | null
+  readonly height: ReleasePosition | null
   /** The newest release the fleet has completed in that channel, or null if unknown. */
-  readonly completed: Order | null
+  readonly completed: ReleasePosition | null
   /** Whether the peer's authority digest equals ours. */
   readonly agrees: boolean
 }
 
-export function judgePeer(running: Running | null, context: Known): PeerVerdict {
+export function classifyPeer(running: Running | null, context: PeerVerdictContext): PeerVerdict {
   if (running === null) return 'none'
   const { height, completed, agrees } = context
   if (height === null || compareOrder(running, height) > 0) return agrees ? 'unadmitted' : 'ahead'

@@ -2,7 +2,7 @@ import type { PeerView } from '../options.ts'
 import type { Peer } from '../peer.ts'
 
 /** Takes a snapshot of a peer for use outside the gossip module. */
-export function viewOf(peer: Peer): PeerView {
+export function toPeerView(peer: Peer): PeerView {
   const { key, outbound, hello, heads, skewMs, member, ready, running, verdict } = peer
   return {
     key,

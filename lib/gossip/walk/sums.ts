@@ -14,18 +14,18 @@ export function emptySet(set: SetRef): SetView {
 }
 
 /** A compact summary that is equal on both sides if their sets are equal. */
-export function summary(peer: ShortIdSource, view: SetView): Sum {
+export function summarizeSet(peer: ShortIdSource, view: SetView): Sum {
   const fingerprint = alloc(8)
   for (const sid of peer.sids(view).keys()) xorInto(fingerprint, fromHex(sid))
   return { set: view.ref, count: view.count, kthRank: view.kthRank, fingerprint }
 }
 
 /** One fingerprint per bucket, to narrow down where two sets differ. */
-export function fingerprints(peer: ShortIdSource, view: SetView): Bytes[] {
+export function bucketFingerprints(peer: ShortIdSource, view: SetView): Bytes[] {
   const buckets = Array.from({ length: bucketCount }, () => alloc(8))
   for (const sid of peer.sids(view).keys()) {
     const bytes = fromHex(sid)
-    const fingerprint = buckets[bucketOf(bytes)]
+    const fingerprint = buckets[bucketIndex(bytes)]
     if (fingerprint !== undefined) xorInto(fingerprint, bytes)
   }
   return buckets
@@ -37,14 +37,14 @@ function xorInto(into: Bytes, bytes: Bytes): void {
   }
 }
 
-export function bucketOf(sid: Bytes): number {
+export function bucketIndex(sid: Bytes): number {
   return (sid[0] ?? 0) >> 2
 }
 
-export function mark(mask: Bytes, bucket: number): void {
+export function markBucket(mask: Bytes, bucket: number): void {
   mask[bucket >> 3] = (mask[bucket >> 3] ?? 0) | (1 << (bucket & 7))
 }
 
-export function isMarked(mask: Bytes, bucket: number): boolean {
+export function isBucketMarked(mask: Bytes, bucket: number): boolean {
   return (((mask[bucket >> 3] ?? 0) >> (bucket & 7)) & 1) === 1
 }

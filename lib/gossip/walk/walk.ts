@@ -15,13 +15,13 @@ import {
   type Ids,
   type Sum
 } from '../../records/frames/walk.ts'
-import { Bucket } from '../bucket.ts'
-import { Later } from '../later.ts'
+import { TokenBucket } from '../bucket.ts'
+import { TimerGroup } from '../later.ts'
 import type { Peer } from '../peer.ts'
-import { pick, pickPeers } from '../pick.ts'
-import type { Hub } from '../ports.ts'
-import type { Spread } from '../spread.ts'
-import { bucketOf, emptySet, fingerprints, isMarked, mark, summary } from './sums.ts'
+import { sampleItems, samplePeers } from '../pick.ts'
+import type { GossipContext } from '../ports.ts'
+import type { Broadcast } from '../spread.ts'
+import { bucketIndex, emptySet, bucketFingerprints, isBucketMarked, markBucket, summarizeSet } from './sums.ts'
 
 const roundIntervalMs = 30 * SECOND
 const roundJitterMs = 20 * SECOND
@@ -35,8 +35,8 @@ const maxIdsPerFrame = 1_024
 const listEveryMs = (maxIdsPerFrame / verifyPerPeerPerSecondMax) * SECOND
 
 interface State {
-  readonly sums: Bucket
-  readonly steps: Bucket
+  readonly sums: TokenBucket
+  readonly steps: TokenBucket
   /** Whether the initial round has started. */
   hasBegun: boolean
   /** Index of the first set in the next SUM, when the sets exceed one frame. */
@@ -47,7 +47,7 @@ interface State {
 }
 
 /** A completed SUM exchange. */
-export interface Round {
+export interface SyncRound {
   readonly peer: string
   readonly startedMs: number
   /** The time by which the round's pushes should have arrived. */
@@ -59,17 +59,17 @@ export interface Round {
  * Reconciles evidence sets with peers in both directions: SUM, BUCKETS, IDS, then the missing
  * items. Equal sets cost only a SUM and the HEADS that ends every reply.
  */
-export class Walk {
-  readonly #context: Hub
-  readonly #broadcast: Spread
+export class AntiEntropy {
+  readonly #context: GossipContext
+  readonly #broadcast: Broadcast
   readonly #states = new Map<Peer, State>()
-  readonly #timers: Later
-  readonly #rounds: Round[] = []
+  readonly #timers: TimerGroup
+  readonly #rounds: SyncRound[] = []
 
-  constructor(context: Hub, broadcast: Spread) {
+  constructor(context: GossipContext, broadcast: Broadcast) {
     this.#context = context
     this.#broadcast = broadcast
-    this.#timers = new Later(context.clock)
+    this.#timers = new TimerGroup(context.clock)
     this.#schedule()
   }
 
@@ -79,13 +79,13 @@ export class Walk {
   }
 
   /** Completed rounds, oldest first. */
-  get rounds(): readonly Round[] {
+  get rounds(): readonly SyncRound[] {
     return this.#rounds
   }
 
   joined(peer: Peer): void {
-    const scaledBucket = (burst: number, perTenSeconds: number): Bucket =>
-      new Bucket(this.#context.clock, {
+    const scaledBucket = (burst: number, perTenSeconds: number): TokenBucket =>
+      new TokenBucket(this.#context.clock, {
         burst,
         perSecond: () => (perTenSeconds * SECOND) / this.#context.scaled(10 * SECOND)
       })
@@ -106,11 +106,11 @@ export class Walk {
 
   /** Starts a round with `count` random peers. */
   startSome(count: number): void {
-    for (const peer of pick(this.#context.dice, [...this.#states.keys()], count)) this.start(peer)
+    for (const peer of sampleItems(this.#context.random, [...this.#states.keys()], count)) this.start(peer)
   }
 
   /** Starts the initial round with a peer, which covers more sets than later ones. Idempotent. */
-  first(peer: Peer): void {
+  startInitial(peer: Peer): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.hasBegun || !peer.ready) return
     state.hasBegun = true
@@ -128,36 +128,36 @@ export class Walk {
       if (state.offset >= views.length) state.offset = 0
       const part = views.slice(state.offset, state.offset + sumMax)
       state.offset += sumMax
-      peer.send(FRAME.sums, encodeSums(part.map((view) => summary(peer, view))))
+      peer.send(FRAME.sums, encodeSums(part.map((view) => summarizeSet(peer, view))))
       if (state.offset >= views.length) return
     }
   }
 
   /** Reconciles one set that is known to differ, skipping the SUM step. */
-  ask(peer: Peer, set: SetRef): void {
-    const local = fingerprints(peer, this.#view(set))
+  syncSet(peer: Peer, set: SetRef): void {
+    const local = bucketFingerprints(peer, this.#view(set))
     peer.send(FRAME.buckets, encodeBuckets({ set, fingerprints: local }))
   }
 
   /** Handles SUM. Returns false if the frame was dropped by the rate limit. */
-  sums(peer: Peer, sums: readonly Sum[]): boolean {
+  handleSums(peer: Peer, sums: readonly Sum[]): boolean {
     const state = this.#states.get(peer)
     if (state?.sums.take() !== true) return false
     const views = new Map(this.#context.pool.sets().map((view) => [setKey(view.ref), view]))
     for (const remote of sums) {
       const view = views.get(setKey(remote.set)) ?? emptySet(remote.set)
-      const local = summary(peer, view)
+      const local = summarizeSet(peer, view)
       if (local.count === remote.count && equal(local.fingerprint, remote.fingerprint)) continue
       peer.send(
         FRAME.buckets,
-        encodeBuckets({ set: remote.set, fingerprints: fingerprints(peer, view) })
+        encodeBuckets({ set: remote.set, fingerprints: bucketFingerprints(peer, view) })
       )
     }
     return true
   }
 
   /** Handles HEADS, which completes the pending round, if any. */
-  answered(peer: Peer): void {
+  completeRound(peer: Peer): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.startedMs === null) return
     const nowMs = this.#context.clock.steadyMs()
@@ -169,10 +169,10 @@ export class Walk {
   }
 
   /** Handles BUCKETS by sending our short ids for the buckets that differ. */
-  buckets(peer: Peer, { set, fingerprints: remote }: Buckets): void {
+  handleBuckets(peer: Peer, { set, fingerprints: remote }: Buckets): void {
     const state = this.#states.get(peer)
     if (state?.steps.take() !== true) return
-    const local = fingerprints(peer, this.#view(set))
+    const local = bucketFingerprints(peer, this.#view(set))
     const differing = remote.flatMap((fingerprint, bucket) =>
       equal(fingerprint, local[bucket] ?? alloc(8)) ? [] : [bucket]
     )
@@ -189,7 +189,7 @@ export class Walk {
     const byBucket = new Map<number, (readonly [Bytes, string, Bytes])[]>()
     for (const [sid, id] of peer.sids(this.#view(set))) {
       const bytes = fromHex(sid)
-      const bucket = bucketOf(bytes)
+      const bucket = bucketIndex(bytes)
       byBucket.set(bucket, [...(byBucket.get(bucket) ?? []), [bytes, sid, id]])
     }
     const mask = alloc(bucketCount / 8)
@@ -199,13 +199,13 @@ export class Walk {
       const members = byBucket.get(bucket) ?? []
       if (taken > 0 && sids.length + members.length > maxIdsPerFrame) break
       taken += 1
-      mark(mask, bucket)
+      markBucket(mask, bucket)
       for (const [bytes, sid, id] of members.slice(0, maxIdsPerFrame)) {
         this.#broadcast.advertise(peer, sid, id)
         sids.push(bytes)
       }
     }
-    this.#broadcast.expect(peer, idsMax)
+    this.#broadcast.grantCredit(peer, idsMax)
     peer.send(FRAME.ids, encodeIds({ set, mask, sids }))
     const remaining = buckets.slice(taken)
     if (remaining.length === 0) return
@@ -215,15 +215,15 @@ export class Walk {
   }
 
   /** Handles IDS: requests the items we lack and sends those the peer lacks. */
-  ids(peer: Peer, { set, mask, sids }: Ids): void {
+  handleIds(peer: Peer, { set, mask, sids }: Ids): void {
     const state = this.#states.get(peer)
     if (state?.steps.take() !== true) return
     const remote = new Set(sids.map(toHex))
-    this.#broadcast.wishes.list(peer, set, [...remote])
+    this.#broadcast.wantList.addAnnounced(peer, set, [...remote])
     for (const [sid, id] of peer.sids(this.#view(set))) {
-      if (remote.has(sid) || !isMarked(mask, bucketOf(fromHex(sid)))) continue
+      if (remote.has(sid) || !isBucketMarked(mask, bucketIndex(fromHex(sid)))) continue
       const item = this.#context.pool.get(id)
-      if (item !== null) this.#broadcast.give(peer, item)
+      if (item !== null) this.#broadcast.send(peer, item)
     }
   }
 
@@ -235,11 +235,11 @@ export class Walk {
   }
 
   #schedule(): void {
-    const everyMs = roundIntervalMs - roundJitterMs / 2 + this.#context.dice.next() * roundJitterMs
+    const everyMs = roundIntervalMs - roundJitterMs / 2 + this.#context.random.next() * roundJitterMs
     this.#timers.once('sum', this.#context.scaled(everyMs), () => {
       const counted = [...this.#states.keys()].filter((peer) => peer.counted)
       // Half of the rounds go to peers that count towards settling, preferring members.
-      const [peer] = this.#context.dice.next() < 0.5 ? pickPeers(this.#context.dice, counted, 1) : []
+      const [peer] = this.#context.random.next() < 0.5 ? samplePeers(this.#context.random, counted, 1) : []
       if (peer === undefined) this.startSome(1)
       else this.start(peer)
       this.#schedule()

@@ -9,7 +9,7 @@ const fullShare = 0.8
 const maxPollMs = 1_000
 
 /** Polls memory use, because `prlimit` does not report when its limit is hit. */
-export class Appetite {
+export class MemoryMonitor {
   readonly #clock: Clock
   readonly #pid: number
   readonly #limit: number

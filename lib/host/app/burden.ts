@@ -1,21 +1,21 @@
 import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
-import type { Ran } from '../bounded.ts'
+import type { CommandResult } from '../bounded.ts'
 
 const pollMs = 60_000
 /** Also the value assumed until the first answer. */
 const maxValue = 100
 
 /** Runs the release's responsibility command every minute. Invalid answers are ignored. */
-export class Burden {
+export class ResponsibilityProbe {
   readonly #clock: Clock
-  readonly #ask: () => Promise<Ran>
+  readonly #ask: () => Promise<CommandResult>
   #value: number
   #stopped = false
   #cancel: () => void = () => undefined
 
   /** `initial` carries the last value across an app restart. */
-  constructor(clock: Clock, ask: () => Promise<Ran>, initial = maxValue) {
+  constructor(clock: Clock, ask: () => Promise<CommandResult>, initial = maxValue) {
     this.#clock = clock
     this.#ask = ask
     this.#value = initial
@@ -33,7 +33,7 @@ export class Burden {
   }
 
   async #poll(): Promise<void> {
-    this.#value = burdenIn(await this.#ask()) ?? this.#value
+    this.#value = parseResponsibility(await this.#ask()) ?? this.#value
     if (this.#stopped) return
     this.#cancel = this.#clock.after(pollMs, () => {
       this.#poll().catch(inBackground)
@@ -42,7 +42,7 @@ export class Burden {
 }
 
 /** The number on the last output line; null if the command failed or printed none. */
-export function burdenIn({ end, said }: Ran): number | null {
+export function parseResponsibility({ end, said }: CommandResult): number | null {
   const text = said.trim().split('\n').at(-1) ?? ''
   const succeeded = end.exit === 0 && !end.timedOut && !end.overflowed
   return succeeded && /^\d{1,3}$/.test(text) && Number(text) <= maxValue ? Number(text) : null

@@ -2,7 +2,7 @@ import type { Clock, Log } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { SlotName } from '../../cutover/state.ts'
-import { isState, type AppControl, type Question } from './control.ts'
+import { isState, type AppControl, type AppRequest } from './control.ts'
 import type { RunSpec } from './runspec.ts'
 
 const releaseMs = 10_000
@@ -10,15 +10,15 @@ const overlapTakeoverMs = 5_000
 const resumeMs = 2_000
 
 /** A process that can be made the active one. */
-export interface Chargeable {
+export interface Activatable {
   readonly spec: RunSpec
   readonly isHealthy: () => boolean
   /** Called when it is found healthy. */
-  awaited: (() => void) | null
+  onHealthy: (() => void) | null
 }
 
 /** Activates and deactivates processes: by request at level 2, otherwise by their health. */
-export class Charge {
+export class Activator {
   readonly #clock: Clock
   readonly #log: Log
   readonly #control: AppControl
@@ -33,7 +33,7 @@ export class Charge {
   }
 
   /** Emits `primary` or `takeover-timeout`. Below level 2 a healthy process is active. */
-  take(slot: SlotName, verb: 'takeover' | 'resume', process: Chargeable | null): void {
+  activate(slot: SlotName, verb: 'takeover' | 'resume', process: Activatable | null): void {
     const late = (): void => this.#emit({ tag: 'takeover-timeout', slot })
     const primary = (): void => this.#emit({ tag: 'primary', slot })
     if (process === null) {
@@ -49,19 +49,19 @@ export class Charge {
       return
     }
     const cancel = this.#clock.after(timeoutMs, () => {
-      process.awaited = null
+      process.onHealthy = null
       late()
     })
-    process.awaited = () => {
-      process.awaited = null
+    process.onHealthy = () => {
+      process.onHealthy = null
       cancel()
       primary()
     }
-    if (process.isHealthy()) process.awaited()
+    if (process.isHealthy()) process.onHealthy()
   }
 
   /** Emits `released` or `release-timeout`. Below level 2 only an `overlap` app can be released. */
-  release(slot: SlotName, process: Chargeable | null): void {
+  release(slot: SlotName, process: Activatable | null): void {
     const released = (): void => this.#emit({ tag: 'released', slot })
     const late = (): void => this.#emit({ tag: 'release-timeout', slot })
     if (process?.spec.level === 2) {
@@ -78,7 +78,7 @@ export class Charge {
 
   #ask(
     slot: SlotName,
-    question: Question,
+    question: AppRequest,
     { answered, late }: { readonly answered: () => void; readonly late: () => void }
   ): void {
     const ask = async (): Promise<void> => {

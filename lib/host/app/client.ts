@@ -96,7 +96,7 @@ export class LauncherClient {
   }
 
   /** Sends a request without waiting. A lost launcher is reported through `onLost`. */
-  tell(verb: string, fields: object = {}): void {
+  notify(verb: string, fields: object = {}): void {
     this.request(verb, fields).catch((error: unknown) => {
       if (isOtaError(error, 'TIMEOUT') || error instanceof LauncherRefusal) return
       inBackground(error)

@@ -1,22 +1,22 @@
 import { isOtaError } from '../../base/errors.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { SlotName } from '../../cutover/state.ts'
-import type { Said } from '../launcher/said.ts'
+import type { AppMessage } from '../launcher/said.ts'
 import { LauncherRefusal, type LauncherClient } from './client.ts'
 
 /** The result of a request; `unsent` if the app no longer reads its stream. */
-export type Answer = Said | 'silence' | 'unsent'
+export type AppReply = AppMessage | 'silence' | 'unsent'
 
 interface Waiting {
   readonly slot: SlotName
-  readonly isAnswer: (message: Said) => boolean
-  readonly end: (answer: Answer) => void
+  readonly isAnswer: (message: AppMessage) => boolean
+  readonly end: (answer: AppReply) => void
 }
 
-export interface Question {
+export interface AppRequest {
   /** `OTA=verb` or `OTA=verb:argument`. */
   readonly line: string
-  readonly isAnswer: (message: Said) => boolean
+  readonly isAnswer: (message: AppMessage) => boolean
   readonly timeoutMs: number
 }
 
@@ -36,7 +36,7 @@ export class AppControl {
   }
 
   /** Sends a line and waits for the first matching message. */
-  async ask(slot: SlotName, { line, isAnswer, timeoutMs }: Question): Promise<Answer> {
+  async ask(slot: SlotName, { line, isAnswer, timeoutMs }: AppRequest): Promise<AppReply> {
     return await new Promise((resolve) => {
       const cancel = this.#clock.after(timeoutMs, () => waiting.end('silence'))
       const waiting: Waiting = {
@@ -57,7 +57,7 @@ export class AppControl {
   }
 
   /** Resolves the pending requests that a message answers. */
-  take(slot: SlotName, message: Said): void {
+  onMessage(slot: SlotName, message: AppMessage): void {
     for (const waiting of this.#waiting) {
       if (waiting.slot === slot && waiting.isAnswer(message)) waiting.end(message)
     }
@@ -124,15 +124,15 @@ export class AppControl {
 }
 
 /** Matches a message that reports this state. */
-export function isState(state: (Said & { tag: 'state' })['state']): (message: Said) => boolean {
+export function isState(state: (AppMessage & { tag: 'state' })['state']): (message: AppMessage) => boolean {
   return (message) => message.tag === 'state' && message.state === state
 }
 
-function isTag(tag: Said['tag']): (message: Said) => boolean {
+function isTag(tag: AppMessage['tag']): (message: AppMessage) => boolean {
   return (message) => message.tag === tag
 }
 
-function failureReason(answer: Answer): string | null {
+function failureReason(answer: AppReply): string | null {
   if (answer === 'silence') return 'no answer'
   if (answer === 'unsent') return 'the app does not read its control stream'
   return 'reason' in answer ? answer.reason : 'no answer'

@@ -4,7 +4,7 @@ import type { SpawnOrder } from '../launcher/config.ts'
 import type { RunSpec } from './runspec.ts'
 
 /** The paths that placeholders in a start command can refer to. */
-export interface Places {
+export interface AppPaths {
   readonly tree: string
   readonly state: string
   readonly config: string
@@ -16,8 +16,8 @@ export interface Places {
 }
 
 /** The spawn request for the launcher. */
-export function spawnOrder(spec: RunSpec, gen: string, paths: Places): SpawnOrder {
-  const fill = filler(paths)
+export function spawnOrder(spec: RunSpec, gen: string, paths: AppPaths): SpawnOrder {
+  const fill = pathExpander(paths)
   const versions = spec.listen.flatMap(({ name, proxyProtocol }) =>
     proxyProtocol === undefined ? [] : [[name, proxyProtocol] as const]
   )
@@ -35,7 +35,7 @@ export function spawnOrder(spec: RunSpec, gen: string, paths: Places): SpawnOrde
 
 /** Only `LANG` and `TZ` are inherited from the daemon's environment. */
 export function environment(
-  paths: Places,
+  paths: AppPaths,
   { release, params }: Pick<RunSpec, 'release' | 'params'>
 ): Readonly<Record<string, string>> {
   const { LANG, TZ } = process.env
@@ -58,7 +58,7 @@ export function environment(
   }
 }
 
-export function filler(paths: Places): (text: string) => string {
+export function pathExpander(paths: AppPaths): (text: string) => string {
   const values = new Map<string, string>(Object.entries(paths))
   return (text) =>
     text.replace(/(\$?)\{([a-z]+)\}/g, (all, dollar: string, name: string) =>

@@ -1,12 +1,12 @@
 import type { Log } from '../../base/ports.ts'
 import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
-import type { Serving } from '../launcher/config.ts'
+import type { ServingMode } from '../launcher/config.ts'
 import { LauncherRefusal, type LauncherClient } from './client.ts'
-import { local } from './running.ts'
+import { toLoopback } from './running.ts'
 import type { RunSpec } from './runspec.ts'
 
 /** Manages the addresses that the launcher listens on for the app. */
-export class Listening {
+export class Listeners {
   readonly #client: Pick<LauncherClient, 'request'>
   readonly #log: Log
   /** Bound addresses by listen name, with port 0 resolved. */
@@ -24,7 +24,7 @@ export class Listening {
 
   /** Has the launcher listen as the release asks. Throws `LauncherRefusal`. */
   async open(spec: RunSpec): Promise<void> {
-    const how: Serving = spec.passes ? 'pass' : spec.hold ? 'hold' : 'relay'
+    const how: ServingMode = spec.passes ? 'pass' : spec.hold ? 'hold' : 'relay'
     if (!spec.proxy && !spec.passes) {
       // The app binds these itself, so the launcher must release them.
       for (const { name } of spec.listen) await this.#client.request('unlisten', { name })
@@ -60,7 +60,7 @@ export class Listening {
     const addresses = listen.map(({ name, address }) => {
       const port = ports[name]
       const bound = passes ? (this.#addresses.get(name) ?? address) : address
-      return [name, port === undefined ? local(bound) : `127.0.0.1:${port}`] as const
+      return [name, port === undefined ? toLoopback(bound) : `127.0.0.1:${port}`] as const
     })
     return Object.fromEntries(addresses)
   }

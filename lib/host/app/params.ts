@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { sameBut } from '../../artifact/manifest.ts'
+import { manifestsEqualExcept } from '../../artifact/manifest.ts'
 import { scanTree } from '../../artifact/scan.ts'
 import {
   changedParams,
@@ -29,7 +29,7 @@ interface Incoming {
  * The release's own parameters, or else those inherited from `from`. Throws `BAD_TREE` for a value
  * that violates the schema, and `NOT_ELIGIBLE` if inherited values do not fit.
  */
-export async function comingParams(
+export async function resolveParams(
   disk: Disk,
   home: Home,
   { release, ota, from }: Incoming
@@ -39,10 +39,10 @@ export async function comingParams(
 }
 
 /** Writes the file that the app reads its parameters from. Throws like `resolveParams`. */
-export async function layParams(disk: Disk, home: Home, incoming: Incoming): Promise<void> {
+export async function writeParams(disk: Disk, home: Home, incoming: Incoming): Promise<void> {
   const { release, ota } = incoming
   if (ota.params.size === 0) return
-  const values = await comingParams(disk, home, incoming)
+  const values = await resolveParams(disk, home, incoming)
   const path = home.params(release)
   await disk.writeDurable(path, encodeParams(values))
   // The app may run as another user.
@@ -84,7 +84,7 @@ export async function isSameCode(disk: Disk, home: Home, { from, to }: Change): 
   const [old, now] = [home.tree(from), home.tree(to)]
   if (!sameProgram(await readOtaJson(disk, old), await readOtaJson(disk, now))) return false
   const trees = [await scanTree(disk, old), await scanTree(disk, now)] as const
-  return sameBut(...trees, ['ota.json', 'params.json'])
+  return manifestsEqualExcept(...trees, ['ota.json', 'params.json'])
 }
 
 async function ownParams(disk: Disk, tree: string): Promise<Uint8Array | null> {

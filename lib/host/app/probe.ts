@@ -3,19 +3,19 @@ import { connect, type Socket } from 'node:net'
 import { unreachable } from '../../base/assert.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Probe, ProxyProtocol } from '../../records/ota-json/types.ts'
-import { runBounded, type Ran } from '../bounded.ts'
+import { runBounded, type CommandResult } from '../bounded.ts'
 import { proxyHeader } from '../launcher/proxy-protocol.ts'
-import type { AppPrograms } from './programs.ts'
+import type { AppCommandRunner } from './programs.ts'
 
 /** How the process to be probed can be reached. */
-export interface Probed {
+export interface ProbeTarget {
   readonly cwd: string
   readonly env: Readonly<Record<string, string>>
   /** `host:port` of each listen entry, the app's own. */
   readonly addresses: Readonly<Record<string, string>>
   readonly startedMs: number
   /** Runs command probes as the app user. Omitted in a jail, which is already unprivileged. */
-  readonly programs?: Pick<AppPrograms, 'run'>
+  readonly programs?: Pick<AppCommandRunner, 'run'>
 }
 
 const answerBytesMax = 4_096
@@ -33,7 +33,7 @@ function statusOf(answer: string): number | null {
 export async function probeFailure(
   clock: Clock,
   probe: Probe,
-  at: Probed,
+  at: ProbeTarget,
   timeoutMs: number
 ): Promise<string | null> {
   switch (probe.tag) {
@@ -60,7 +60,7 @@ export async function probeFailure(
 }
 
 /** Only exit code 0 passes (S89). */
-export function commandFailure({ end, said }: Ran): string | null {
+export function commandFailure({ end, said }: CommandResult): string | null {
   const output = said.trim() === '' ? '' : `: ${said.trim().slice(-excerptMax)}`
   if (end.timedOut) return `command timed out${output}`
   if (end.overflowed) return `command printed too much${output}`

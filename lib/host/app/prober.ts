@@ -1,16 +1,16 @@
 import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
-import { probeFailure, type Probed } from './probe.ts'
+import { probeFailure, type ProbeTarget } from './probe.ts'
 import type { RunSpec } from './runspec.ts'
 
-export type ProbeNews = 'healthy' | 'unhealthy' | 'start-timeout'
+export type HealthChange = 'healthy' | 'unhealthy' | 'start-timeout'
 
 const startPollMs = 100
 const answerMsMax = 5_000
 const notReady = 'the app has not reported that it is ready'
 
 /** App-reported state that is combined with the probes on every poll. */
-export interface Gate {
+export interface HealthGate {
   /** The app has reported readiness, or does not use the control stream. */
   readonly isReady: boolean
   /** The app reports itself unhealthy. */
@@ -18,23 +18,23 @@ export interface Gate {
   /** The app accepts connections. Until then another process would answer its probes. */
   readonly isOpen: boolean
   /** Consecutive passes required; more than one when the socket is shared. */
-  readonly looks: number
+  readonly requiredPasses: number
 }
 
-const openGate: Gate = { isReady: true, isBad: false, isOpen: true, looks: 1 }
+const openGate: HealthGate = { isReady: true, isBad: false, isOpen: true, requiredPasses: 1 }
 
 /**
  * Probes a process repeatedly and reports only changes: healthy, start timeout, or unhealthy for
  * `badForMs` without a break.
  */
-export class Prober {
+export class HealthMonitor {
   readonly #clock: Clock
   readonly #spec: RunSpec
-  readonly #target: Probed
-  readonly #onChange: (news: ProbeNews) => void
+  readonly #target: ProbeTarget
+  readonly #onChange: (news: HealthChange) => void
   #state: 'starting' | 'late' | 'healthy' | 'bad' = 'starting'
   #badSinceMs: number | null = null
-  readonly #gate: () => Gate
+  readonly #gate: () => HealthGate
   #cancel: () => void = () => undefined
   #polling = false
   #passes = 0
@@ -44,8 +44,8 @@ export class Prober {
   constructor(
     clock: Clock,
     spec: RunSpec,
-    target: Probed & { readonly gate?: () => Gate },
-    news: (news: ProbeNews) => void
+    target: ProbeTarget & { readonly gate?: () => HealthGate },
+    news: (news: HealthChange) => void
   ) {
     this.#clock = clock
     this.#spec = spec
@@ -96,7 +96,7 @@ export class Prober {
     this.#failure = gate.isReady ? (failures.find((one) => one !== null) ?? null) : notReady
     const passed = !gate.isBad && this.#failure === null
     this.#passes = passed ? this.#passes + 1 : 0
-    if (!passed || this.#state !== 'starting' || this.#passes >= gate.looks) this.#update(passed)
+    if (!passed || this.#state !== 'starting' || this.#passes >= gate.requiredPasses) this.#update(passed)
     // The listener may have stopped this monitor.
     if (this.#isStopped()) return
     const quick = this.#state === 'starting' || this.#state === 'late'
@@ -126,7 +126,7 @@ export class Prober {
     if (this.#state === 'healthy' && isBad) this.#transition('bad', 'unhealthy')
   }
 
-  #transition(state: 'late' | 'healthy' | 'bad', news: ProbeNews): void {
+  #transition(state: 'late' | 'healthy' | 'bad', news: HealthChange): void {
     this.#state = state
     this.#onChange(news)
   }

@@ -6,33 +6,33 @@ import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/reasons.ts'
 import type { SlotName } from '../../cutover/state.ts'
 import { LauncherRefusal, type LauncherClient } from './client.ts'
-import { reasonOf } from '../performer.ts'
+import { journalReasonOf } from '../performer.ts'
 import { AppFailures } from '../diagnostics/app-failures.ts'
 import type { FailureRecorder } from '../diagnostics/failures.ts'
 import type { Home } from '../files/home.ts'
 import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../launcher/config.ts'
 import type { AppUser } from '../rights/user.ts'
-import { heard, silence, type Said } from '../launcher/said.ts'
-import { Appetite } from './appetite.ts'
-import { Charge } from './charge.ts'
+import { applyAppMessage, emptyAppReport, type AppMessage } from '../launcher/said.ts'
+import { MemoryMonitor } from './appetite.ts'
+import { Activator } from './charge.ts'
 import { AppControl } from './control.ts'
-import { AppPrograms } from './programs.ts'
-import { Burden } from './burden.ts'
-import { Listening } from './listening.ts'
-import { Prober } from './prober.ts'
+import { AppCommandRunner } from './programs.ts'
+import { ResponsibilityProbe } from './burden.ts'
+import { Listeners } from './listening.ts'
+import { HealthMonitor } from './prober.ts'
 import {
   gateOf,
   graceOf,
   isPrimary,
-  newRunning,
+  createAppProcess,
   rollbackGraceOf,
   shutdownGraceOf,
-  usualManners,
-  type Running
+  defaultStopSettings,
+  type AppProcess
 } from './running.ts'
-import { environment, filler, spawnOrder } from './environment.ts'
+import { environment, pathExpander, spawnOrder } from './environment.ts'
 import { readRunSpec, type RunSpec } from './runspec.ts'
-import { Teller, type TellCommand } from './teller.ts'
+import { ParamsUpdater, type TellCommand } from './teller.ts'
 
 export type ProcessCommand =
   | TellCommand
@@ -46,7 +46,7 @@ export type ProcessCommand =
 
 const responsibilityTimeoutMs = 10_000
 
-export interface ProcessPorts {
+export interface ProcessExecutorDeps {
   readonly home: Home
   readonly client: LauncherClient
   readonly failures?: FailureRecorder
@@ -67,31 +67,31 @@ export type MetricListener = (reading: {
 }) => void
 
 /** Executes the process commands of a cutover and turns process changes into events. */
-export class Processes {
+export class ProcessExecutor {
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #deps: ProcessPorts
+  readonly #deps: ProcessExecutorDeps
   readonly #failures: AppFailures
-  readonly #activator: Charge
-  readonly #paramsUpdater: Teller
-  readonly #programs: AppPrograms
-  readonly #listeners: Listening
-  readonly #running: Record<SlotName, Running | null> = { a: null, b: null }
+  readonly #activator: Activator
+  readonly #paramsUpdater: ParamsUpdater
+  readonly #programs: AppCommandRunner
+  readonly #listeners: Listeners
+  readonly #running: Record<SlotName, AppProcess | null> = { a: null, b: null }
   /** Talks with apps of level 2. */
   readonly control: AppControl
 
-  constructor(clock: Clock, disk: Disk, log: Log, deps: ProcessPorts) {
+  constructor(clock: Clock, disk: Disk, log: Log, deps: ProcessExecutorDeps) {
     this.#clock = clock
     this.#disk = disk
     this.#log = log
     this.#deps = deps
     this.#failures = new AppFailures(disk, deps)
     this.control = new AppControl(clock, deps.client)
-    this.#programs = new AppPrograms(deps.user ?? null)
-    this.#listeners = new Listening(deps.client, log)
-    this.#activator = new Charge(clock, log, this.control, deps.emit)
-    this.#paramsUpdater = new Teller(clock, disk, log, {
+    this.#programs = new AppCommandRunner(deps.user ?? null)
+    this.#listeners = new Listeners(deps.client, log)
+    this.#activator = new Activator(clock, log, this.control, deps.emit)
+    this.#paramsUpdater = new ParamsUpdater(clock, disk, log, {
       ...deps,
       control: this.control,
       running: (slot) => this.#running[slot],
@@ -111,8 +111,8 @@ export class Processes {
 
   /** Tracks a process started by an earlier daemon. */
   #track(name: SlotName, slot: SlotView, spec: RunSpec): void {
-    const report = slot.word ?? silence
-    this.#running[name] = newRunning(spec, slot.gen, { word: report, waits: !slot.live })
+    const report = slot.word ?? emptyAppReport
+    this.#running[name] = createAppProcess(spec, slot.gen, { word: report, waits: !slot.live })
     if (slot.status === 'up') this.#probe(name, slot.ports)
     if (slot.pid !== null) this.#monitorMemory(name, slot.pid)
   }
@@ -125,19 +125,19 @@ export class Processes {
         break
       case 'keep': {
         const { slot, restart } = command
-        client.tell('keep', { slot, restart })
+        client.notify('keep', { slot, restart })
         break
       }
       case 'route':
         // Later commands rely on no request being in flight.
         if (command.slot === null) await this.#hold()
-        else client.tell('route', { slot: command.slot })
+        else client.notify('route', { slot: command.slot })
         break
       case 'arm':
-        client.tell('arm', { on: command.on, to: command.to })
+        client.notify('arm', { on: command.on, to: command.to })
         break
       case 'disarm':
-        client.tell('disarm')
+        client.notify('disarm')
         break
       case 'end':
         this.#end(command.slot, command.drain)
@@ -150,7 +150,7 @@ export class Processes {
         this.#activator.release(command.slot, this.#running[command.slot])
         break
       case 'tell':
-        this.#paramsUpdater.tell(command)
+        this.#paramsUpdater.update(command)
         break
       default:
         unreachable(command)
@@ -162,11 +162,11 @@ export class Processes {
     const running = this.#running[slot]
     const source = running?.spec.responsibility ?? 0
     if (typeof source === 'number') return source
-    return (source === 'app' ? running?.word.priority : running?.burden?.value) ?? 0
+    return (source === 'app' ? running?.report.priority : running?.responsibilityProbe?.value) ?? 0
   }
 
   /** Translates a launcher event into cutover events. */
-  take(event: LauncherEvent): void {
+  onLauncherEvent(event: LauncherEvent): void {
     const { slot } = event
     this.#failures.onLauncherEvent(event, this.#running[slot])
     switch (event.what) {
@@ -219,14 +219,14 @@ export class Processes {
   #resetReport(slot: SlotName): void {
     const running = this.#running[slot]
     if (running === null) return
-    running.word = silence
+    running.report = emptyAppReport
     // After a restart the launcher reactivates a process that was active.
-    running.isPrimary = isPrimary(running.spec, silence)
+    running.isPrimary = isPrimary(running.spec, emptyAppReport)
   }
 
   #exited(event: LauncherEvent & { what: 'exited' }): void {
     const { slot, code, signal, restarting, oom } = event
-    const isFull = this.#running[slot]?.appetite?.isFull === true
+    const isFull = this.#running[slot]?.memoryMonitor?.isFull === true
     this.#stopProbing(slot)
     this.control.lost(slot)
     this.#log('app-exited', { slot, code, signal, restarting, oom, isFull })
@@ -240,20 +240,20 @@ export class Processes {
     const limit = running?.spec.limits.memory ?? null
     if (running === null || limit === null) return
     const { intervalMs } = running.spec
-    running.appetite = new Appetite(this.#clock, { pid, limit, intervalMs })
+    running.memoryMonitor = new MemoryMonitor(this.#clock, { pid, limit, intervalMs })
   }
 
-  #onAppMessage(slot: SlotName, message: Said): void {
+  #onAppMessage(slot: SlotName, message: AppMessage): void {
     const running = this.#running[slot]
     if (running === null) return
-    running.word = heard(running.word, message)
+    running.report = applyAppMessage(running.report, message)
     if (message.tag === 'metric') {
       const { name, value } = message
       this.#deps.read?.({ release: running.spec.release, name, value })
       return
     }
-    if (message.tag === 'state') running.isPrimary = isPrimary(running.spec, running.word)
-    this.control.take(slot, message)
+    if (message.tag === 'state') running.isPrimary = isPrimary(running.spec, running.report)
+    this.control.onMessage(slot, message)
     running.prober?.nudge()
   }
 
@@ -269,7 +269,7 @@ export class Processes {
   #activate(slot: SlotName, verb: 'takeover' | 'resume'): void {
     const taken = this.#running[slot]
     if (taken !== null) taken.waits = false
-    this.#activator.take(slot, verb, taken)
+    this.#activator.activate(slot, verb, taken)
   }
 
   async #start(command: ProcessCommand & { tag: 'start' }): Promise<void> {
@@ -285,11 +285,11 @@ export class Processes {
       if (restart) await this.#deps.meet?.(release)
       else this.#deps.failures?.clear(release)
       const spec = await readRunSpec(this.#disk, this.#deps.home.runSpec(release))
-      this.#running[slot] = newRunning(spec, gen, { waits: mode === 'wait' })
+      this.#running[slot] = createAppProcess(spec, gen, { waits: mode === 'wait' })
       await this.#listeners.open(spec)
       const { lingerMs, drainMaxMs } = spec
       const graceMs = shutdownGraceOf(spec)
-      this.#deps.client.tell('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
+      this.#deps.client.notify('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
       const run = this.#orderOf(spec, gen, mode)
       await this.#deps.client.request('spawn', { slot, run, restart })
       if (this.#running[slot]?.prober !== null) return
@@ -297,7 +297,7 @@ export class Processes {
       const { slots } = await this.#deps.client.view()
       if (slots[slot]?.status === 'up') this.#track(slot, slots[slot], spec)
     } catch (error) {
-      const reason = reasonOf(error)
+      const reason = journalReasonOf(error)
       if (reason !== null) fail(reason)
       if (reason !== null) return
       if (!(error instanceof LauncherRefusal)) throw error
@@ -321,10 +321,10 @@ export class Processes {
   #end(slot: SlotName, drain: boolean): void {
     const spec = this.#running[slot]?.spec
     this.#stopProbing(slot)
-    const { lingerMs, drainMaxMs } = spec ?? usualManners
-    const graceMs = drain ? graceOf(spec ?? usualManners) : rollbackGraceOf(this.#running[slot])
+    const { lingerMs, drainMaxMs } = spec ?? defaultStopSettings
+    const graceMs = drain ? graceOf(spec ?? defaultStopSettings) : rollbackGraceOf(this.#running[slot])
     const limits = { lingerMs, drainMaxMs, stallMaxMs: spec?.stallMaxMs }
-    this.#deps.client.tell('end', { slot, drain: drain ? limits : null, graceMs })
+    this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs })
   }
 
   #probe(slot: SlotName, ports: Readonly<Record<string, number>>): void {
@@ -333,7 +333,7 @@ export class Processes {
     this.#stopProbing(slot)
     const { spec, gen } = running
     const places = this.#deps.home.places(spec.release, gen)
-    const fill = filler(places)
+    const fill = pathExpander(places)
     const [first] = spec.listen
     const port = first === undefined ? undefined : ports[first.name]
     const target = {
@@ -353,25 +353,25 @@ export class Processes {
         : probe
     )
     const gate = () => gateOf(running)
-    running.prober = new Prober(this.#clock, { ...spec, probes }, { ...target, gate }, (tag) => {
+    running.prober = new HealthMonitor(this.#clock, { ...spec, probes }, { ...target, gate }, (tag) => {
       this.#failures.onProbe(slot, tag, running)
       this.#deps.emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
-      if (tag === 'healthy') running.awaited?.()
+      if (tag === 'healthy') running.onHealthy?.()
     })
     running.prober.start()
     const { responsibility } = spec
     if (typeof responsibility === 'object') {
       const bounds = { cwd: target.cwd, env: target.env, timeMs: responsibilityTimeoutMs }
       const ask = async () => await this.#programs.run(responsibility, bounds)
-      running.burden = new Burden(this.#clock, ask, running.burden?.value)
+      running.responsibilityProbe = new ResponsibilityProbe(this.#clock, ask, running.responsibilityProbe?.value)
     }
   }
 
   #stopProbing(slot: SlotName): void {
     this.#running[slot]?.prober?.stop()
-    this.#running[slot]?.appetite?.stop()
-    this.#running[slot]?.burden?.stop()
+    this.#running[slot]?.memoryMonitor?.stop()
+    this.#running[slot]?.responsibilityProbe?.stop()
   }
 
   /** Blames the release unless memory ran out or the operator overrode the command. */

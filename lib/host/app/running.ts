@@ -1,11 +1,11 @@
 /** The daemon's record of an app process, and the values derived from it. */
 import type { Slot } from '../../cutover/state.ts'
 import type { SlotView } from '../launcher/config.ts'
-import { silence, type Word } from '../launcher/said.ts'
-import type { Appetite } from './appetite.ts'
-import type { Burden } from './burden.ts'
-import type { Chargeable } from './charge.ts'
-import type { Gate, Prober } from './prober.ts'
+import { emptyAppReport, type AppReport } from '../launcher/said.ts'
+import type { MemoryMonitor } from './appetite.ts'
+import type { ResponsibilityProbe } from './burden.ts'
+import type { Activatable } from './charge.ts'
+import type { HealthGate, HealthMonitor } from './prober.ts'
 import type { RunSpec } from './runspec.ts'
 
 const drainedGraceMs = 5_000
@@ -14,17 +14,17 @@ const sharedSocketPasses = 5
 const shutdownDrainMs = 45_000
 const unusedGraceMs = 2_000
 
-export interface Running extends Chargeable {
+export interface AppProcess extends Activatable {
   /** Replaced when a release is applied without a restart. */
   spec: RunSpec
   readonly gen: string
-  prober: Prober | null
+  prober: HealthMonitor | null
   /** Set if the process has a memory limit. */
-  appetite: Appetite | null
+  memoryMonitor: MemoryMonitor | null
   /** Set if a command reports the responsibility. */
-  burden: Burden | null
+  responsibilityProbe: ResponsibilityProbe | null
   /** The state reported over the control stream. */
-  word: Word
+  report: AppReport
   /** Whether it may serve. At level 2 the app must confirm this. */
   isPrimary: boolean
   /** Activation has not been requested yet. */
@@ -34,7 +34,7 @@ export interface Running extends Chargeable {
 }
 
 /** For a process whose run spec is unknown. */
-export const usualManners = {
+export const defaultStopSettings = {
   lingerMs: 1_500,
   drainMaxMs: 30_000,
   proxy: true,
@@ -50,7 +50,7 @@ export function graceOf({
   level,
   drainMaxMs,
   stopTimeoutMs
-}: Pick<RunSpec, keyof typeof usualManners>): number {
+}: Pick<RunSpec, keyof typeof defaultStopSettings>): number {
   if (proxy || level === 2) return Math.max(stopTimeoutMs, drainedGraceMs)
   return (passes ? Math.max(stopTimeoutMs, drainMaxMs) : stopTimeoutMs) + drainedGraceMs
 }
@@ -61,49 +61,49 @@ export function shutdownGraceOf(spec: RunSpec): number {
 }
 
 /** The grace period in a rollback: a process that never served must not delay it. */
-export function rollbackGraceOf(running: Running | null): number {
+export function rollbackGraceOf(running: AppProcess | null): number {
   const hasServed = running?.wasHealthy === true && running.isPrimary
   return Math.max(hasServed ? running.spec.stopTimeoutMs : 0, unusedGraceMs)
 }
 
 /** A process that is about to start, or that the launcher runs already. */
-export function newRunning(
+export function createAppProcess(
   spec: RunSpec,
   gen: string,
-  { word: report = silence, waits }: { readonly word?: Word; readonly waits: boolean }
-): Running {
-  const app: Running = {
+  { word: report = emptyAppReport, waits }: { readonly word?: AppReport; readonly waits: boolean }
+): AppProcess {
+  const app: AppProcess = {
     spec,
     gen,
-    word: report,
+    report,
     waits,
     prober: null,
-    appetite: null,
-    burden: null,
+    memoryMonitor: null,
+    responsibilityProbe: null,
     isPrimary: isPrimary(spec, report),
-    awaited: null,
+    onHealthy: null,
     isHealthy: () => app.prober?.isHealthy === true
   }
   return app
 }
 
 /** A level 2 app accepts connections only once it is active. */
-export function isPrimary(spec: RunSpec, { state }: Word): boolean {
+export function isPrimary(spec: RunSpec, { state }: AppReport): boolean {
   return spec.level < 2 || state === 'primary' || state === 'frozen'
 }
 
-export function gateOf(running: Running): Gate {
-  const { spec, word: report, waits, isPrimary: isOpen } = running
+export function gateOf(running: AppProcess): HealthGate {
+  const { spec, report, waits, isPrimary: isOpen } = running
   const isLoading = report.state === null || report.state === 'idle' || report.state === 'synced'
   // Activation has its own timeout and does not make a healthy process unhealthy.
   const mayLoad = waits || running.isHealthy()
   const isReady = spec.level < 2 || (report.ready && (mayLoad || !isLoading))
   const passes = spec.passes && spec.level === 1 ? sharedSocketPasses : 1
-  return { isReady, isBad: report.bad !== null, isOpen: isOpen || !spec.passes, looks: passes }
+  return { isReady, isBad: report.bad !== null, isOpen: isOpen || !spec.passes, requiredPasses: passes }
 }
 
 /** Replaces a wildcard host with loopback. */
-export function local(address: string): string {
+export function toLoopback(address: string): string {
   return address.replace(/^(0\.0\.0\.0|\[::\]|):/, '127.0.0.1:')
 }
 
@@ -124,7 +124,7 @@ function slotOf(view: SlotView | null): Slot | null {
 }
 
 /** A slot for recovery. A released process stays released across a daemon restart. */
-export function foundSlot(view: SlotView | null): Slot | null {
+export function recoveredSlot(view: SlotView | null): Slot | null {
   const slot = slotOf(view)
   if (slot === null || slot.status !== 'starting') return slot
   return view?.word?.state === 'released' ? { ...slot, status: 'released' } : slot

@@ -13,12 +13,12 @@ import type {
   ProxyProtocol,
   StateRules
 } from '../../records/ota-json/types.ts'
-import type { Insistence } from '../../cutover/state.ts'
+import type { CheckRequirement } from '../../cutover/state.ts'
 import { stopSignals, type SpawnOrder } from '../launcher/config.ts'
 import * as json from '../../records/json-format.ts'
 import { runSpecFormat } from './runspec-format.ts'
 
-export type { Insistence } from '../../cutover/state.ts'
+export type { CheckRequirement as Insistence } from '../../cutover/state.ts'
 
 /** Resource limits in bytes and counts; null means unlimited. */
 export type Limits = OtaJson['limits']
@@ -49,8 +49,8 @@ export interface LocalApp {
   readonly healthIntervalMs: number | null
   readonly limits: Limits
   /** Null: not set by the operator, so the release decides. */
-  readonly shadow: Insistence | null
-  readonly phoneHome: Insistence | null
+  readonly shadow: CheckRequirement | null
+  readonly phoneHome: CheckRequirement | null
   /** Destinations to remove from the release's `expect`. */
   readonly strike: readonly string[]
   /** A migration is never replaced or left out: this node may only refuse the whole release. */
@@ -124,10 +124,10 @@ export interface RunSpec {
   readonly schema: number
   readonly stateClass: StateRules['class']
   readonly limits: Limits
-  readonly shadow: { readonly policy: Insistence; readonly windowMs: number }
+  readonly shadow: { readonly policy: CheckRequirement; readonly windowMs: number }
   /** An additional probe for the shadow. */
   readonly shadowProbe: Argv | null
-  readonly phoneHome: Insistence
+  readonly phoneHome: CheckRequirement
   readonly expect: readonly string[]
   /** Whether the release takes parameters. */
   readonly params: boolean
@@ -136,7 +136,7 @@ export interface RunSpec {
 }
 
 /** The host properties that a release's requirements are checked against. */
-export interface Facts {
+export interface HostFacts {
   readonly platform: string
   readonly arch: string
   readonly node: string
@@ -160,17 +160,17 @@ export interface Candidate {
  * Throws `NOT_ELIGIBLE` if this node cannot or may not run the release, and `CONFIG_INVALID` for a
  * reserved environment variable.
  */
-export function makeRunSpec(candidate: Candidate, local: LocalApp, facts: Facts): RunSpec {
+export function makeRunSpec(candidate: Candidate, local: LocalApp, facts: HostFacts): RunSpec {
   const { ota } = candidate
   checkRequirements(ota, facts)
   if (local.migrations === 'refuse' && ota.migrate !== null) {
     refuse('to migrate state', 'an operator who refuses it')
   }
-  return meetRunSpec(candidate, local)
+  return mergeRunSpec(candidate, local)
 }
 
 /** Like `makeRunSpec` without the eligibility checks, for a release that already runs. */
-export function meetRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
+export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
   const { ota, release } = candidate
   for (const name of Object.keys(local.env)) {
     if (isReservedEnv(name)) {
@@ -283,7 +283,7 @@ function smaller(signed: Limits, local: Limits): Limits {
   }
 }
 
-function stricter(one: Insistence, other: Insistence | null): Insistence {
+function stricter(one: CheckRequirement, other: CheckRequirement | null): CheckRequirement {
   if (other === null) return one
   const ranks = ['off', 'prefer', 'require'] as const
   return ranks[Math.max(ranks.indexOf(one), ranks.indexOf(other))] ?? 'require'
@@ -317,7 +317,7 @@ export async function readRunSpec(disk: Disk, path: string): Promise<RunSpec> {
   return json.parse(runSpecFormat, text, `"${path}"`)
 }
 
-function checkRequirements(ota: OtaJson, facts: Facts): void {
+function checkRequirements(ota: OtaJson, facts: HostFacts): void {
   const { os, arch, node, daemon } = ota.requires
   if (os.length > 0 && !os.includes(facts.platform)) refuse(os.join(' or '), facts.platform)
   if (arch.length > 0 && !arch.includes(facts.arch)) refuse(arch.join(' or '), facts.arch)

@@ -9,35 +9,35 @@ import type { SpawnOrder } from '../launcher/config.ts'
 import { LauncherRefusal, type LauncherClient } from './client.ts'
 import type { AppControl } from './control.ts'
 import { restartForParams } from './params.ts'
-import type { Running } from './running.ts'
+import type { AppProcess } from './running.ts'
 import { readRunSpec, type RunSpec } from './runspec.ts'
 
 const superseded = 'superseded by a newer update'
 
 export type TellCommand = Extract<Command, { tag: 'tell' }>
 
-export interface TellerParts {
+export interface ParamsUpdaterDeps {
   readonly home: Home
   readonly client: LauncherClient
   readonly control: AppControl
   readonly emit: (event: Event) => void
-  readonly running: (slot: SlotName) => Running | null
+  readonly running: (slot: SlotName) => AppProcess | null
   readonly orderOf: (spec: RunSpec, gen: string) => SpawnOrder
 }
 
 /** Gives a process new parameters while it runs. */
-export class Teller {
+export class ParamsUpdater {
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #deps: TellerParts
+  readonly #deps: ParamsUpdaterDeps
   #closed = false
   /** Sequence number of the latest command; results of earlier ones are dropped. */
   #newest = 0
   readonly #queue = new SerialQueue()
   #stopWaiting: () => void = () => undefined
 
-  constructor(clock: Clock, disk: Disk, log: Log, deps: TellerParts) {
+  constructor(clock: Clock, disk: Disk, log: Log, deps: ParamsUpdaterDeps) {
     this.#clock = clock
     this.#disk = disk
     this.#log = log
@@ -45,7 +45,7 @@ export class Teller {
   }
 
   /** Emits `primary` once the parameters are in use and the app is healthy, else `refused`. */
-  tell(command: TellCommand): void {
+  update(command: TellCommand): void {
     const { slot, release } = command
     const number = ++this.#newest
     this.#stopWaiting()
@@ -91,18 +91,18 @@ export class Teller {
   }
 
   /** An unhealthy app gets the start timeout to recover. */
-  async #waitUntilHealthy(process: Running): Promise<string | null> {
+  async #waitUntilHealthy(process: AppProcess): Promise<string | null> {
     if (process.isHealthy()) return null
     return await new Promise((resolve) => {
       const end = (reason: string | null): void => {
-        process.awaited = null
+        process.onHealthy = null
         this.#stopWaiting = () => undefined
         cancel()
         resolve(reason)
       }
       const { startTimeoutMs } = process.spec
       const cancel = this.#clock.after(startTimeoutMs, () => end('the app did not become healthy'))
-      process.awaited = () => end(null)
+      process.onHealthy = () => end(null)
       this.#stopWaiting = () => end(superseded)
     })
   }

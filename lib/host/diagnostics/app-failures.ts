@@ -5,8 +5,8 @@ import { inBackground } from '../../base/life.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { SlotName } from '../../cutover/state.ts'
 import { LauncherRefusal, type LauncherClient } from '../app/client.ts'
-import type { ProbeNews } from '../app/prober.ts'
-import type { Running } from '../app/running.ts'
+import type { HealthChange } from '../app/prober.ts'
+import type { AppProcess } from '../app/running.ts'
 import type { Home } from '../files/home.ts'
 import type { LauncherEvent } from '../launcher/config.ts'
 import type { FailureInput, FailureRecorder } from './failures.ts'
@@ -29,7 +29,7 @@ export class AppFailures {
     this.#deps = deps
   }
 
-  onLauncherEvent(event: LauncherEvent, running: Running | null): void {
+  onLauncherEvent(event: LauncherEvent, running: AppProcess | null): void {
     if (running === null) return
     const { release, argv } = running.spec
     if (event.what === 'spawn-failed') {
@@ -40,7 +40,7 @@ export class AppFailures {
     } else if (event.what === 'exited') {
       const { code: exitCode, signal, oom, output } = event
       const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`
-      const message = oom || running.appetite?.isFull ? `${how} (out of memory)` : how
+      const message = oom || running.memoryMonitor?.isFull ? `${how} (out of memory)` : how
       this.#record(null, { release, message, exitCode, signal, output })
     }
   }
@@ -50,13 +50,13 @@ export class AppFailures {
   }
 
   /** Call before acting on the news: the launcher forgets the output of a stopped process. */
-  onProbe(slot: SlotName, news: ProbeNews, { spec, word, prober }: Running): void {
+  onProbe(slot: SlotName, news: HealthChange, { spec, report, prober }: AppProcess): void {
     if (news === 'healthy') return
     const message =
       news === 'unhealthy'
         ? `unhealthy for ${spec.badForMs} ms`
         : `not healthy within ${spec.startTimeoutMs} ms of its start`
-    const probe = word.bad === null ? prober?.failure : `the app reports: ${word.bad}`
+    const probe = report.bad === null ? prober?.failure : `the app reports: ${report.bad}`
     this.#record(slot, { release: spec.release, message, probe })
   }
 

@@ -1,7 +1,7 @@
 /** Gathers the facts about a machine and home that the `doctor` checks evaluate. */
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { readablePointer } from '../../records/pointer.ts'
+import { tryDecodePointer } from '../../records/pointer.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { diskMarginBytes } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -9,11 +9,11 @@ import { Home } from '../files/home.ts'
 import { probeCapabilities, type Capabilities } from '../jail/capabilities.ts'
 import { livingPid } from '../launcher/pids.ts'
 import { readRunSpec } from '../app/runspec.ts'
-import { findMeans, whyNoProgram } from '../rights/drop.ts'
-import type { Means } from '../rights/limits.ts'
+import { detectConfinement, execErrno } from '../rights/drop.ts'
+import type { ConfinementSupport } from '../rights/limits.ts'
 
 /** The permissions of a path that must be protected from other users. */
-export interface ModeFact {
+export interface PathPermissions {
   readonly path: string
   readonly kind: 'folder' | 'file' | 'link' | 'other'
   readonly mode: number
@@ -25,10 +25,10 @@ export interface ModeFact {
 export interface MachineFacts {
   readonly home: string
   readonly uid: number
-  readonly modes: readonly ModeFact[]
+  readonly modes: readonly PathPermissions[]
   readonly space: { readonly freeBytes: number; readonly needBytes: number }
   readonly capabilities: Capabilities
-  readonly means: Means
+  readonly means: ConfinementSupport
   /** Whether systemd is running, and the unit that starts this home. */
   readonly systemd: { readonly runs: boolean; readonly unit: string | null }
   readonly launcherPid: number | null
@@ -47,8 +47,8 @@ const writeProtectedFolders = ['', 'versions', 'state', 'config']
 const maxEntries = 200_000
 
 /** Takes about two seconds and leaves the home unchanged. */
-export async function examine(disk: Disk, home: string): Promise<MachineFacts> {
-  const pointer = readablePointer(await disk.read(join(home, 'current')))
+export async function inspectMachine(disk: Disk, home: string): Promise<MachineFacts> {
+  const pointer = tryDecodePointer(await disk.read(join(home, 'current')))
   const launcherPid = livingPid(join(home, 'run'), 'launcher.pid')
   return {
     home,
@@ -56,10 +56,10 @@ export async function examine(disk: Disk, home: string): Promise<MachineFacts> {
     modes: await readPermissions(home),
     space: await measureSpace(disk, home, pointer),
     capabilities: await probeHome(home),
-    means: await findMeans({ look: true }),
+    means: await detectConfinement({ look: true }),
     systemd: await inspectSystemd(home),
     launcherPid,
-    isGrouped: await isGrouped(launcherPid),
+    isGrouped: await managesCgroup(launcherPid),
     openFiles: await readOpenFileLimit(launcherPid),
     previous: await inspectPrevious(disk, home, pointer?.prev?.release ?? null),
     running: pointer?.release ?? null
@@ -81,9 +81,9 @@ async function probeFolder(home: string): Promise<string> {
   return within ?? (await fs.mkdtemp('/tmp/upswell-doctor-'))
 }
 
-async function readPermissions(home: string): Promise<readonly ModeFact[]> {
-  const facts: ModeFact[] = []
-  const inspect = async (path: string, needs: ModeFact['needs']): Promise<void> => {
+async function readPermissions(home: string): Promise<readonly PathPermissions[]> {
+  const facts: PathPermissions[] = []
+  const inspect = async (path: string, needs: PathPermissions['needs']): Promise<void> => {
     const stat = await fs.lstat(path).catch(() => null)
     if (stat === null) return
     const { mode, uid } = stat
@@ -158,7 +158,7 @@ function escapeRegExp(text: string): string {
 }
 
 /** A launcher that manages a cgroup for its app runs in the leaf group `upswell`. */
-export async function isGrouped(pid: number | null): Promise<boolean> {
+export async function managesCgroup(pid: number | null): Promise<boolean> {
   if (pid === null) return false
   return /^0::\/.*\/upswell$/m.test(
     await fs.readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '')
@@ -185,7 +185,7 @@ async function inspectPrevious(
     }
     const { argv, env } = await readRunSpec(disk, home.runSpec(release))
     const lookup = { cwd: home.tree(release), path: env['PATH'] ?? process.env['PATH'] ?? '' }
-    const reason = await whyNoProgram(argv[0] ?? '', lookup)
+    const reason = await execErrno(argv[0] ?? '', lookup)
     return { release, fault: reason === null ? null : `its program "${argv[0]}" is missing` }
   } catch (error) {
     if (!isOtaError(error)) throw error

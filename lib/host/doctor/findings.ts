@@ -1,6 +1,6 @@
 /** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
 import { relative } from 'node:path'
-import type { MachineFacts, ModeFact } from './examine.ts'
+import type { MachineFacts, PathPermissions } from './examine.ts'
 
 /** The result of one check. */
 export interface Finding {
@@ -12,7 +12,7 @@ export interface Finding {
 }
 
 /** The operator's policy. A missing capability fails the check if it is set to `require`. */
-export interface Insisted {
+export interface DoctorPolicy {
   readonly shadow: 'off' | 'prefer' | 'require'
   readonly phoneHome: 'off' | 'prefer' | 'require'
   /** `[app] user`. */
@@ -23,7 +23,7 @@ const recommendedOpenFiles = 4_096
 const minOpenFiles = 1_024
 
 /** Returns the findings in a fixed order. */
-export function judgeMachine(facts: MachineFacts, policy: Insisted): readonly Finding[] {
+export function diagnoseMachine(facts: MachineFacts, policy: DoctorPolicy): readonly Finding[] {
   return [
     checkPermissions(facts),
     checkSpace(facts),
@@ -55,7 +55,7 @@ function checkPermissions({ modes: found, home, uid }: MachineFacts): Finding {
   return finding('modes', 'fail', `${name} ${bad.fault}`, `run: chmod ${mode} ${bad.entry.path}`)
 }
 
-function permissionProblem({ kind, mode, needs, uid }: ModeFact, currentUid: number): string | null {
+function permissionProblem({ kind, mode, needs, uid }: PathPermissions, currentUid: number): string | null {
   if (kind === 'link') return 'is a symlink, so its target cannot be trusted'
   if (uid !== currentUid && uid !== 0 && currentUid !== 0) return `belongs to user ${uid}`
   if (needs === 'own' && (mode & 0o077) !== 0) return `is accessible to others (${mode.toString(8)})`
@@ -73,7 +73,7 @@ function megabytes(bytes: number): string {
   return `${Math.ceil(bytes / 1_000_000)} MB`
 }
 
-function checkJail({ capabilities: { jail: found, why } }: MachineFacts, policy: Insisted): Finding {
+function checkJail({ capabilities: { jail: found, why } }: MachineFacts, policy: DoctorPolicy): Finding {
   if (found !== null)
     return finding('jail', 'ok', `new versions are tested in a jail (${found.kind})`)
   const text = `no jail: ${why === '' ? 'none can be made here' : why}`
@@ -82,7 +82,7 @@ function checkJail({ capabilities: { jail: found, why } }: MachineFacts, policy:
   return finding('jail', policy.shadow === 'require' ? 'fail' : 'warn', text, next)
 }
 
-function checkEgress({ capabilities: { has } }: MachineFacts, policy: Insisted): Finding {
+function checkEgress({ capabilities: { has } }: MachineFacts, policy: DoctorPolicy): Finding {
   if (has['netwatch-full']) {
     return finding('egress', 'ok', 'outbound connections of a new version are identified')
   }
@@ -110,7 +110,7 @@ function checkSnapshot({ capabilities: { has } }: MachineFacts): Finding {
   return finding('snapshot', 'warn', 'state snapshots are full copies, costing time and space', next)
 }
 
-function checkIsolation({ means }: MachineFacts, { user }: Insisted): Finding {
+function checkIsolation({ means }: MachineFacts, { user }: DoctorPolicy): Finding {
   if (user !== null && means.isRoot) {
     const rights = means.setpriv === null ? '' : ', and cannot gain privileges'
     return finding('isolation', 'ok', `the app runs as ${user}${rights}`)

@@ -2,8 +2,8 @@ import { toText } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { MIB, SECOND } from '../../base/units.ts'
 import { runJailed, type Jail } from '../jail/jail.ts'
-import { ownNode } from '../jail/own.ts'
-import { finding, type Finding, type Insisted } from './findings.ts'
+import { nodeMounts } from '../jail/own.ts'
+import { finding, type Finding, type DoctorPolicy } from './findings.ts'
 
 const limits = {
   timeMs: 30 * SECOND,
@@ -15,7 +15,7 @@ const limits = {
 }
 
 /** Starts Node in the jail the way shadows and hooks do. */
-export async function checkJailedNode(jail: Jail, shadow: Insisted['shadow']): Promise<Finding> {
+export async function checkJailedNode(jail: Jail, shadow: DoctorPolicy['shadow']): Promise<Finding> {
   const failed = (reason: string): Finding =>
     finding(
       'jail-node',
@@ -23,7 +23,7 @@ export async function checkJailedNode(jail: Jail, shadow: Insisted['shadow']): P
       `Node does not run in the jail, which shadows and hooks need: ${reason}`,
       'run Upswell with a Node under /usr that every user may execute'
     )
-  const node = await ownNode()
+  const node = await nodeMounts()
   try {
     const result = await runJailed(jail, {
       argv: ['node', '-p', 'process.version'],

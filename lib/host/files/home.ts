@@ -4,17 +4,17 @@ import { OtaError } from '../../base/errors.ts'
 import { diskMarginBytes } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { formatSize } from '../../base/units.ts'
-import { readablePointer, type Pointer, type ReleaseName } from '../../records/pointer.ts'
-import type { Places } from '../app/environment.ts'
+import { tryDecodePointer, type Pointer, type ReleaseName } from '../../records/pointer.ts'
+import type { AppPaths } from '../app/environment.ts'
 import { provideNode } from '../app/node-runtime.ts'
 import { onDisk } from '../failure.ts'
-import { giveFolder } from '../rights/folders.ts'
+import { chownFolder } from '../rights/folders.ts'
 import type { AppUser } from '../rights/user.ts'
 import { Generations } from '../state/generations.ts'
 import { measureState } from '../state/walk.ts'
 
 /** The disk space that an upgrade needs. */
-export interface Need {
+export interface SpaceNeeded {
   /** The signed size of the new tree. */
   readonly bytes: number
   readonly entries?: number
@@ -87,7 +87,7 @@ export class Home {
     return join(this.snapshots(op), 'made')
   }
 
-  places(release: ReleaseName, gen: string): Places {
+  places(release: ReleaseName, gen: string): AppPaths {
     const { path } = this
     return {
       tree: this.tree(release),
@@ -117,7 +117,7 @@ export class Home {
       // The app user must be able to traverse these folders.
       if (user !== null && sharedModes.has(name)) await this.#disk.chmod(path, sharedModes.get(name) ?? 0o711)
     }
-    if (user !== null) await giveFolder(join(this.path, 'tmp/app'), user)
+    if (user !== null) await chownFolder(join(this.path, 'tmp/app'), user)
     await this.gens.check()
     if (user !== null) this.#nodeFolder = await provideNode(this.path, user)
   }
@@ -126,7 +126,7 @@ export class Home {
    * Twice the artifact (tree and tree core), 1.2 times the state that is copied, and 64 MiB; files
    * likewise (S75). Throws `NO_SPACE`.
    */
-  async preflight({ bytes, entries = 0, state = { bytes: 0, entries: 0 } }: Need): Promise<void> {
+  async preflight({ bytes, entries = 0, state = { bytes: 0, entries: 0 } }: SpaceNeeded): Promise<void> {
     const need = 2 * bytes + Math.ceil(1.2 * state.bytes) + diskMarginBytes
     const have = await this.#disk.freeBytes(this.path)
     if (have < need) {
@@ -143,13 +143,13 @@ export class Home {
     }
   }
 
-  async stateSize(gen: string): Promise<NonNullable<Need['state']>> {
+  async stateSize(gen: string): Promise<NonNullable<SpaceNeeded['state']>> {
     return await measureState(this.gens.path(gen))
   }
 
   /** The content of `current`; null if missing or unreadable. */
   async pointer(): Promise<Pointer | null> {
-    return readablePointer(await this.#disk.read(join(this.path, 'current')))
+    return tryDecodePointer(await this.#disk.read(join(this.path, 'current')))
   }
 
   /** Frees space so that a rollback can be written on a full disk (S75). */

@@ -4,7 +4,7 @@ import { journalBytesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { JournalDraft } from '../../records/journal-line.ts'
 import { decodeJournal, encodeJournalLine } from '../../records/journal.ts'
-import type { State } from '../../cutover/state.ts'
+import type { CutoverState } from '../../cutover/state.ts'
 
 /** Deleted when the disk is full, so that a rollback can still be journaled (S75). */
 const reserveBytes = 1_048_576
@@ -22,7 +22,7 @@ export class JournalFile {
   #lines: readonly JournalDraft[]
   #seq: number
   #bytes: number
-  readonly fault: State['fault']
+  readonly fault: CutoverState['fault']
 
   private constructor(
     deps: { readonly disk: Disk; readonly folder: string; readonly nowMs: () => number },

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Log } from '../../base/ports.ts'
 import { errnoOf } from '../failure.ts'
 import { isGen } from '../state/meta.ts'
-import { walkState, type Found, type Owner } from '../state/walk.ts'
+import { walkState, type StateEntry, type Owner } from '../state/walk.ts'
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
@@ -66,7 +66,7 @@ async function changeTree(top: string, rule: Rule, log: Log): Promise<void> {
 }
 
 /** Returns why it failed, or null. */
-async function apply({ at, stats }: Found, { uid, gid, mode }: Change): Promise<string | null> {
+async function apply({ at, stats }: StateEntry, { uid, gid, mode }: Change): Promise<string | null> {
   let file: fs.FileHandle | undefined
   try {
     if (!stats.isFile() && !stats.isDirectory()) {

@@ -3,7 +3,7 @@ import { alloc } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk, Log } from '../../base/ports.ts'
 import { choosePointer } from '../../cutover/choose-pointer.ts'
-import type { Found } from '../../cutover/recover.ts'
+import type { RecoveryInput } from '../../cutover/recover.ts'
 import type { JournalDraft } from '../../records/journal-line.ts'
 import { intactLines } from '../../records/journal.ts'
 import { decodePointer, encodePointer, type Pointer } from '../../records/pointer.ts'
@@ -18,8 +18,8 @@ export async function restorePointer(
   disk: Disk,
   log: Log,
   { path: folder, gens }: Home,
-  journal: Pick<Found, 'lines' | 'fault'>
-): Promise<Pick<Found, 'pointer' | 'fault' | 'lastStateOp'>> {
+  journal: Pick<RecoveryInput, 'lines' | 'fault'>
+): Promise<Pick<RecoveryInput, 'pointer' | 'fault' | 'lastStateOp'>> {
   const path = join(folder, 'current')
   const read = await readPointer(disk, log, path)
   const stored = read === 'newer' ? null : read
@@ -37,7 +37,7 @@ export async function restorePointer(
     const gen = live ?? (await unrecordedGen(gens, lines))
     if (gen === null) return found
     log('pointer-lost', { gen, text: 'the app data is kept, and the next install uses it' })
-    await gens.showLive(gen)
+    await gens.linkLive(gen)
     return found
   }
   try {
@@ -45,7 +45,7 @@ export async function restorePointer(
       await disk.writeDurable(path, encodePointer(pointer))
       log('pointer-rebuilt', { release: pointer.release, gen: pointer.gen })
     }
-    await gens.showLive(pointer.gen)
+    await gens.linkLive(pointer.gen)
   } catch (error) {
     // A full disk must not keep the app from starting; the next start repeats the repair.
     if (!isOtaError(error)) throw error

@@ -1,6 +1,6 @@
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { verifyTree, type Expected } from '../../artifact/verify.ts'
+import { verifyTree, type ExpectedTree } from '../../artifact/verify.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk, Log } from '../../base/ports.ts'
 import { onDisk } from '../failure.ts'
@@ -25,7 +25,7 @@ export class RuntimeCaches {
   }
 
   /** Removes the caches before a start. Hashes the tree only if it has any. */
-  async remove(tree: string, expected: Expected): Promise<void> {
+  async remove(tree: string, expected: ExpectedTree): Promise<void> {
     const caches = await this.#find(tree)
     if (caches.length === 0) return
     await this.#verifyWithout(tree, expected, caches)
@@ -37,7 +37,7 @@ export class RuntimeCaches {
    * Like `verifyTree`. Empties the caches but keeps their folders, which a running app may expect.
    * A file older than `startedMs` fails: the process did not write it and may have loaded it.
    */
-  async verify(tree: string, expected: Expected, startedMs = 0): Promise<void> {
+  async verify(tree: string, expected: ExpectedTree, startedMs = 0): Promise<void> {
     const caches = await this.#find(tree)
     await this.#verifyWithout(tree, expected, caches)
     const removed: string[] = []
@@ -62,7 +62,7 @@ export class RuntimeCaches {
     this.#report(removed)
   }
 
-  async #verifyWithout(tree: string, expected: Expected, caches: readonly string[]): Promise<void> {
+  async #verifyWithout(tree: string, expected: ExpectedTree, caches: readonly string[]): Promise<void> {
     const hidden = new Set(caches)
     const list = async (folder: string): Promise<string[]> =>
       (await this.#disk.list(folder)).filter((name) => !hidden.has(join(folder, name)))

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { canBind } from '../launcher/raw.ts'
-import { canWatch } from '../netwatch/probe.ts'
+import { canMonitorEgress } from '../netwatch/probe.ts'
 import { canOverlay, canReflink } from '../snapshot/ways.ts'
 import { findJail, type Jail } from './jail.ts'
 import { findProgram, systemPath } from './places.ts'
@@ -73,8 +73,8 @@ export async function probeCapabilities({
     reflink: await canReflink(folder, folder),
     'overlay-userns': await canOverlay(folder, path),
     'notify-socket': false,
-    'netwatch-full': jail !== null && (await canWatch(jail, 'full')),
-    'netwatch-count': jail !== null && (await canWatch(jail, 'count')),
+    'netwatch-full': jail !== null && (await canMonitorEgress(jail, 'full')),
+    'netwatch-count': jail !== null && (await canMonitorEgress(jail, 'count')),
     'separate-uid': isRoot && (await can('setpriv', '--reuid=65534', '--clear-groups', 'true')),
     'fd-passing': canBind(),
     build: jail !== null && (await findProgram('git', path)) !== null

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises'
 
 /** A user's thread count as RLIMIT_NPROC sees it; 0 without `/proc`. */
-export async function threadsOf(uid: string): Promise<number> {
+export async function countThreads(uid: string): Promise<number> {
   const names = await fs.readdir('/proc').catch(() => [])
   let threads = 0
   for (const name of names) {

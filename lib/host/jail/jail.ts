@@ -5,11 +5,11 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import { MIB, SECOND } from '../../base/units.ts'
 import { errnoOf } from '../failure.ts'
 import { isWithin } from '../../records/recipe.ts'
-import { threadsOf } from './crowd.ts'
-import { jailUser, type JailEnd, type JailJob, type Place } from './job.ts'
+import { countThreads } from './crowd.ts'
+import { jailUser, type JailExit, type JailJob, type Mount } from './job.ts'
 import { bwrapArgv, unshareArgv, withScratch } from './make.ts'
-import { findProgram, systemPath, systemPlaces, type SystemPlaces } from './places.ts'
-import { giveOver, spawnBounded } from './spawn.ts'
+import { findProgram, systemPath, systemMounts, type SystemMounts } from './places.ts'
+import { chownForJail, spawnBounded } from './spawn.ts'
 
 export type JailKind = 'bwrap' | 'unshare'
 
@@ -21,15 +21,15 @@ export interface Jail {
   readonly kind: JailKind
   /** Search path for the sandbox tools. */
   readonly path: string
-  readonly system: SystemPlaces
+  readonly system: SystemMounts
   /** The process limit covers this jail alone. Otherwise all processes of its user count. */
   readonly countsApart?: true
 }
 
-export type JailFound =
+export type JailLookup =
   { readonly tag: 'jail'; readonly jail: Jail } | { readonly tag: 'none'; readonly why: string }
 
-export interface FindJail {
+export interface FindJailOptions {
   readonly path?: string
   readonly kinds?: readonly JailKind[]
 }
@@ -50,10 +50,10 @@ const probe =
   'test ! -e /root && test ! -w /usr && test "$(grep -c : /proc/net/dev)" -le 1'
 
 /** Tries bubblewrap, then `unshare`. Containers and hardened kernels often permit neither. */
-export async function findJail(options: FindJail = {}): Promise<JailFound> {
+export async function findJail(options: FindJailOptions = {}): Promise<JailLookup> {
   const path = options.path ?? systemPath
   const reasons: string[] = []
-  const system = await systemPlaces()
+  const system = await systemMounts()
   for (const kind of options.kinds ?? ['bwrap', 'unshare']) {
     if ((await findProgram(kind, path)) === null) {
       reasons.push(`${kind} is not installed`)
@@ -100,7 +100,7 @@ async function tryJail(jail: Jail): Promise<string | null> {
  * Runs a program in a jail and returns how it exited. Throws `CANNOT_BUILD` if the jail cannot be
  * created. Aborting `signal` kills the program and throws the abort reason.
  */
-export async function runJailed(jail: Jail, job: JailJob): Promise<JailEnd> {
+export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
   checkJob(job)
   job.signal?.throwIfAborted()
   return await withScratch(async (scratch) => {
@@ -110,7 +110,7 @@ export async function runJailed(jail: Jail, job: JailJob): Promise<JailEnd> {
     const counted = isRoot && !countsApart ? await allowForExistingThreads(job) : job
     const argv = make({ job: counted, scratch, system, isRoot, countsApart })
     try {
-      if (isRoot) for (const { path } of job.writable) await giveOver(path, jail.path)
+      if (isRoot) for (const { path } of job.writable) await chownForJail(path, jail.path)
       const { end, started } = await spawnBounded(argv, jail.path, job)
       job.signal?.throwIfAborted()
       if (started || end.timedOut) return end
@@ -127,7 +127,7 @@ export async function runJailed(jail: Jail, job: JailJob): Promise<JailEnd> {
 
 /** Raises the process limit by the threads that the jail user already runs. */
 async function allowForExistingThreads(job: JailJob): Promise<JailJob> {
-  const processes = job.limits.processes + (await threadsOf(jailUser))
+  const processes = job.limits.processes + (await countThreads(jailUser))
   return { ...job, limits: { ...job.limits, processes } }
 }
 
@@ -147,7 +147,7 @@ function checkJob({ argv, cwd, readOnly, writable, env }: JailJob): void {
   for (const path of [cwd, ...paths]) {
     assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
   }
-  const isHidden = ({ at }: Place): boolean => writable.some((one) => isWithin(at, one.at))
+  const isHidden = ({ at }: Mount): boolean => writable.some((one) => isWithin(at, one.at))
   assert(!readOnly.some(isHidden), 'nothing read-only lies in a place that may be written')
   for (const name of env.keys()) assert(/^[A-Za-z_]\w*$/.test(name), 'a name of a variable')
 }

@@ -5,7 +5,7 @@ import type { Bytes } from '../../base/bytes.ts'
 export const jailUser = '65534'
 
 /** A host path mounted in a jail. */
-export interface Place {
+export interface Mount {
   /** Absolute path on the host. */
   readonly path: string
   /** Absolute path in the jail. */
@@ -43,9 +43,9 @@ export interface JailJob {
   /** A path in the jail. */
   readonly cwd: string
   /** Must not lie inside a writable mount. */
-  readonly readOnly: readonly Place[]
+  readonly readOnly: readonly Mount[]
   /** Under root these are recursively chowned to the jail user, so they must not be shared. */
-  readonly writable: readonly Place[]
+  readonly writable: readonly Mount[]
   /** The whole environment, but for PATH: nothing is inherited. */
   readonly env: ReadonlyMap<string, string>
   readonly limits: JailLimits
@@ -53,7 +53,7 @@ export interface JailJob {
 }
 
 /** How it ended. Nothing of it is left running. */
-export interface JailEnd {
+export interface JailExit {
   /** Null when a signal ended it. */
   readonly exit: number | null
   readonly signal: string | null
@@ -67,13 +67,13 @@ export interface JailEnd {
 }
 
 /** A long-running jailed program with a message channel. */
-export interface StayingJob extends Pick<
+export interface SessionJob extends Pick<
   JailJob,
   'argv' | 'cwd' | 'readOnly' | 'writable' | 'env' | 'signal'
 > {
   readonly tmpBytes: number
   /** Symbolic links of the jail: `path` is where they lead. */
-  readonly links: readonly Place[]
+  readonly links: readonly Mount[]
   readonly overlays: readonly Overlay[]
   /** `everything` routes all addresses to loopback, where packets can be observed. */
   readonly network: 'loopback' | 'everything'

@@ -1,14 +1,14 @@
 /** Builds the `unshare` and `bwrap` command lines that create a jail. */
 import * as fs from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { jailUser, type JailJob, type Overlay, type Place, type StayingJob } from './job.ts'
-import { systemPath, type SystemPlaces } from './places.ts'
+import { jailUser, type JailJob, type Overlay, type Mount, type SessionJob } from './job.ts'
+import { systemPath, type SystemMounts } from './places.ts'
 import { setupScript } from './setup.ts'
 
 const nobody = `${jailUser}:${jailUser}`
 
 /** The `UID:GID` that a session runs as under root. */
-export function ownerOf({ user }: StayingJob): string {
+export function ownerOf({ user }: SessionJob): string {
   return user === undefined ? nobody : `${user.uid}:${user.gid}`
 }
 
@@ -18,10 +18,10 @@ const group = `nogroup:x:${jailUser}:\n`
 /** Signals on descriptor 3 that setup succeeded, then executes the program. */
 const begin = 'echo >&3; exec 3>&-; exec "$@"'
 
-export interface Making {
+export interface JailSetup {
   readonly job: JailJob
   readonly scratch: Scratch
-  readonly system: SystemPlaces
+  readonly system: SystemMounts
   readonly isRoot: boolean
   /** Under root: use a user namespace, so that other processes do not count. */
   readonly countsApart: boolean
@@ -60,7 +60,7 @@ export async function withScratch<T>(
 }
 
 /** Needs only util-linux. The parent's death kills PID 1, and with it the whole jail. */
-export function unshareArgv(setup: Making): readonly string[] {
+export function unshareArgv(setup: JailSetup): readonly string[] {
   const { job, scratch, system, isRoot, countsApart } = setup
   const mode = !isRoot ? 'user' : countsApart ? 'root-apart' : 'root'
   const root = [scratch.root, String(job.limits.tmpBytes), job.cwd, nobody, mode]
@@ -75,16 +75,16 @@ export function unshareArgv(setup: Making): readonly string[] {
   ].flat()
 }
 
-export interface Staying extends Omit<Making, 'job' | 'countsApart'> {
-  readonly job: StayingJob
+export interface SessionSetup extends Omit<JailSetup, 'job' | 'countsApart'> {
+  readonly job: SessionJob
 }
 
 /** Like `unshareArgv`, with loopback and the right to capture its packets. */
-export function stayingArgv({ job, scratch, system, isRoot }: Staying): readonly string[] {
+export function sessionArgv({ job, scratch, system, isRoot }: SessionSetup): readonly string[] {
   const mode = isRoot ? 'root-watch' : 'user-watch'
   const variables = [...new Map([['PATH', systemPath], ...job.env])]
   // The job's mounts override system files.
-  const isOwn = ({ at }: Place): boolean => !job.readOnly.some((one) => one.at === at)
+  const isOwn = ({ at }: Mount): boolean => !job.readOnly.some((one) => one.at === at)
   return [
     namespaces(isRoot, [scratch.root, String(job.tmpBytes), job.cwd, ownerOf(job), mode]),
     ['net', job.network, '-'],
@@ -121,7 +121,7 @@ export function overlayOptions(overlay: Omit<Overlay, 'at'>, isRoot: boolean): s
   return isRoot ? folders : `${folders},userxattr`
 }
 
-export function bwrapArgv(setup: Making): readonly string[] {
+export function bwrapArgv(setup: JailSetup): readonly string[] {
   const { job, scratch, system, isRoot, countsApart } = setup
   const readOnly = [...system.readOnly, ...identity(scratch), ...job.readOnly]
   const devices = ['null', 'zero', 'full', 'random', 'urandom'].map((name) => `/dev/${name}`)

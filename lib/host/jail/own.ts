@@ -3,21 +3,21 @@ import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join, normalize } from 'node:path'
 import { promisify } from 'node:util'
-import type { Place } from './job.ts'
-import { systemPath, systemPlaces } from './places.ts'
+import type { Mount } from './job.ts'
+import { systemPath, systemMounts } from './places.ts'
 
 const jailBin = '/node/bin'
 
 /** The search path and the mounts that make this process's Node available in a jail. */
-export async function ownNode(): Promise<{
+export async function nodeMounts(): Promise<{
   readonly path: string
-  readonly places: readonly Place[]
+  readonly places: readonly Mount[]
 }> {
   // If a package manager has removed the binary, the jail uses the system's Node.
   if (!existsSync(process.execPath)) return { path: systemPath, places: [] }
   const program = await fs.realpath(process.execPath)
   if (systemPath.split(':').includes(dirname(program))) return { path: systemPath, places: [] }
-  const { readOnly, links } = await systemPlaces()
+  const { readOnly, links } = await systemMounts()
   const mounted = [...readOnly, ...links].map(({ at }) => at)
   const libraries = libraryMounts(program, await traceLibraries(program), mounted)
   return {
@@ -35,7 +35,7 @@ export function libraryMounts(
   program: string,
   trace: string,
   mounted: readonly string[]
-): readonly Place[] {
+): readonly Mount[] {
   const origin = `${dirname(program)}/`
   return [...trace.matchAll(/^\s*(?:\S+ => )?(\/.*) \(0x[\da-f]+\)$/gm)]
     .map(([, found = '']) => ({

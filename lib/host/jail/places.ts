@@ -1,7 +1,7 @@
 /** The parts of the host system that every jail can read. */
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
-import type { Place } from './job.ts'
+import type { Mount } from './job.ts'
 
 /** Program search path, on the host and in jails. */
 export const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -11,15 +11,15 @@ const systemFolders = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/li
 /** Only these parts of `/etc`, which also holds keys and passwords. */
 const systemFiles = ['/etc/alternatives', '/etc/ld.so.cache', '/etc/nsswitch.conf']
 
-export interface SystemPlaces {
-  readonly readOnly: readonly Place[]
-  readonly links: readonly Place[]
+export interface SystemMounts {
+  readonly readOnly: readonly Mount[]
+  readonly links: readonly Mount[]
 }
 
 /** Symlinks are kept as links: on most systems `/bin` points into `/usr`. */
-export async function systemPlaces(): Promise<SystemPlaces> {
-  const readOnly: Place[] = []
-  const links: Place[] = []
+export async function systemMounts(): Promise<SystemMounts> {
+  const readOnly: Mount[] = []
+  const links: Mount[] = []
   for (const path of [...systemFolders, ...systemFiles]) {
     const target = await fs.readlink(path).catch(() => null)
     if (target !== null) links.push({ path: target, at: path })

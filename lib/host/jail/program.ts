@@ -2,32 +2,32 @@
 import * as fs from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Place } from './job.ts'
+import type { Mount } from './job.ts'
 
 /** Where this package is mounted in a jail. */
-export const ourFolder = '/.upswell'
+export const packageMountPoint = '/.upswell'
 
 const libFolder = dirname(fileURLToPath(new URL('../../index.js', import.meta.url)))
 
 /** The path inside a jail of a compiled script of this package. */
 export function pathInJail(script: URL): string {
-  return join(ourFolder, 'lib', relative(libFolder, fileURLToPath(script)))
+  return join(packageMountPoint, 'lib', relative(libFolder, fileURLToPath(script)))
 }
 
 /** Mounts `lib`, an ES module manifest written to `scratch`, and `koffi` if installed. */
-export async function ownPlaces(scratch: string): Promise<readonly Place[]> {
+export async function packageMounts(scratch: string): Promise<readonly Mount[]> {
   const manifest = join(scratch, 'package.json')
   await fs.writeFile(manifest, '{"type":"module"}\n')
   await fs.chmod(manifest, 0o644)
   const mounts = [
-    { path: libFolder, at: `${ourFolder}/lib` },
-    { path: manifest, at: `${ourFolder}/package.json` }
+    { path: libFolder, at: `${packageMountPoint}/lib` },
+    { path: manifest, at: `${packageMountPoint}/package.json` }
   ]
   const koffi = await packageFolder('koffi')
   if (koffi === null) return mounts
-  mounts.push({ path: koffi, at: `${ourFolder}/node_modules/koffi` })
+  mounts.push({ path: koffi, at: `${packageMountPoint}/node_modules/koffi` })
   const built = join(dirname(koffi), '@koromix')
-  if (await exists(built)) mounts.push({ path: built, at: `${ourFolder}/node_modules/@koromix` })
+  if (await exists(built)) mounts.push({ path: built, at: `${packageMountPoint}/node_modules/@koromix` })
   return mounts
 }
 

@@ -4,7 +4,7 @@ import { constants } from 'node:os'
 import { promisify } from 'node:util'
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { onDisk } from '../failure.ts'
-import { jailUser, type JailEnd, type JailJob } from './job.ts'
+import { jailUser, type JailExit, type JailJob } from './job.ts'
 
 /** A shell reports death by signal as 128 plus the signal number. */
 const signalBase = 128
@@ -22,7 +22,7 @@ export function spawnBounded(
   [name = '', ...rest]: readonly string[],
   path: string,
   { limits, signal }: Pick<JailJob, 'limits' | 'signal'>
-): Promise<{ readonly end: JailEnd; readonly started: boolean }> {
+): Promise<{ readonly end: JailExit; readonly started: boolean }> {
   return new Promise((resolve, reject) => {
     const child = spawn(name, rest, {
       // A new session cuts off access to the controlling terminal.
@@ -67,7 +67,7 @@ export function spawnBounded(
   })
 }
 
-function exitStatus(code: number | null, by: string | null): Pick<JailEnd, 'exit' | 'signal'> {
+function exitStatus(code: number | null, by: string | null): Pick<JailExit, 'exit' | 'signal'> {
   if (code === null) return { exit: null, signal: by }
   const names = Object.entries(constants.signals)
   const name = names.find(([, number]) => code === signalBase + number)?.[0] ?? null
@@ -75,7 +75,7 @@ function exitStatus(code: number | null, by: string | null): Pick<JailEnd, 'exit
 }
 
 /** Recursively chowns a folder, unless the owner already has it. */
-export async function giveOver(
+export async function chownForJail(
   folder: string,
   path: string,
   owner = `${jailUser}:${jailUser}`

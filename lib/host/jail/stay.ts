@@ -7,21 +7,21 @@ import { socketLineBytesMax } from '../../base/limits.ts'
 import { isWithin } from '../../records/recipe.ts'
 import { errnoOf } from '../failure.ts'
 import type { Jail } from './jail.ts'
-import type { StayingJob } from './job.ts'
-import { ownerOf, stayingArgv, withScratch } from './make.ts'
-import { giveOver } from './spawn.ts'
+import type { SessionJob } from './job.ts'
+import { ownerOf, sessionArgv, withScratch } from './make.ts'
+import { chownForJail } from './spawn.ts'
 
 /** Bytes of trailing output to keep. */
 const outputKept = 64 * 1_024
 
 /** Handlers for the line channel on descriptor 4. */
-export interface Talk {
+export interface SessionHandlers {
   /** Called once the program starts. `send` appends the newline. */
   readonly onBegin: (send: (line: string) => void) => void
   readonly onLine: (line: string) => void
 }
 
-export interface StayEnd {
+export interface SessionExit {
   readonly exit: number | null
   /** The end of stdout and stderr. */
   readonly output: string
@@ -31,14 +31,14 @@ export interface StayEnd {
  * Resolves when the program exits or the job's `signal` kills it. Needs an `unshare` jail. Throws
  * `CANNOT_BUILD` if the jail cannot be created.
  */
-export async function stayInJail(jail: Jail, job: StayingJob, handlers: Talk): Promise<StayEnd> {
+export async function runJailSession(jail: Jail, job: SessionJob, handlers: SessionHandlers): Promise<SessionExit> {
   checkJob(job)
   job.signal?.throwIfAborted()
   return await withScratch(async (scratch) => {
     const isRoot = process.getuid?.() === 0
     try {
       if (isRoot) await chownWritable(job, jail.path)
-      const argv = stayingArgv({ job, scratch, system: jail.system, isRoot })
+      const argv = sessionArgv({ job, scratch, system: jail.system, isRoot })
       return await spawnSession(argv, { path: jail.path, job, talk: handlers })
     } catch (cause) {
       const errno = errnoOf(cause)
@@ -48,21 +48,21 @@ export async function stayInJail(jail: Jail, job: StayingJob, handlers: Talk): P
   }, ownerOf(job))
 }
 
-async function chownWritable(job: StayingJob, path: string): Promise<void> {
-  for (const { path: folder } of job.writable) await giveOver(folder, path, ownerOf(job))
-  for (const { upper } of job.overlays) await giveOver(upper, path, ownerOf(job))
+async function chownWritable(job: SessionJob, path: string): Promise<void> {
+  for (const { path: folder } of job.writable) await chownForJail(folder, path, ownerOf(job))
+  for (const { upper } of job.overlays) await chownForJail(upper, path, ownerOf(job))
 }
 
 interface Session {
   readonly path: string
-  readonly job: StayingJob
-  readonly talk: Talk
+  readonly job: SessionJob
+  readonly talk: SessionHandlers
 }
 
 async function spawnSession(
   [name = '', ...rest]: readonly string[],
   { path, job, talk: handlers }: Session
-): Promise<StayEnd> {
+): Promise<SessionExit> {
   return await new Promise((resolve, reject) => {
     const child = spawn(name, rest, {
       detached: true,
@@ -133,7 +133,7 @@ function noJail(why: string, cause?: unknown): OtaError {
   })
 }
 
-function checkJob({ cwd, readOnly, writable, links, overlays }: StayingJob): void {
+function checkJob({ cwd, readOnly, writable, links, overlays }: SessionJob): void {
   const places = [...readOnly, ...writable, ...links].flatMap(({ path, at }) => [path, at])
   const layers = overlays.flatMap(({ lower, upper, work }) => [lower, upper, work])
   for (const path of [cwd, ...places, ...layers, ...overlays.map(({ at }) => at)]) {

@@ -1,13 +1,13 @@
 import type { Socket } from 'node:net'
-import { heard, isNews, silence, understand, type Said, type Word } from './said.ts'
+import { applyAppMessage, shouldForward, emptyAppReport, parseAppMessage, type AppMessage, type AppReport } from './said.ts'
 import { ControlLines, lineBytesMax } from './stream.ts'
 
 export interface ChannelOptions {
   /** The watchdog fires after twice this time; 0 disables it. */
   readonly watchdogMs: number
-  readonly onSaid: (message: Said) => void
+  readonly onMessage: (message: AppMessage) => void
   /** Called once each time the watchdog expires. */
-  readonly onSilent: () => void
+  readonly onWatchdog: () => void
   /** The app closed its end, or it is gone. Once. */
   readonly onClosed: () => void
 }
@@ -19,11 +19,11 @@ const unreadBytesMax = 64 * 1_024
  * The launcher's end of an app's control stream. The reported state and the watchdog survive daemon
  * restarts.
  */
-export class Channel {
+export class AppChannel {
   readonly #socket: Socket
   readonly #options: ChannelOptions
   readonly #lines = new ControlLines()
-  #report: Word = silence
+  #report: AppReport = emptyAppReport
   #timer: NodeJS.Timeout | null = null
   #open = true
 
@@ -37,7 +37,7 @@ export class Channel {
     socket.on('end', () => this.#ended())
   }
 
-  get word(): Word {
+  get report(): AppReport {
     return this.#report
   }
 
@@ -67,20 +67,20 @@ export class Channel {
 
   #onData(bytes: Buffer): void {
     for (const line of this.#lines.push(bytes, performance.now())) {
-      const message = understand(line)
+      const message = parseAppMessage(line)
       if (message === null) continue
       const before = this.#report
-      this.#report = heard(before, message)
+      this.#report = applyAppMessage(before, message)
       if (message.tag === 'ready' || message.tag === 'watchdog') this.#resetWatchdog()
-      if (isNews(before, message)) this.#options.onSaid(message)
+      if (shouldForward(before, message)) this.#options.onMessage(message)
     }
   }
 
   /** The watchdog starts at READY or the first ping, not at process start. */
   #resetWatchdog(): void {
-    const { watchdogMs, onSilent } = this.#options
+    const { watchdogMs, onWatchdog } = this.#options
     if (watchdogMs <= 0 || !this.#open) return
-    if (this.#timer === null) this.#timer = setTimeout(onSilent, 2 * watchdogMs).unref()
+    if (this.#timer === null) this.#timer = setTimeout(onWatchdog, 2 * watchdogMs).unref()
     else this.#timer.refresh()
   }
 

@@ -4,7 +4,7 @@ import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import type { Limits } from '../rights/limits.ts'
 import type { AppUser } from '../rights/user.ts'
 import type { HoldCounts } from './hold/proxy.ts'
-import type { Said, Word } from './said.ts'
+import type { AppMessage, AppReport } from './said.ts'
 
 /** Also written to `run/launch.json` for inspection. */
 export interface LaunchConfig {
@@ -23,21 +23,21 @@ export interface LaunchConfig {
   /** Time for the app to stop at shutdown; 55 s by default. */
   readonly stopMs?: number
   /** Enables self-update of the daemon. */
-  readonly own?: OwnDaemon | null
+  readonly own?: PackagedDaemon | null
 }
 
 /** The daemon that was installed with this launcher. */
-export interface OwnDaemon {
+export interface PackagedDaemon {
   /** Its `bin/ota-node.js`, as it appears in `daemon`. */
   readonly script: string
   readonly version: string
 }
 
 /** How the public addresses of an app are served. */
-export type Serving = 'relay' | 'hold' | 'pass'
+export type ServingMode = 'relay' | 'hold' | 'pass'
 
 /** The sockets, control stream and watchdog that a process gets. */
-export interface Passing {
+export interface PassOptions {
   /** 0: signals only; 1: sockets; 2: the control stream too. */
   readonly level: 0 | 1 | 2
   /** `wait`: do not serve until `takeover`. */
@@ -68,7 +68,7 @@ export interface SpawnOrder {
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>>
   /** Left out: level 0, live. */
-  readonly pass?: Passing
+  readonly pass?: PassOptions
   /** Left out: none. */
   readonly limits?: Limits
 }
@@ -91,7 +91,7 @@ export interface SlotView {
   /** Its incarnation number; null if it was never active. */
   readonly inc: number | null
   /** The state reported over the control stream, if it has one. */
-  readonly word: Word | null
+  readonly word: AppReport | null
   /** Count of dropped control lines. */
   readonly dropped: number
   /** The last output of its process; older launchers omit it. */
@@ -141,7 +141,7 @@ export type LauncherEvent = { readonly ev: number; readonly slot: 'a' | 'b' } & 
     }
   | { readonly what: 'ended'; readonly lost: number }
   | { readonly what: 'took-back'; readonly to: 'a' | 'b' }
-  | { readonly what: 'said'; readonly said: Said }
+  | { readonly what: 'said'; readonly said: AppMessage }
   /** The watchdog expired. */
   | { readonly what: 'watchdog' }
   /** It closed its control stream. */
@@ -149,4 +149,4 @@ export type LauncherEvent = { readonly ev: number; readonly slot: 'a' | 'b' } & 
 )
 
 type WithoutNumber<T> = T extends { readonly ev: number } ? Omit<T, 'ev'> : never
-export type LauncherNews = WithoutNumber<LauncherEvent>
+export type LauncherEventDraft = WithoutNumber<LauncherEvent>

@@ -1,9 +1,9 @@
 import { spawn, type ChildProcess } from 'node:child_process'
-import { backoffMs, noteExit, usualBackoff } from '../../cutover/keepalive.ts'
+import { backoffMs, recordExit, defaultBackoff } from '../../cutover/keepalive.ts'
 import type { LaunchConfig } from './config.ts'
 import { runningNode } from './own/running-node.ts'
-import type { Succession } from './own/succession.ts'
-import { forgetPid, notePid } from './pids.ts'
+import type { DaemonSelector } from './own/succession.ts'
+import { removePidFile, writePidFile } from './pids.ts'
 import { isSystemError } from '../failure.ts'
 import { signalGroup } from '../signal-group.ts'
 
@@ -16,12 +16,12 @@ const helloTimeoutMs = 60_000
 const MALLOC_ENV = { MALLOC_ARENA_MAX: '2' }
 
 /** Keeps the daemon running: started again after 1, 2, 4 … 60 s, unseen by the app. */
-export class DaemonKeeper {
+export class DaemonSupervisor {
   readonly #config: LaunchConfig
   readonly #pids: string
   readonly #gaveUp: (code: number) => void
   readonly #missed: () => void
-  readonly #selector: Succession | null
+  readonly #selector: DaemonSelector | null
   #child: ChildProcess | null = null
   #timer: NodeJS.Timeout | null = null
   #exits: readonly number[] = []
@@ -32,7 +32,7 @@ export class DaemonKeeper {
   starts = 0
 
   /** `gaveUp` is called with a code that no restart can cure. */
-  constructor(config: LaunchConfig, deps: KeeperParts) {
+  constructor(config: LaunchConfig, deps: DaemonSupervisorDeps) {
     this.#config = config
     this.#pids = deps.pids
     this.#gaveUp = deps.gaveUp
@@ -107,7 +107,7 @@ export class DaemonKeeper {
   }
 
   #onSpawn(pid: number): void {
-    notePid(this.#pids, 'daemon', pid)
+    writePidFile(this.#pids, 'daemon', pid)
     if (this.#selector?.started(pid) !== true) return
     this.#helloTimer = setTimeout(() => {
       if (this.#selector?.isGreeted === false) signalGroup(pid, 'SIGKILL')
@@ -117,7 +117,7 @@ export class DaemonKeeper {
   #onExit(child: ChildProcess, code: number | null): void {
     if (this.#child !== child) return
     this.#child = null
-    forgetPid(this.#pids, 'daemon')
+    removePidFile(this.#pids, 'daemon')
     if (this.#helloTimer !== null) clearTimeout(this.#helloTimer)
     this.#gone?.()
     if (this.#stopping) return
@@ -135,17 +135,17 @@ export class DaemonKeeper {
   }
 
   #scheduleRestart(): void {
-    this.#exits = noteExit(this.#exits, Date.now())
-    const delayMs = backoffMs(this.#exits.length, this.#config.backoff ?? usualBackoff)
+    this.#exits = recordExit(this.#exits, Date.now())
+    const delayMs = backoffMs(this.#exits.length, this.#config.backoff ?? defaultBackoff)
     this.#timer = setTimeout(() => this.start(), delayMs)
   }
 }
 
-export interface KeeperParts {
+export interface DaemonSupervisorDeps {
   readonly pids: string
   readonly gaveUp: (code: number) => void
   /** Called after an unexpected exit. */
   readonly missed: () => void
   /** Chooses the daemon; null always runs the packaged one. */
-  readonly own: Succession | null
+  readonly own: DaemonSelector | null
 }

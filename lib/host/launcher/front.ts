@@ -1,21 +1,21 @@
 import { SerialQueue } from '../../base/queue.ts'
-import type { Serving } from './config.ts'
-import type { Target } from './link.ts'
-import { HoldKeeper } from './hold/keeper.ts'
-import type { Patience } from './patience.ts'
+import type { ServingMode } from './config.ts'
+import type { RelayTarget } from './link.ts'
+import { HoldSupervisor } from './hold/keeper.ts'
+import type { DrainTimeouts } from './patience.ts'
 import { Relay } from './relay.ts'
 import type { RawSocket } from './raw.ts'
-import { backlogUsual, sameAddress, Sockets } from './sockets.ts'
+import { defaultBacklog, sameAddress, ListeningSockets } from './sockets.ts'
 
-export interface InCharge {
+export interface ActiveSlot {
   readonly key: string
-  readonly serving: Serving | 'none'
-  readonly target: Target
+  readonly serving: ServingMode | 'none'
+  readonly target: RelayTarget
 }
 
-export interface FrontOptions {
+export interface FrontendOptions {
   readonly pids: string
-  readonly inCharge: () => InCharge | null
+  readonly activeSlot: () => ActiveSlot | null
   readonly failed: (name: string, error: Error) => void
 }
 
@@ -23,18 +23,18 @@ export interface FrontOptions {
  * Owns the public addresses and decides whether the relay, the hold proxy or the app accepts on
  * them. A change of mode duplicates the socket and never rebinds it.
  */
-export class Front {
-  readonly #options: FrontOptions
-  readonly #sockets = new Sockets()
+export class Frontend {
+  readonly #options: FrontendOptions
+  readonly #sockets = new ListeningSockets()
   readonly #relay: Relay
-  readonly #hold: HoldKeeper
+  readonly #hold: HoldSupervisor
   readonly #addresses = new Map<string, string>()
   readonly #queue = new SerialQueue()
 
-  constructor(options: FrontOptions) {
+  constructor(options: FrontendOptions) {
     this.#options = options
-    this.#relay = new Relay(() => options.inCharge()?.target ?? null)
-    this.#hold = new HoldKeeper(options.pids)
+    this.#relay = new Relay(() => options.activeSlot()?.target ?? null)
+    this.#hold = new HoldSupervisor(options.pids)
   }
 
   get addresses(): Readonly<Record<string, string>> {
@@ -45,7 +45,7 @@ export class Front {
     return this.#relay.refused
   }
 
-  get hold(): HoldKeeper | null {
+  get hold(): HoldSupervisor | null {
     return this.#hold.pid === null ? null : this.#hold
   }
 
@@ -63,10 +63,10 @@ export class Front {
     address: string,
     {
       how,
-      backlog = backlogUsual,
+      backlog = defaultBacklog,
       waitMs
     }: {
-      readonly how: Serving
+      readonly how: ServingMode
       readonly backlog?: number | undefined
       /** With `hold`: how long a request may be queued. Absent: unchanged. */
       readonly waitMs?: number | undefined
@@ -79,7 +79,7 @@ export class Front {
           : await this.#listenForPassing(name, address, backlog)
       this.#addresses.set(name, actual)
       if (waitMs !== undefined) this.#hold.wait(waitMs)
-      const serving = this.#options.inCharge()?.serving
+      const serving = this.#options.activeSlot()?.serving
       if (how === 'hold' && serving !== 'pass' && serving !== 'relay') this.#holdOn(name)
       return actual
     })
@@ -93,8 +93,8 @@ export class Front {
   }
 
   /** Applies a change of the active slot. With none active, waits for held requests in flight. */
-  async turn(): Promise<void> {
-    const { failed, inCharge: activeSlot } = this.#options
+  async reroute(): Promise<void> {
+    const { failed, activeSlot } = this.#options
     const active = activeSlot()
     if (active !== null) this.#relay.endStall()
     // After a change from `hold` to `bytes` the holding process still has clients to serve.
@@ -111,7 +111,7 @@ export class Front {
   }
 
   /** Drains a process in both proxies; resolves with the number of requests cut off. */
-  async drain(key: string, target: Target, limits: Patience): Promise<number> {
+  async drain(key: string, target: RelayTarget, limits: DrainTimeouts): Promise<number> {
     const current = this.#hold.drain(key, limits)
     return (await this.#relay.drain(target, limits)) + (await current)
   }
@@ -131,10 +131,10 @@ export class Front {
     const isOpen = current !== undefined && sameAddress(current, address)
     if (isOpen && this.#relay.socket(name) !== null) return current
     const isPassed = this.#sockets.descriptor(name) !== undefined && isOpen
-    if (!isPassed && !this.#sockets.isGiven(name)) {
+    if (!isPassed && !this.#sockets.isInherited(name)) {
       return await this.#relay.open(name, address, backlog)
     }
-    const { serving } = this.#options.inCharge() ?? { serving: 'none' }
+    const { serving } = this.#options.activeSlot() ?? { serving: 'none' }
     // The current holder keeps accepting until the active slot changes.
     if (isPassed && (serving === 'pass' || serving === 'hold')) return current
     const at = current ?? (await this.#sockets.listen(name, address, backlog))
@@ -154,7 +154,7 @@ export class Front {
     return await this.#sockets.listen(name, address, backlog)
   }
 
-  async #arrange({ serving, target }: InCharge): Promise<void> {
+  async #arrange({ serving, target }: ActiveSlot): Promise<void> {
     if (serving === 'relay') {
       for (const name of Object.keys(target.ports)) {
         this.#hold.close(name)
@@ -172,7 +172,7 @@ export class Front {
 
   async #accept(name: string): Promise<void> {
     const copy: RawSocket | undefined = await this.#sockets.copy(name)
-    if (copy !== undefined) await this.#relay.open(name, copy, backlogUsual)
+    if (copy !== undefined) await this.#relay.open(name, copy, defaultBacklog)
   }
 
   #holdOn(name: string): void {
@@ -181,7 +181,7 @@ export class Front {
 }
 
 /** The ports that expect no PROXY protocol header. */
-function plainPorts({ ports, proxyProtocol = {} }: Target): Target['ports'] {
+function plainPorts({ ports, proxyProtocol = {} }: RelayTarget): RelayTarget['ports'] {
   const plain = Object.entries(ports).filter(([name]) => !Object.hasOwn(proxyProtocol, name))
   return Object.fromEntries(plain)
 }

@@ -3,17 +3,17 @@ import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import { proxyHeader } from './proxy-protocol.ts'
 
 /** A process that receives relayed connections. */
-export interface Target {
+export interface RelayTarget {
   readonly ports: Readonly<Record<string, number>>
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
-  readonly links: Set<Link>
+  readonly links: Set<RelayConnection>
   readonly counts: { connections: number; lost: number }
   /** Whether this very process ever got a connection. */
   served: boolean
 }
 
-export interface Way {
+export interface UpstreamAddress {
   readonly host: string
   readonly port: number
   readonly proxyProtocol?: ProxyProtocol | undefined
@@ -21,9 +21,9 @@ export interface Way {
 
 export interface LinkOptions {
   /** The active process; null means wait. */
-  readonly target: () => Target | null
+  readonly target: () => RelayTarget | null
   /** How to reach it; null: not yet. */
-  readonly way: (target: Target) => Way | null
+  readonly address: (target: RelayTarget) => UpstreamAddress | null
   /** Time within which a connection must have found its target. */
   readonly findMs: number
   readonly refused: () => void
@@ -41,12 +41,12 @@ const flowingMs = 20
  * Relays one client connection to the app. Until a byte has passed, a failed attempt is retried
  * against the active process, so a hand-over or rollback only delays it.
  */
-export class Link {
+export class RelayConnection {
   readonly #client: Socket
   readonly #options: LinkOptions
   readonly #deadline: number
   #upstream: Socket | null = null
-  #target: Target | null = null
+  #target: RelayTarget | null = null
   #bytesUp = 0
   #bytesDown = 0
   #lastMs = 0
@@ -94,7 +94,7 @@ export class Link {
 
   /** Another process is active and reachable. */
   get #canMove(): boolean {
-    const { target, way: address } = this.#options
+    const { target, address } = this.#options
     const now = target()
     const isLate = performance.now() >= this.#deadline
     return now !== null && now !== this.#target && address(now) !== null && !isLate
@@ -121,7 +121,7 @@ export class Link {
   #attempt(): void {
     if (this.#finished) return
     const target = this.#options.target()
-    const address = target === null ? null : this.#options.way(target)
+    const address = target === null ? null : this.#options.address(target)
     if (target === null || address === null) {
       if (target === null) this.#options.stalled()
       this.#retry()
@@ -153,7 +153,7 @@ export class Link {
     else upstream.write(header)
   }
 
-  #join(target: Target, upstream: Socket): void {
+  #join(target: RelayTarget, upstream: Socket): void {
     if (this.#finished) {
       upstream.destroy()
       return

@@ -2,39 +2,39 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
-import { Permission } from './asked/permission.ts'
+import { RequestGuard } from './asked/permission.ts'
 import { isSendable } from './channel.ts'
 import type { LaunchConfig, LauncherView, SpawnOrder } from './config.ts'
-import { DaemonKeeper } from './daemon.ts'
-import { Front, type InCharge } from './front.ts'
+import { DaemonSupervisor } from './daemon.ts'
+import { Frontend, type ActiveSlot } from './front.ts'
 import { Incarnation } from './home/incarnation.ts'
-import { takePlace, type Place } from './home/place.ts'
+import { takeLauncherLock, type LauncherLock } from './home/place.ts'
 import {
   backlogOf,
-  endingOf,
-  orderOf,
+  parseShutdownOptions,
+  parseSpawnOrder,
   servingOf,
   signalOf,
-  slotOf,
-  textOf,
+  parseSlot,
+  requireString,
   waitOf
 } from './asked/orders.ts'
 import { OutputLog } from './output.ts'
 import { endStrays } from './process-group.ts'
-import { forgetPid, livingPid, notePid } from './pids.ts'
-import { errnoOf, ifPossible } from '../failure.ts'
-import { Rights } from './rights.ts'
+import { removePidFile, livingPid, writePidFile } from './pids.ts'
+import { errnoOf, bestEffort } from '../failure.ts'
+import { Confinement } from './rights.ts'
 import { ControlServer } from './server.ts'
-import { AppSlot, type Ending } from './slot.ts'
+import { AppSlot, type ShutdownOptions } from './slot.ts'
 import { socketPath } from './socket-path.ts'
-import { Succession } from './own/succession.ts'
-import { StandIn, type KeptApp } from './alone/stand-in.ts'
-import { whyNotAlone } from './alone/why-not.ts'
+import { DaemonSelector } from './own/succession.ts'
+import { FallbackStarter, type SavedApp } from './alone/stand-in.ts'
+import { detachBlocker } from './alone/why-not.ts'
 
 const strayGraceMs = 1_000
 /** Limits the drain at shutdown, because many service managers wait only a minute. */
 const stopMs = 55_000
-const defaultShutdown: Ending = { drain: { lingerMs: 1_500, drainMaxMs: 30_000 }, graceMs: 5_000 }
+const defaultShutdown: ShutdownOptions = { drain: { lingerMs: 1_500, drainMaxMs: 30_000 }, graceMs: 5_000 }
 
 /**
  * Owns a home's public ports, app processes and daemon, and is never replaced while they run. It
@@ -46,19 +46,19 @@ export class Launcher {
   readonly #run: string
   readonly #pids: string
   readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
-  readonly #front: Front
-  readonly #confinement: Rights
-  readonly #guard: Permission
+  readonly #front: Frontend
+  readonly #confinement: Confinement
+  readonly #guard: RequestGuard
   #inc: Incarnation | null = null
   #output: OutputLog | null = null
   readonly #server: ControlServer
-  readonly #daemon: DaemonKeeper
-  readonly #selector: Succession | null
-  readonly #fallback: StandIn
-  #lock: Place | null = null
+  readonly #daemon: DaemonSupervisor
+  readonly #selector: DaemonSelector | null
+  readonly #fallback: FallbackStarter
+  #lock: LauncherLock | null = null
   #routed: 'a' | 'b' | null = null
   #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
-  #ending: Ending = defaultShutdown
+  #ending: ShutdownOptions = defaultShutdown
   #stopped: Promise<void> | null = null
   #end: (code: number) => void = () => undefined
   /** Resolves with the exit code of the launcher. */
@@ -72,48 +72,48 @@ export class Launcher {
     this.ended = new Promise((resolve) => {
       this.#end = resolve
     })
-    this.#confinement = new Rights(config.user)
-    this.#guard = new Permission(config)
+    this.#confinement = new Confinement(config.user)
+    this.#guard = new RequestGuard(config)
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
-    this.#front = new Front({
+    this.#front = new Frontend({
       pids: this.#pids,
-      inCharge: () => this.#activeSlot(),
+      activeSlot: () => this.#activeSlot(),
       failed: (slot, error) => log('front-failed', { slot, message: error.message })
     })
     this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
     this.#selector = this.#createSelector()
     const gaveUp = (code: number): void => this.#gaveUp(code)
-    this.#fallback = new StandIn({
+    this.#fallback = new FallbackStarter({
       home: config.home,
       log,
       start: async (app) => await this.#startAlone(app)
     })
-    const missed = (): void => this.#fallback.missed()
-    this.#daemon = new DaemonKeeper(config, { pids: this.#pids, gaveUp, missed, own: this.#selector })
+    const missed = (): void => this.#fallback.onDaemonExit()
+    this.#daemon = new DaemonSupervisor(config, { pids: this.#pids, gaveUp, missed, own: this.#selector })
   }
 
   /** Locks the home, stops leftover processes and starts the daemon. Throws `LOCKED`. */
   async start(): Promise<void> {
     mkdirSync(this.#run, { recursive: true, mode: 0o700 })
-    this.#lock = takePlace(this.#run)
+    this.#lock = takeLauncherLock(this.#run)
     const running = livingPid(this.#run, 'launcher.pid')
     if (this.#lock === null || (running !== null && running !== process.pid)) {
-      this.#lock?.leave()
+      this.#lock?.release()
       const by = running === null ? 'another launcher' : `process ${running}`
       throw new OtaError('LOCKED', `"${this.#config.home}" is run by ${by}`, {
         hint: 'stop it first, or give this app a home of its own',
         facts: { pid: running }
       })
     }
-    notePid(this.#run, 'launcher.pid', process.pid)
+    writePidFile(this.#run, 'launcher.pid', process.pid)
     const strays = await endStrays(this.#pids, strayGraceMs)
     if (strays.length > 0) this.#log('strays-ended', { count: strays.length })
     if (this.#stopped !== null) return
     this.#inc = new Incarnation(this.#config.home)
     this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
-    await this.#confinement.look()
+    await this.#confinement.init()
     const json = JSON.stringify(this.#config)
-    ifPossible(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
+    bestEffort(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
     await this.#server.listen(socketPath(this.#run, 'launcher.sock'))
     await this.#selector?.open()
     this.#fallback.wait()
@@ -130,15 +130,15 @@ export class Launcher {
     this.#front.close()
     this.#server.close()
     this.#selector?.close()
-    this.#fallback.over()
+    this.#fallback.disable()
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const allMs = this.#config.stopMs ?? stopMs
     const ends = slots.map(async (slot) => await slot.end({ ...slot.ending, allMs }))
     await Promise.all([this.#daemon.stop(), ...ends])
     this.#front.stop()
     this.#output?.close()
-    forgetPid(this.#run, 'launcher.pid')
-    this.#lock?.leave()
+    removePidFile(this.#run, 'launcher.pid')
+    this.#lock?.release()
     this.#end(code)
   }
 
@@ -155,7 +155,7 @@ export class Launcher {
   }
 
   /** Starts the app without a daemon. */
-  async #startAlone({ order, listens, ending }: KeptApp): Promise<void> {
+  async #startAlone({ order, listens, ending }: SavedApp): Promise<void> {
     try {
       for (const request of listens) await this.#listen(request)
       this.#ending = ending
@@ -174,25 +174,25 @@ export class Launcher {
       incarnation: { raise: () => this.#counter().raise(), last: () => this.#counter().last },
       socket: (socket) => this.#front.descriptor(socket),
       output: (bytes) => this.#output?.write(bytes),
-      dress: async (order) => await this.#confinement.dress(name, order),
+      confine: async (order) => await this.#confinement.confine(name, order),
       drain: async (target, how) => await this.#front.drain(name, target, how),
       sweep: async () => await this.#confinement.sweep(name),
       oom: async (signal) => await this.#confinement.oom(name, signal),
       onExit: () => this.#rollBack(name),
-      news: (event) => {
+      emit: (event) => {
         this.#log(`slot-${event.what}`, { slot: name })
         // A restarted process has new ports.
-        if (event.what === 'started' && this.#routed === name) void this.#front.turn()
-        this.#server.tell(event)
-        this.#selector?.look()
+        if (event.what === 'started' && this.#routed === name) void this.#front.reroute()
+        this.#server.emit(event)
+        this.#selector?.reconcile()
       }
     })
   }
 
-  #createSelector(): Succession | null {
+  #createSelector(): DaemonSelector | null {
     const { own = null, home } = this.#config
     if (own === null) return null
-    return new Succession({
+    return new DaemonSelector({
       home: join(home, 'self'),
       own,
       log: this.#log,
@@ -207,7 +207,7 @@ export class Launcher {
     return this.#inc
   }
 
-  #activeSlot(): InCharge | null {
+  #activeSlot(): ActiveSlot | null {
     const target = this.#routed === null ? null : this.#slots[this.#routed].target
     if (this.#routed === null || target === null) return null
     return { key: this.#routed, serving: this.#slots[this.#routed].serving, target }
@@ -220,22 +220,22 @@ export class Launcher {
     this.#armed = null
     const warm = this.#slots[armed.to]
     if (warm.target === null) return false
-    warm.say('OTA=resume')
+    warm.send('OTA=resume')
     void this.#route(armed.to)
-    this.#server.tell({ slot: exited, what: 'took-back', to: armed.to })
+    this.#server.emit({ slot: exited, what: 'took-back', to: armed.to })
     return true
   }
 
   async #route(to: 'a' | 'b' | null): Promise<void> {
     this.#routed = to
-    await this.#front.turn()
+    await this.#front.reroute()
   }
 
   async #perform(verb: string, request: Record<string, unknown>): Promise<object> {
     const { slot, restart } = request
     switch (verb) {
       case 'hello':
-        this.#fallback.over()
+        this.#fallback.disable()
         this.#selector?.greeted()
         return this.#view()
       case 'list':
@@ -243,37 +243,37 @@ export class Launcher {
       case 'listen':
         return { addr: await this.#listen(request) }
       case 'unlisten':
-        this.#unlisten(textOf(request, 'name'))
+        this.#unlisten(requireString(request, 'name'))
         return {}
       case 'spawn':
-        await this.#spawn(slotOf(slot), orderOf(request['run']), restart === true)
-        this.#saveApp(slotOf(slot))
+        await this.#spawn(parseSlot(slot), parseSpawnOrder(request['run']), restart === true)
+        this.#saveApp(parseSlot(slot))
         return {}
       case 'renew':
-        this.#renew(slotOf(slot), orderOf(request['run']))
+        this.#renew(parseSlot(slot), parseSpawnOrder(request['run']))
         return {}
       case 'keep':
-        this.#slots[slotOf(slot)].keep(restart === true)
-        this.#saveApp(slotOf(slot))
+        this.#slots[parseSlot(slot)].keep(restart === true)
+        this.#saveApp(parseSlot(slot))
         return {}
       case 'send':
-        return { sent: this.#send(slotOf(slot), textOf(request, 'line')) }
+        return { sent: this.#send(parseSlot(slot), requireString(request, 'line')) }
       case 'signal':
-        return { sent: this.#slots[slotOf(slot)].signal(signalOf(request['sig'])) }
+        return { sent: this.#slots[parseSlot(slot)].signal(signalOf(request['sig'])) }
       case 'route':
-        await this.#route(slot === null ? null : slotOf(slot))
+        await this.#route(slot === null ? null : parseSlot(slot))
         return {}
       case 'arm':
-        this.#arm(slotOf(request['on']), slotOf(request['to']))
+        this.#arm(parseSlot(request['on']), parseSlot(request['to']))
         return {}
       case 'disarm':
         this.#armed = null
         return {}
       case 'end':
-        this.#endSlot(slotOf(slot), endingOf(request))
+        this.#endSlot(parseSlot(slot), parseShutdownOptions(request))
         return {}
       case 'manners':
-        this.#ending = endingOf(request)
+        this.#ending = parseShutdownOptions(request)
         return {}
       case 'quit':
         return this.#quit(request['app'] === 'keep')
@@ -287,22 +287,22 @@ export class Launcher {
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const app = keep ? slots[0] : undefined
     const pid = app?.view()?.pid ?? null
-    const refused = keep ? whyNotAlone(slots, pid) : null
+    const refused = keep ? detachBlocker(slots, pid) : null
     if (refused !== null) return { refused }
     setImmediate(() => {
-      app?.leave()
+      app?.detach()
       void this.stop(0)
     })
     return { pid }
   }
 
   async #listen(request: Record<string, unknown>): Promise<string> {
-    const address = textOf(request, 'addr')
-    this.#guard.toListen(address)
+    const address = requireString(request, 'addr')
+    this.#guard.checkListen(address)
     const backlog = backlogOf(request['backlog'])
     const how = servingOf(request['how'])
     const waitMs = waitOf(request['waitMs'])
-    const name = textOf(request, 'name')
+    const name = requireString(request, 'name')
     const held = await this.#front.listen(name, address, { how, backlog, waitMs })
     this.#fallback.listens(name, { name, addr: address, how, backlog, waitMs })
     return held
@@ -314,11 +314,11 @@ export class Launcher {
   }
 
   #saveApp(name: 'a' | 'b'): void {
-    const { kept, ending } = this.#slots[name]
-    if (kept !== null) this.#fallback.note(kept, ending)
+    const { restartOrder, ending } = this.#slots[name]
+    if (restartOrder !== null) this.#fallback.save(restartOrder, ending)
   }
 
-  #endSlot(name: 'a' | 'b', how: Ending): void {
+  #endSlot(name: 'a' | 'b', how: ShutdownOptions): void {
     const slot = this.#slots[name]
     const release = slot.view()?.release
     if (release !== undefined) this.#fallback.ended(release)
@@ -327,13 +327,13 @@ export class Launcher {
 
   #send(name: 'a' | 'b', line: string): boolean {
     if (!isSendable(line)) throw new Error('invalid control line')
-    return this.#slots[name].say(line)
+    return this.#slots[name].send(line)
   }
 
   /** Even a compromised daemon can start programs only in a version folder. */
   async #spawn(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {
     const slot = this.#slots[name]
-    this.#guard.toSpawn(order)
+    this.#guard.checkSpawn(order)
     if (this.#stopped !== null) throw new OtaError('HELD', 'the launcher is stopping')
     if (!slot.isFree) {
       const held = slot.view()
@@ -349,13 +349,13 @@ export class Launcher {
       // If the daemon changed meanwhile, the new one is waiting for this start.
       const errno = errnoOf(error) ?? 'unknown'
       const event = { slot: name, what: 'spawn-failed', errno } as const
-      if (terms !== this.#server.terms) this.#server.tell(event)
+      if (terms !== this.#server.terms) this.#server.emit(event)
       throw error
     }
   }
 
   #renew(name: 'a' | 'b', order: SpawnOrder): void {
-    this.#guard.toSpawn(order)
+    this.#guard.checkSpawn(order)
     if (!this.#slots[name].renew(order)) throw new OtaError('HELD', `nothing runs in slot ${name}`)
   }
 

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorCode } from '../../base/errors.ts'
-import { ifPossible } from '../failure.ts'
+import { bestEffort } from '../failure.ts'
 
 const fileBytesMax = 4 * 1_048_576
 const filesKept = 3
@@ -44,7 +44,7 @@ export class OutputLog {
   constructor(folder: string, name: string, bounds: OutputBounds = { fileBytesMax, filesKept }) {
     this.#path = join(folder, `${name}.log`)
     this.#bounds = bounds
-    ifPossible(() => mkdirSync(folder, { recursive: true, mode: 0o700 }))
+    bestEffort(() => mkdirSync(folder, { recursive: true, mode: 0o700 }))
   }
 
   write(bytes: Uint8Array): void {

@@ -1,12 +1,12 @@
 import type { DrainLimits } from './stall.ts'
 
 /** Time limits for draining a process's connections. */
-export interface Patience extends DrainLimits {
+export interface DrainTimeouts extends DrainLimits {
   readonly lingerMs: number
 }
 
 /** Shortens the timeouts to fit in `allMs`. */
-export function within({ lingerMs, drainMaxMs, ...rest }: Patience, allMs: number): Patience {
+export function capTimeouts({ lingerMs, drainMaxMs, ...rest }: DrainTimeouts, allMs: number): DrainTimeouts {
   const linger = Math.min(lingerMs, allMs)
   return { ...rest, lingerMs: linger, drainMaxMs: Math.min(drainMaxMs, allMs - linger) }
 }

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorCode } from '../../base/errors.ts'
-import { ifPossible } from '../failure.ts'
+import { bestEffort } from '../failure.ts'
 import { stopSignals } from './config.ts'
 
 export interface StopOptions {
@@ -21,18 +21,18 @@ interface PidFile {
 }
 
 /** Best effort: a disk error must not stop the launcher or the app. */
-export function notePid(folder: string, name: string, pid: number, stop?: StopOptions): void {
+export function writePidFile(folder: string, name: string, pid: number, stop?: StopOptions): void {
   const start = startTime(pid)
   if (start === null) return
   const note = JSON.stringify({ pid, start, boot: bootId(), ...stop } satisfies PidFile)
-  ifPossible(() => {
+  bestEffort(() => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     writeFileSync(join(folder, name), note, { mode: 0o600 })
   })
 }
 
-export function forgetPid(folder: string, name: string): void {
-  ifPossible(() => rmSync(join(folder, name), { force: true }))
+export function removePidFile(folder: string, name: string): void {
+  bestEffort(() => rmSync(join(folder, name), { force: true }))
 }
 
 /** The recorded PID, if that same process still runs. */
@@ -42,7 +42,7 @@ export function livingPid(folder: string, name: string): number | null {
 }
 
 /** Every pid file in `folder`; `pid` is null where the process is gone. */
-export function notedProcesses(
+export function listPidFiles(
   folder: string
 ): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
   return listed(folder).map((name) => {

@@ -27,7 +27,7 @@ export async function someTaken(ports: readonly number[]): Promise<boolean> {
 }
 
 /** Fills `${PORT}` and `${PORT_NAME}` into a text. */
-export function filler(
+export function portExpander(
   names: readonly string[],
   ports: Readonly<Record<string, number>>
 ): (text: string) => string {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { errnoOf } from '../failure.ts'
-import { forgetPid, notedProcesses, type StopOptions } from './pids.ts'
+import { removePidFile, listPidFiles, type StopOptions } from './pids.ts'
 import { signalGroup } from '../signal-group.ts'
 
 const pollMs = 10
@@ -9,11 +9,11 @@ const killWaitMs = 2_000
 
 /** Stops what an earlier launcher left running; `graceMs` applies where it recorded none. */
 export async function endStrays(folder: string, graceMs: number): Promise<readonly number[]> {
-  const noted = notedProcesses(folder)
+  const noted = listPidFiles(folder)
   await Promise.all(
     noted.map(async ({ name, pid, stop }) => {
       if (pid !== null) await stopGroup(pid, stop ?? { signal: 'SIGTERM', graceMs })
-      forgetPid(folder, name)
+      removePidFile(folder, name)
     })
   )
   return noted.flatMap(({ pid }) => pid ?? [])

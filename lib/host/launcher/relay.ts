@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Link, type Target, type Way } from './link.ts'
-import type { Patience } from './patience.ts'
+import { RelayConnection, type RelayTarget, type UpstreamAddress } from './link.ts'
+import type { DrainTimeouts } from './patience.ts'
 import { rawOfServer, type RawSocket } from './raw.ts'
 import { splitAddress } from './sockets.ts'
 import { busyCloseMs, drainLeftMs } from './stall.ts'
@@ -18,14 +18,14 @@ const gapSearchMs = 1_000
 /** A TCP relay from the public ports to the active process. A hand-over changes only `target`. */
 export class Relay {
   readonly #servers = new Map<string, Server>()
-  readonly #public = new Map<string, Way>()
-  readonly #target: () => Target | null
+  readonly #public = new Map<string, UpstreamAddress>()
+  readonly #target: () => RelayTarget | null
   /** When the first client began to wait because no process serves. */
   #stalledSinceMs: number | null = null
   refused = 0
 
   /** `target` returns the active process, or null while connections must wait. */
-  constructor(target: () => Target | null) {
+  constructor(target: () => RelayTarget | null) {
     this.#target = target
   }
 
@@ -47,9 +47,9 @@ export class Relay {
   async open(name: string, at: string | RawSocket, backlog: number): Promise<string> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
       const refused = (): void => void this.refused++
-      const way = (target: Target): Way | null => this.#upstreamFor(name, target)
+      const way = (target: RelayTarget): UpstreamAddress | null => this.#upstreamFor(name, target)
       const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
-      new Link(client, { target: this.#target, way, findMs, refused, stalled }).isIdle(0)
+      new RelayConnection(client, { target: this.#target, address: way, findMs, refused, stalled }).isIdle(0)
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)
@@ -80,7 +80,7 @@ export class Relay {
    * Closes the connections of a process: idle ones after `lingerMs`, busy ones between two requests
    * once they keep new clients waiting, the rest at the deadline. Returns the requests cut off.
    */
-  async drain(target: Target, limits: Patience): Promise<number> {
+  async drain(target: RelayTarget, limits: DrainTimeouts): Promise<number> {
     const { lingerMs } = limits
     const startMs = performance.now()
     const lostBefore = target.counts.lost
@@ -104,7 +104,7 @@ export class Relay {
   }
 
   /** The process's private port, or else the public address once the relay has left it. */
-  #upstreamFor(name: string, { ports, proxyProtocol = {} }: Target): Way | null {
+  #upstreamFor(name: string, { ports, proxyProtocol = {} }: RelayTarget): UpstreamAddress | null {
     const port = ports[name]
     const version = Object.hasOwn(proxyProtocol, name) ? proxyProtocol[name] : undefined
     if (port !== undefined) return { host: '127.0.0.1', port, proxyProtocol: version }

@@ -1,14 +1,14 @@
-import { dropGroup, killGroup, machineOomKills, oomKills, slotGroup } from '../rights/cgroup.ts'
-import { dropRights, findMeans, whyNoProgram } from '../rights/drop.ts'
-import { noLimits, type Means } from '../rights/limits.ts'
+import { removeCgroup, killCgroup, machineOomKills, oomKills, createSlotCgroup } from '../rights/cgroup.ts'
+import { dropPrivileges, detectConfinement, execErrno } from '../rights/drop.ts'
+import { noLimits, type ConfinementSupport } from '../rights/limits.ts'
 import type { LaunchConfig, SpawnOrder } from './config.ts'
-import type { Dressed } from './start.ts'
+import type { ConfinedCommand } from './start.ts'
 
 /** Starts apps with minimal privileges and tracks their cgroups. */
-export class Rights {
+export class Confinement {
   readonly #user: LaunchConfig['user']
   readonly #groups = new Map<string, string>()
-  #support: Means | null = null
+  #support: ConfinementSupport | null = null
   #machineKills = 0
 
   constructor(user: LaunchConfig['user']) {
@@ -16,27 +16,27 @@ export class Rights {
   }
 
   /** Detects the available tools. Must be called first. */
-  async look(): Promise<void> {
-    this.#support = await findMeans()
+  async init(): Promise<void> {
+    this.#support = await detectConfinement()
     this.#machineKills = await machineOomKills()
   }
 
   /** Returns a function that confines a command, or an errno if the program is missing. */
-  async dress(
+  async confine(
     slot: string,
     order: SpawnOrder
-  ): Promise<((argv: readonly string[]) => Dressed) | string> {
+  ): Promise<((argv: readonly string[]) => ConfinedCommand) | string> {
     const support = this.#support
     if (support === null) throw new Error('confinement is not initialized')
     const [program = ''] = order.argv
     const path = order.env['PATH'] ?? ''
-    const errno = await whyNoProgram(program, { cwd: order.cwd, path })
+    const errno = await execErrno(program, { cwd: order.cwd, path })
     if (errno !== null) return errno
     const limits = order.limits ?? noLimits
-    const group = support.cgroup === null ? null : await slotGroup(support.cgroup, slot, limits)
+    const group = support.cgroup === null ? null : await createSlotCgroup(support.cgroup, slot, limits)
     if (group === null) this.#groups.delete(slot)
     else this.#groups.set(slot, group)
-    return (argv) => dropRights(argv, { user: this.#user ?? null, limits, group }, support)
+    return (argv) => dropPrivileges(argv, { user: this.#user ?? null, limits, group }, support)
   }
 
   /** Whether an OOM kill hit the slot, from its own limit or from the host. */
@@ -52,7 +52,7 @@ export class Rights {
   async sweep(slot: string): Promise<void> {
     const group = this.#groups.get(slot)
     if (group === undefined) return
-    await killGroup(group)
-    if (await dropGroup(group)) this.#groups.delete(slot)
+    await killCgroup(group)
+    if (await removeCgroup(group)) this.#groups.delete(slot)
   }
 }

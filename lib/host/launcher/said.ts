@@ -5,7 +5,7 @@ import type { ControlLine } from './stream.ts'
 /** The lifecycle state of a level 2 app. */
 export type AppState = 'idle' | 'synced' | 'frozen' | 'primary' | 'released' | 'drained'
 
-export type Said =
+export type AppMessage =
   | { readonly tag: 'ready' | 'stopping' | 'watchdog' }
   | { readonly tag: 'status'; readonly text: string }
   | { readonly tag: 'state'; readonly state: AppState }
@@ -17,7 +17,7 @@ export type Said =
   | { readonly tag: 'counter'; readonly name: string; readonly value: number }
 
 /** Everything an app has reported so far; a new daemon reads it from the launcher. */
-export interface Word {
+export interface AppReport {
   readonly ready: boolean
   readonly stopping: boolean
   readonly status: string
@@ -32,7 +32,7 @@ export interface Word {
   readonly params: { readonly bad: string | null } | null
 }
 
-export const silence: Word = {
+export const emptyAppReport: AppReport = {
   ready: false,
   stopping: false,
   status: '',
@@ -52,7 +52,7 @@ const namesMax = 64
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
 
 /** Returns null for unknown keys and invalid values. */
-export function understand({ key, value }: ControlLine): Said | null {
+export function parseAppMessage({ key, value }: ControlLine): AppMessage | null {
   switch (key) {
     case 'READY':
       return value === '1' ? { tag: 'ready' } : null
@@ -86,7 +86,7 @@ export function understand({ key, value }: ControlLine): Said | null {
   }
 }
 
-export function heard(report: Word, message: Said): Word {
+export function applyAppMessage(report: AppReport, message: AppMessage): AppReport {
   switch (message.tag) {
     case 'ready':
       return { ...report, ready: true }
@@ -117,7 +117,7 @@ export function heard(report: Word, message: Said): Word {
 }
 
 /** Whether to push a message to the daemon; the rest is read on demand. */
-export function isNews(before: Word, message: Said): boolean {
+export function shouldForward(before: AppReport, message: AppMessage): boolean {
   switch (message.tag) {
     case 'state':
     case 'health':
@@ -141,7 +141,7 @@ export function isNews(before: Word, message: Said): boolean {
   }
 }
 
-function verdict(tag: 'health' | 'params' | 'restarted', value: string): Said | null {
+function verdict(tag: 'health' | 'params' | 'restarted', value: string): AppMessage | null {
   if (value === 'ok') return { tag, reason: null }
   const [, reason] = /^bad(?::(.*))?$/su.exec(value) ?? [null]
   // An unknown value never counts as healthy.
@@ -149,7 +149,7 @@ function verdict(tag: 'health' | 'params' | 'restarted', value: string): Said | 
   return { tag, reason: (reason ?? '').slice(0, textMax) }
 }
 
-function number(key: 'OTA_METRIC' | 'OTA_COUNTER', text: string): Said | null {
+function number(key: 'OTA_METRIC' | 'OTA_COUNTER', text: string): AppMessage | null {
   const cut = text.indexOf(':')
   const name = text.slice(0, cut)
   const digits = text.slice(cut + 1)
@@ -161,7 +161,7 @@ function number(key: 'OTA_METRIC' | 'OTA_COUNTER', text: string): Said | null {
   return { tag: isCounter ? 'counter' : 'metric', name, value }
 }
 
-function supports(value: string): Said | null {
+function supports(value: string): AppMessage | null {
   const eras = value === '' ? [] : value.split(',')
   const valid = eras.length <= erasMax && eras.every((era) => namePattern.test(era))
   return valid ? { tag: 'supports', eras: [...new Set(eras)] } : null

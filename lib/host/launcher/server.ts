@@ -1,7 +1,7 @@
 import { chmodSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
 import { errorCode } from '../../base/errors.ts'
-import type { LauncherEvent, LauncherNews } from './config.ts'
+import type { LauncherEvent, LauncherEventDraft } from './config.ts'
 import { onLines, sendLine } from './lines.ts'
 
 /** Events kept for a daemon that was away. */
@@ -11,14 +11,14 @@ const eventsMax = 1_000
 const PROTOCOL = { low: 1, high: 1 } as const
 
 /** Handles a request. A thrown error becomes the response's `error` and `errno`. */
-export type Verbs = (verb: string, request: Record<string, unknown>) => Promise<object> | object
+export type LauncherRequestHandler = (verb: string, request: Record<string, unknown>) => Promise<object> | object
 
 /**
  * Serves `run/launcher.sock` to one daemon at a time. `hello` takes control, closes the previous
  * connection and replays the events after its `from`.
  */
 export class ControlServer {
-  readonly #handler: Verbs
+  readonly #handler: LauncherRequestHandler
   readonly #server: Server
   #events: LauncherEvent[] = []
   #last = 0
@@ -26,7 +26,7 @@ export class ControlServer {
   /** How often a daemon took control. */
   terms = 0
 
-  constructor(handler: Verbs) {
+  constructor(handler: LauncherRequestHandler) {
     this.#handler = handler
     this.#server = createServer((socket) => this.#serve(socket))
   }
@@ -46,7 +46,7 @@ export class ControlServer {
     chmodSync(path, 0o600)
   }
 
-  tell(draft: LauncherNews): void {
+  emit(draft: LauncherEventDraft): void {
     const event: LauncherEvent = { ev: ++this.#last, ...draft }
     this.#events.push(event)
     if (this.#events.length > eventsMax) this.#events = this.#events.slice(-eventsMax)

@@ -2,29 +2,29 @@ import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode } from '../../base/errors.ts'
-import { backoffMs, noteExit } from '../../cutover/keepalive.ts'
-import { Channel } from './channel.ts'
-import type { LauncherNews, Serving, SlotView, SpawnOrder, Traffic } from './config.ts'
-import type { Target } from './link.ts'
+import { backoffMs, recordExit } from '../../cutover/keepalive.ts'
+import { AppChannel } from './channel.ts'
+import type { LauncherEventDraft, ServingMode, SlotView, SpawnOrder, Traffic } from './config.ts'
+import type { RelayTarget } from './link.ts'
 import { OutputTail } from './output.ts'
-import { within, type Patience } from './patience.ts'
-import { forgetPid, notePid } from './pids.ts'
+import { capTimeouts, type DrainTimeouts } from './patience.ts'
+import { removePidFile, writePidFile } from './pids.ts'
 import { freePort, someTaken } from './ports.ts'
 import { stopGroup } from './process-group.ts'
-import { leaveAlone, letGo, plain, startProcess, type Dressed } from './start.ts'
+import { detachProcess, closeOutput, defaultPassOptions, startProcess, type ConfinedCommand } from './start.ts'
 import { signalGroup } from '../signal-group.ts'
 
 export interface SlotOptions {
   readonly name: 'a' | 'b'
   readonly pids: string
   readonly output: (bytes: Uint8Array) => void
-  readonly news: (emit: LauncherNews) => void
+  readonly emit: (emit: LauncherEventDraft) => void
   readonly incarnation: { readonly raise: () => number; readonly last: () => number }
   readonly socket: (name: string) => number | undefined
   /** Returns a function that confines a command, or an errno if the program is missing. */
-  readonly dress: (order: SpawnOrder) => Promise<((argv: readonly string[]) => Dressed) | string>
+  readonly confine: (order: SpawnOrder) => Promise<((argv: readonly string[]) => ConfinedCommand) | string>
   /** Drains the proxies; resolves with the number of requests cut off. */
-  readonly drain: (target: Target, timeouts: Patience) => Promise<number>
+  readonly drain: (target: RelayTarget, timeouts: DrainTimeouts) => Promise<number>
   /** Kills processes that left the process group. */
   readonly sweep: () => Promise<void>
   /** Detects an OOM kill and its source. */
@@ -33,8 +33,8 @@ export interface SlotOptions {
   readonly onExit: () => boolean
 }
 
-export interface Ending {
-  readonly drain: Patience | null
+export interface ShutdownOptions {
+  readonly drain: DrainTimeouts | null
   /** From the signal to SIGKILL. */
   readonly graceMs: number
   /** Limits the drain so that an app that exits promptly is stopped within this time. */
@@ -51,7 +51,7 @@ const flushMs = 500
 /** One process of the app, in a process group of its own, started again if so ordered. */
 export class AppSlot {
   /** How its release is stopped when the launcher stops. */
-  ending: Ending = { drain: null, graceMs: 5_000 }
+  ending: ShutdownOptions = { drain: null, graceMs: 5_000 }
   readonly #options: SlotOptions
   readonly #counts = { connections: 0, lost: 0 }
   #order: SpawnOrder | null = null
@@ -60,8 +60,8 @@ export class AppSlot {
   #child: ChildProcess | null = null
   /** Leads the process group; unlike `#child`, kept while the rest of the group shuts down. */
   #leader: ChildProcess | null = null
-  #channel: Channel | null = null
-  #target: Target | null = null
+  #channel: AppChannel | null = null
+  #target: RelayTarget | null = null
   #status: SlotView['status'] = 'down'
   #restart = false
   /** Once activated, the process also restarts as active. */
@@ -83,18 +83,18 @@ export class AppSlot {
   }
 
   /** Whether its process runs, ending or not. */
-  get target(): Target | null {
+  get target(): RelayTarget | null {
     return this.#status === 'up' || this.#status === 'ending' ? this.#target : null
   }
 
-  get serving(): Serving | 'none' {
-    const { pass = plain, ports = [], hold = false } = this.#order ?? {}
+  get serving(): ServingMode | 'none' {
+    const { pass = defaultPassOptions, ports = [], hold = false } = this.#order ?? {}
     if (pass.level > 0 && pass.sockets.length > 0) return 'pass'
     return ports.length === 0 ? 'none' : hold ? 'hold' : 'relay'
   }
 
   /** The order to restart with; null if restarts are off. */
-  get kept(): SpawnOrder | null {
+  get restartOrder(): SpawnOrder | null {
     return this.#restart ? this.#order : null
   }
 
@@ -108,7 +108,7 @@ export class AppSlot {
 
   view(): SlotView | null {
     if (this.#order === null) return null
-    const { release, gen, pass = plain } = this.#order
+    const { release, gen, pass = defaultPassOptions } = this.#order
     return {
       release,
       tree: this.#tree,
@@ -121,7 +121,7 @@ export class AppSlot {
       level: pass.level,
       live: this.#live,
       inc: this.#inc,
-      word: this.#channel?.word ?? null,
+      word: this.#channel?.report ?? null,
       output: this.#tail.text,
       dropped: this.#channel?.dropped ?? 0
     }
@@ -140,7 +140,7 @@ export class AppSlot {
     this.#order = order
     this.#tree = order.release
     this.#restart = restart
-    this.#live = (order.pass ?? plain).mode === 'live'
+    this.#live = (order.pass ?? defaultPassOptions).mode === 'live'
     this.#portTries = 0
     try {
       await this.#spawn(order)
@@ -158,7 +158,7 @@ export class AppSlot {
   }
 
   /** False if undelivered. `takeover` and `resume` carry a new, durable incarnation number. */
-  say(line: string): boolean {
+  send(line: string): boolean {
     if (this.#channel === null || this.#status !== 'up') return false
     if (line !== 'OTA=takeover' && line !== 'OTA=resume') return this.#channel.send(line)
     if (!this.#channel.isOpen) return false
@@ -175,7 +175,7 @@ export class AppSlot {
   }
 
   /** Drains if asked, signals, kills the group if needed, and emits `ended`. */
-  async end({ drain, graceMs, allMs = Infinity }: Ending): Promise<void> {
+  async end({ drain, graceMs, allMs = Infinity }: ShutdownOptions): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#restart = false
     const child = this.#leader
@@ -184,33 +184,33 @@ export class AppSlot {
     this.#status = 'ending'
     const drainMs = Math.max(0, allMs - closeMs)
     const lost =
-      drain !== null && target !== null ? await this.#drain(target, within(drain, drainMs)) : 0
+      drain !== null && target !== null ? await this.#drain(target, capTimeouts(drain, drainMs)) : 0
     if (this.#leader === child && child?.pid !== undefined) {
       await stopGroup(child.pid, { signal: order?.signal ?? 'SIGTERM', graceMs })
       if (this.#child === child) await this.#whenGone()
-      setTimeout(() => letGo(child), flushMs).unref()
+      setTimeout(() => closeOutput(child), flushMs).unref()
     }
     // A concurrent call may have finished first, and the slot may hold a new process.
     if (this.#order !== order) return
     await this.#tidy(this.#options.sweep())
     if (this.#order !== order) return
     this.#clear()
-    this.#options.news({ slot: this.#options.name, what: 'ended', lost })
+    this.#options.emit({ slot: this.#options.name, what: 'ended', lost })
   }
 
   /** Leaves the process running when the launcher exits. */
-  leave(): void {
+  detach(): void {
     const child = this.#child
     if (child === null) return
     this.#child = null
     this.#leader = null
     this.#order = null
     this.#channel?.close()
-    leaveAlone(child)
+    detachProcess(child)
   }
 
   /** Drains the proxies, and asks an app with a control stream to drain itself. */
-  async #drain(target: Target, timeouts: Patience): Promise<number> {
+  async #drain(target: RelayTarget, timeouts: DrainTimeouts): Promise<number> {
     const lost = this.#options.drain(target, timeouts)
     if (this.#channel?.send('OTA=drain') === true && this.#child !== null) {
       const gone = this.#whenGone()
@@ -230,12 +230,12 @@ export class AppSlot {
   }
 
   async #spawn(order: SpawnOrder): Promise<void> {
-    const { name, incarnation, news: emit, output, pids, socket } = this.#options
+    const { name, incarnation, emit, output, pids, socket } = this.#options
     this.#markWaiting()
     await this.#tidying
     const ports: Record<string, number> = {}
     for (const port of order.ports) ports[port] = await freePort()
-    const confine = await this.#options.dress(order)
+    const confine = await this.#options.confine(order)
     // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status === 'ending' || this.#child !== null) return
     if (typeof confine === 'string') {
@@ -253,7 +253,7 @@ export class AppSlot {
         this.#tail.write(bytes)
         output(bytes)
       },
-      dress: confine
+      confine
     })
     this.#child = child
     this.#leader = child
@@ -267,20 +267,20 @@ export class AppSlot {
     child.once('exit', (code, signal) => void this.#exited(child, code, signal))
     if (child.pid === undefined) return
     this.#channel = stream === null ? null : this.#listenTo(stream, order)
-    notePid(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs })
+    writePidFile(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs })
     emit({ slot: name, what: 'started', pid: child.pid, ports })
     if (this.#live) this.#channel?.send(`OTA=takeover:${this.#inc}`)
   }
 
-  #listenTo(stream: Socket, order: SpawnOrder): Channel {
-    const { name, news: emit } = this.#options
+  #listenTo(stream: Socket, order: SpawnOrder): AppChannel {
+    const { name, emit } = this.#options
     const isCurrent = (): boolean => this.#channel === channel
-    const channel = new Channel(stream, {
-      watchdogMs: (order.pass ?? plain).watchdogMs,
-      onSaid: (said) => {
+    const channel = new AppChannel(stream, {
+      watchdogMs: (order.pass ?? defaultPassOptions).watchdogMs,
+      onMessage: (said) => {
         if (isCurrent()) emit({ slot: name, what: 'said', said })
       },
-      onSilent: () => {
+      onWatchdog: () => {
         if (!isCurrent() || this.#status !== 'up') return
         emit({ slot: name, what: 'watchdog' })
         // Committed: it is started again, daemon or not. On trial the daemon decides.
@@ -297,19 +297,19 @@ export class AppSlot {
     if (this.#child !== child) return
     this.#child = null
     this.#status = 'down'
-    this.#exits = noteExit(this.#exits, Date.now())
+    this.#exits = recordExit(this.#exits, Date.now())
     this.#options.onExit()
-    this.#options.news({ slot: this.#options.name, what: 'spawn-failed', errno })
+    this.#options.emit({ slot: this.#options.name, what: 'spawn-failed', errno })
     if (this.#restart) this.#scheduleRestart()
   }
 
   async #exited(child: ChildProcess, code: number | null, signal: string | null): Promise<void> {
     if (this.#child !== child) return
     this.#child = null
-    forgetPid(this.#options.pids, this.#options.name)
+    removePidFile(this.#options.pids, this.#options.name)
     for (const resolve of this.#exitWaiters.splice(0)) resolve()
     if (this.#status === 'ending') return
-    setTimeout(() => letGo(child), flushMs).unref()
+    setTimeout(() => closeOutput(child), flushMs).unref()
     this.#leader = null
     this.#status = 'down'
     this.#channel?.close()
@@ -327,11 +327,11 @@ export class AppSlot {
       await this.#spawnAgain()
       return
     }
-    this.#exits = noteExit(this.#exits, Date.now())
+    this.#exits = recordExit(this.#exits, Date.now())
     const restarting = this.#restart
     if (restarting) this.#scheduleRestart()
     const exit = { code, signal, restarting, oom, output: this.#tail.text }
-    this.#options.news({ slot: this.#options.name, what: 'exited', ...exit })
+    this.#options.emit({ slot: this.#options.name, what: 'exited', ...exit })
   }
 
   /** Makes the next start wait for `work`. */
@@ -370,7 +370,7 @@ export class AppSlot {
   }
 
   #clear(): void {
-    forgetPid(this.#options.pids, this.#options.name)
+    removePidFile(this.#options.pids, this.#options.name)
     for (const link of this.#target?.links ?? []) link.cut()
     this.#channel?.close()
     this.#order = null

@@ -6,7 +6,7 @@ import { OtaError } from '../../base/errors.ts'
 import { runningNode } from './own/running-node.ts'
 import { addressOf, bindRaw, canBind, isRaw, rawOf, type RawSocket } from './raw.ts'
 
-export const backlogUsual = 1_024
+export const defaultBacklog = 1_024
 const firstInherited = 3
 const helper = join(import.meta.dirname, 'lend.js')
 
@@ -21,7 +21,7 @@ interface HeldSocket {
  * Holds listening sockets without accepting on them. Any process with a copy can serve, and
  * connections queue while none does.
  */
-export class Sockets {
+export class ListeningSockets {
   readonly #held = new Map<string, HeldSocket>()
   readonly #inherited: ReadonlyMap<string, HeldSocket>
 
@@ -37,7 +37,7 @@ export class Sockets {
   }
 
   /** Whether the service manager gave a socket of that name. */
-  isGiven(name: string): boolean {
+  isInherited(name: string): boolean {
     return this.#inherited.has(name)
   }
 
@@ -56,7 +56,7 @@ export class Sockets {
    * one. Rejects with the system error, or `UNSUPPORTED` if this Node cannot bind without
    * accepting.
    */
-  async listen(name: string, address: string, backlog = backlogUsual): Promise<string> {
+  async listen(name: string, address: string, backlog = defaultBacklog): Promise<string> {
     const held = this.#held.get(name)
     if (held !== undefined && (held.given || sameAddress(held.address, address))) {
       return held.address

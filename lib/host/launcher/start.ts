@@ -2,15 +2,15 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import { noop } from '../../base/noop.ts'
-import type { Passing, SpawnOrder } from './config.ts'
-import { filler, portVariables } from './ports.ts'
+import type { PassOptions, SpawnOrder } from './config.ts'
+import { portExpander, portVariables } from './ports.ts'
 
 const firstSocket = 3
 /** The PID is known only inside the process; `exec` preserves it. */
 const exportPid = 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"'
 
 /** A command wrapped in privilege-dropping tools, with IDs for `spawn`. */
-export interface Dressed {
+export interface ConfinedCommand {
   readonly argv: readonly string[]
   readonly uid?: number
   readonly gid?: number
@@ -24,7 +24,7 @@ export interface StartOptions {
   /** Descriptor of a listening socket; undefined: not held. */
   readonly socket: (name: string) => number | undefined
   readonly output: (bytes: Uint8Array) => void
-  readonly dress: (argv: readonly string[]) => Dressed
+  readonly confine: (argv: readonly string[]) => ConfinedCommand
 }
 
 export interface Started {
@@ -33,16 +33,16 @@ export interface Started {
   readonly stream: Socket | null
 }
 
-export const plain: Passing = { level: 0, mode: 'live', sockets: [], watchdogMs: 0 }
+export const defaultPassOptions: PassOptions = { level: 0, mode: 'live', sockets: [], watchdogMs: 0 }
 
 /**
  * Starts one process of the app in a group of its own, with its sockets from descriptor 3 on, then
  * its control stream, then the spare copies of its sockets in rounds, and no other descriptor.
  */
 export function startProcess(options: StartOptions): Started {
-  const { order, ports, socket, output, dress: confine } = options
-  const pass = order.pass ?? plain
-  const fill = filler(order.ports, ports)
+  const { order, ports, socket, output, confine } = options
+  const pass = order.pass ?? defaultPassOptions
+  const fill = portExpander(order.ports, ports)
   const command = order.argv.map(fill)
   const sockets = descriptors(pass, socket)
   const inner = sockets.length > 0 ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
@@ -71,24 +71,24 @@ export function startProcess(options: StartOptions): Started {
 }
 
 /** Lets a process outlive the launcher. `cat` discards its output to prevent SIGPIPE. */
-export function leaveAlone(child: ChildProcess): void {
+export function detachProcess(child: ChildProcess): void {
   for (const stream of [child.stdout, child.stderr]) {
     if (stream === null || stream.destroyed) continue
     const reader = spawn('cat', [], { detached: true, stdio: [stream, 'ignore', 'ignore'] })
     reader.on('error', noop).unref()
   }
-  letGo(child)
+  closeOutput(child)
   child.unref()
 }
 
 /** Closes pipes that a process outside the group may still hold. */
-export function letGo(child: ChildProcess): void {
+export function closeOutput(child: ChildProcess): void {
   child.stdout?.destroy()
   child.stderr?.destroy()
 }
 
 function descriptors(
-  { level, sockets }: Passing,
+  { level, sockets }: PassOptions,
   socket: (name: string) => number | undefined
 ): readonly number[] {
   if (level === 0) return []
@@ -101,7 +101,7 @@ function descriptors(
 
 /** Full rounds over the sockets in order, as many as the socket with the most spares asks for. */
 function spareRounds(
-  pass: Passing,
+  pass: PassOptions,
   socket: (name: string) => number | undefined
 ): readonly number[] {
   if (pass.level < 2) return []
@@ -114,7 +114,7 @@ function variables(
   { order, ports, incarnation }: StartOptions,
   count: number
 ): Readonly<Record<string, string>> {
-  const pass = order.pass ?? plain
+  const pass = order.pass ?? defaultPassOptions
   const stream = firstSocket + count
   const spares = spareRounds(pass, () => 0).map((_, index) => stream + 1 + index)
   const names = pass.sockets.map(({ name }) => name)

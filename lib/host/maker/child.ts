@@ -1,7 +1,7 @@
 import { errorStack, isOtaError } from '../../base/errors.ts'
 import type { PackStep } from '../../artifact/patch/core.ts'
-import type { MakerWord, PatchOrder } from './order.ts'
-import { workOff } from './work.ts'
+import type { PatchProcessMessage, PatchJob } from './order.ts'
+import { runPatchJob } from './work.ts'
 
 /** Minimum interval between progress messages. */
 const STEP_MS = 200
@@ -10,8 +10,8 @@ const STEP_MS = 200
  * Entry point of the patch process. Suffix arrays and brotli use a core and much memory for
  * minutes; killing the process frees both at once.
  */
-process.once('message', (order: PatchOrder) => {
-  workOff(order, progressReporter())
+process.once('message', (order: PatchJob) => {
+  runPatchJob(order, progressReporter())
     .then((made) => send({ tag: 'made', made }))
     .catch((error: unknown) => send(failure(error)))
 })
@@ -33,12 +33,12 @@ function progressReporter(): (step: PackStep) => void {
   }
 }
 
-function failure(error: unknown): MakerWord {
+function failure(error: unknown): PatchProcessMessage {
   if (isOtaError(error)) return { tag: 'failed', code: error.code, message: error.message }
   const message = errorStack(error)
   return { tag: 'failed', code: 'INTERNAL', message }
 }
 
-function send(message: MakerWord): void {
+function send(message: PatchProcessMessage): void {
   process.send?.(message)
 }

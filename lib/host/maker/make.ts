@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { EXIT, type Code } from '../../base/codes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { KIB, MIB } from '../../base/units.ts'
-import { bytesOf } from '../../artifact/manifest.ts'
+import { totalFileBytes } from '../../artifact/manifest.ts'
 import type { PackStep } from '../../artifact/patch/core.ts'
-import type { MadePatches, MakerWord, PatchOrder } from './order.ts'
-import { workOff } from './work.ts'
+import type { PatchJobResult, PatchProcessMessage, PatchJob } from './order.ts'
+import { runPatchJob } from './work.ts'
 
 /** Trees up to this combined size take less than a second. */
 const SMALL_BYTES = MIB
@@ -21,7 +21,7 @@ const MIN_WINDOW_BYTES = 28 * MIB
 const MALLOC_ENV = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072' }
 const NICENESS = 10
 
-export interface MakerOptions {
+export interface MakePatchesOptions {
   readonly signal: AbortSignal
   readonly onStep: (step: PackStep) => void
 }
@@ -38,16 +38,16 @@ export function checkPatchMemory(memoryBytes: number): void {
  * child and throws the abort reason. Throws like `packPatches`, `USAGE` if the memory limit is too
  * low, and `INTERNAL` if the child exits without a result.
  */
-export async function makePatches(order: PatchOrder, options: MakerOptions): Promise<MadePatches> {
+export async function makePatches(order: PatchJob, options: MakePatchesOptions): Promise<PatchJobResult> {
   options.signal.throwIfAborted()
-  const bytes = order.bases.reduce((sum, { manifest }) => sum + bytesOf(manifest), 0)
+  const bytes = order.bases.reduce((sum, { manifest }) => sum + totalFileBytes(manifest), 0)
   const bounded = { ...order, memoryBytes: windowBudget(order) }
   return bytes + order.to.pack.bytes <= SMALL_BYTES
-    ? await workOff(bounded, options.onStep)
+    ? await runPatchJob(bounded, options.onStep)
     : await inChild(bounded, options)
 }
 
-async function inChild(order: PatchOrder, options: MakerOptions): Promise<MadePatches> {
+async function inChild(order: PatchJob, options: MakePatchesOptions): Promise<PatchJobResult> {
   const { signal, onStep } = options
   const child = fork(join(import.meta.dirname, 'child.js'), [], {
     serialization: 'advanced',
@@ -56,7 +56,7 @@ async function inChild(order: PatchOrder, options: MakerOptions): Promise<MadePa
     stdio: ['ignore', 'ignore', 'inherit', 'ipc']
   })
   lowerPriority(child)
-  return await new Promise<MadePatches>((resolve, reject) => {
+  return await new Promise<PatchJobResult>((resolve, reject) => {
     let settle: (() => void) | null = null
     // Settle only after the child has exited and stopped writing.
     const end = (action: () => void): void => {
@@ -65,7 +65,7 @@ async function inChild(order: PatchOrder, options: MakerOptions): Promise<MadePa
     }
     const onAbort = (): void => end(() => reject(abortError(signal)))
     signal.addEventListener('abort', onAbort, { once: true })
-    child.on('message', (message: MakerWord) => {
+    child.on('message', (message: PatchProcessMessage) => {
       if (message.tag === 'ready') child.send(order)
       else if (message.tag === 'step') onStep(message.step)
       else if (message.tag === 'made') end(() => resolve(message.made))
@@ -81,7 +81,7 @@ async function inChild(order: PatchOrder, options: MakerOptions): Promise<MadePa
 }
 
 /** The memory left for windows. Throws `USAGE` if not even the smallest fits. */
-function windowBudget({ memoryBytes, bases, to }: PatchOrder): number | null {
+function windowBudget({ memoryBytes, bases, to }: PatchJob): number | null {
   if (memoryBytes === null) return null
   const trees = [to.pack, ...bases]
   const entries = trees.reduce((sum, { manifest }) => sum + manifest.entries.length, 0)
@@ -112,7 +112,7 @@ function abortError(signal: AbortSignal): Error {
   return reason instanceof Error ? reason : new Error(String(reason))
 }
 
-function failure({ code, message }: Extract<MakerWord, { tag: 'failed' }>): OtaError {
+function failure({ code, message }: Extract<PatchProcessMessage, { tag: 'failed' }>): OtaError {
   return new OtaError(isCode(code) ? code : 'INTERNAL', message)
 }
 

@@ -1,15 +1,15 @@
 import { writeBlockFile } from '../../artifact/block-file.ts'
 import { packPatches, type BaseCost, type PackStep } from '../../artifact/patch/core.ts'
-import { aloneDisk } from '../alone.ts'
-import type { MadePatches, PatchOrder } from './order.ts'
+import { blockingDisk } from '../alone.ts'
+import type { PatchJobResult, PatchJob } from './order.ts'
 
 /** Makes the patches in this process. Writes the output only if a patch is worthwhile. */
-export async function workOff(
-  job: PatchOrder,
+export async function runPatchJob(
+  job: PatchJob,
   onStep: (step: PackStep) => void
-): Promise<MadePatches> {
+): Promise<PatchJobResult> {
   const { to, bases, scratch, output, memoryBytes, quality } = job
-  const disk = aloneDisk()
+  const disk = blockingDisk()
   const costs: BaseCost[] = []
   const patches = await packPatches(disk, {
     to: { folder: to.folder, platform: to.platform, pack: { ...to.pack, blocks: noBlocks } },

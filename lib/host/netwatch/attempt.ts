@@ -1,16 +1,16 @@
 import { createSocket } from 'node:dgram'
 import { readFileSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { ourFolder } from '../jail/program.ts'
+import { packageMountPoint } from '../jail/program.ts'
 import { isIsolated } from './isolation.ts'
-import { Watch } from './watch.ts'
+import { EgressMonitor } from './watch.ts'
 
 /** A documentation address (RFC 5737). No packet leaves the jail in any case. */
 const testAddress = '203.0.113.1'
 const port = 9
 
 // Anywhere else, the probe would send a real packet and capture the host's traffic.
-const isInJail = import.meta.filename.startsWith(`${ourFolder}/`)
+const isInJail = import.meta.filename.startsWith(`${packageMountPoint}/`)
 if (!isInJail || !isIsolated(readFileSync('/proc/net/dev', 'latin1'))) {
   process.stderr.write('the egress probe runs only in the isolated network namespace of a jail\n')
   process.exit(2)
@@ -22,7 +22,7 @@ if (!isInJail || !isIsolated(readFileSync('/proc/net/dev', 'latin1'))) {
  */
 const mode = process.argv[2] === 'full' ? 'full' : 'count'
 const channel = new Socket({ fd: 4 })
-const monitor = await Watch.start({ how: mode, decoys: [] }, () => undefined)
+const monitor = await EgressMonitor.start({ how: mode, decoys: [] }, () => undefined)
 await new Promise<void>((resolve) => {
   // Without a route the send fails, which is what `count` mode counts.
   createSocket('udp4').send('?', port, testAddress, () => resolve())

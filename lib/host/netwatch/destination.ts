@@ -15,13 +15,13 @@ export const destinationsMax = 64
 export const seenMax = 1_024
 
 /** A readable form that also serves as a unique key. */
-export function showDestination({ proto, host, port }: Destination): string {
+export function formatDestination({ proto, host, port }: Destination): string {
   if (proto === 'dns' || proto === 'unix') return `${proto} ${host}`
   if (proto === 'ip') return `ip protocol ${port} to ${host}`
   return `${proto} ${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
 /** Truncates an untrusted name and replaces its unprintable characters. */
-export function cleanName(name: string, bytesMax = 255): string {
+export function sanitizeHostName(name: string, bytesMax = 255): string {
   return name.replaceAll(/[^\x21-\x7e]/g, '?').slice(0, bytesMax)
 }

@@ -1,7 +1,7 @@
 /** Minimal DNS message handling for the jail's resolver. */
-import { cleanName } from './destination.ts'
+import { sanitizeHostName } from './destination.ts'
 
-export interface Question {
+export interface DnsQuestion {
   /** Lower case, without a final dot. */
   readonly name: string
   readonly type: number
@@ -14,7 +14,7 @@ const labelsMax = 128
 export const typeA = 1
 
 /** Parses a query with one question; null for responses and malformed messages. */
-export function readQuestion(bytes: Uint8Array): Question | null {
+export function parseDnsQuestion(bytes: Uint8Array): DnsQuestion | null {
   const [flags = 0x80, count = 0] = [bytes[2], bytes[5]]
   if (bytes.length < headerBytes || (flags & 0x80) !== 0 || count !== 1 || bytes[4] !== 0) {
     return null
@@ -32,13 +32,13 @@ export function readQuestion(bytes: Uint8Array): Question | null {
   }
   if (offset + 4 > bytes.length) return null
   const type = ((bytes[offset] ?? 0) << 8) | (bytes[offset + 1] ?? 0)
-  return { name: cleanName(labels.join('.').toLowerCase()), type, end: offset + 4 }
+  return { name: sanitizeHostName(labels.join('.').toLowerCase()), type, end: offset + 4 }
 }
 
 /** Builds a response with one IPv4 address, or an empty one if `address` is null. */
-export function answerTo(
+export function encodeDnsAnswer(
   query: Uint8Array,
-  question: Question,
+  question: DnsQuestion,
   address: readonly number[] | null
 ): Uint8Array {
   const head = query.slice(0, question.end)

@@ -8,19 +8,19 @@ interface Rule {
   /** Null: any. */
   readonly port: number | null
   /** Whether DNS queries for the host match too. */
-  readonly asks: boolean
+  readonly matchesDns: boolean
 }
 
 const rulePattern = /^(tcp|udp):(\[[0-9a-fA-F:.]+\](?:\/\d+)?|[^:\s[\]]+):(\*|\d{1,5})$/
 
 function parseRule(text: string): Rule | null {
   // Allows any UDP packet, but DNS names must still be declared.
-  if (text === 'udp:dht') return { proto: 'udp', host: '*', port: null, asks: false }
+  if (text === 'udp:dht') return { proto: 'udp', host: '*', port: null, matchesDns: false }
   const [, proto, host = '', port = ''] = rulePattern.exec(text) ?? []
   if (proto !== 'tcp' && proto !== 'udp') return null
   const bare = host.replaceAll(/[[\]]/g, '').toLowerCase()
   const matchesDns = canonicalAddress(bare.split('/')[0] ?? '') === null
-  return { proto, host: bare, port: port === '*' ? null : Number(port), asks: matchesDns }
+  return { proto, host: bare, port: port === '*' ? null : Number(port), matchesDns }
 }
 
 /**
@@ -28,12 +28,12 @@ function parseRule(text: string): Rule | null {
  * (`*.example.org` matches subdomains, `*` anything); addresses and CIDR blocks match addresses.
  * Unix sockets cannot be declared.
  */
-export function expects(lines: readonly string[]): (destination: Destination) => boolean {
+export function destinationMatcher(lines: readonly string[]): (destination: Destination) => boolean {
   const rules = lines.flatMap((line) => parseRule(line) ?? [])
   return ({ proto, host, port }) => {
     if (proto === 'unix' || proto === 'ip') return false
     return rules.some((rule) => {
-      if (proto === 'dns') return rule.asks && matches(host, rule.host)
+      if (proto === 'dns') return rule.matchesDns && matches(host, rule.host)
       return proto === rule.proto && (rule.port ?? port) === port && matches(host, rule.host)
     })
   }

@@ -1,7 +1,7 @@
 import { read } from 'node:fs'
 
 /** System calls that Node lacks, bound through the optional `koffi` package. */
-export interface Native {
+export interface Syscalls {
   /** Opens a socket that captures outgoing packets to non-loopback addresses. */
   openPackets(): number
   /** Packets dropped since the last call. */
@@ -47,7 +47,7 @@ const filter = [
 ] as const
 
 /** Null if `koffi` is missing or does not support this host. */
-export async function loadNative(): Promise<Native | null> {
+export async function loadSyscalls(): Promise<Syscalls | null> {
   try {
     return await bindSyscalls()
   } catch {
@@ -56,7 +56,7 @@ export async function loadNative(): Promise<Native | null> {
   }
 }
 
-async function bindSyscalls(): Promise<Native> {
+async function bindSyscalls(): Promise<Syscalls> {
   const { default: koffi } = await import('koffi')
   const libc = koffi.load(null)
   const program = koffi.struct({ length: 'uint16_t', steps: 'void *' })

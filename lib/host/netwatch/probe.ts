@@ -3,23 +3,23 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isOtaError } from '../../base/errors.ts'
 import type { Jail } from '../jail/jail.ts'
-import { ownNode } from '../jail/own.ts'
-import { ownPlaces, pathInJail } from '../jail/program.ts'
-import { stayInJail } from '../jail/stay.ts'
-import type { WatchOrder } from './watch.ts'
+import { nodeMounts } from '../jail/own.ts'
+import { packageMounts, pathInJail } from '../jail/program.ts'
+import { runJailSession } from '../jail/stay.ts'
+import type { EgressMonitorOptions } from './watch.ts'
 
 const timeMs = 20_000
 
 /** Tests with one packet whether this host can monitor a jail's network in the given mode. */
-export async function canWatch(jail: Jail, mode: WatchOrder['how']): Promise<boolean> {
+export async function canMonitorEgress(jail: Jail, mode: EgressMonitorOptions['how']): Promise<boolean> {
   const scratch = await fs.mkdtemp(join(tmpdir(), 'upswell-watch-'))
   let isSeen = false
   try {
-    const node = await ownNode()
+    const node = await nodeMounts()
     const job = {
       argv: ['node', pathInJail(new URL('./attempt.js', import.meta.url)), mode],
       cwd: '/tmp',
-      readOnly: [...node.places, ...(await ownPlaces(scratch))],
+      readOnly: [...node.places, ...(await packageMounts(scratch))],
       writable: [],
       env: new Map([['PATH', node.path]]),
       tmpBytes: 1 << 20,
@@ -28,7 +28,7 @@ export async function canWatch(jail: Jail, mode: WatchOrder['how']): Promise<boo
       network: mode === 'full' ? ('everything' as const) : ('loopback' as const),
       signal: AbortSignal.timeout(timeMs)
     }
-    await stayInJail(jail, job, {
+    await runJailSession(jail, job, {
       onBegin: () => undefined,
       onLine: (line) => {
         isSeen ||= line === 'seen'

@@ -1,6 +1,6 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { createServer, type Server } from 'node:net'
-import { answerTo, readQuestion, typeA } from './dns.ts'
+import { encodeDnsAnswer, parseDnsQuestion, typeA } from './dns.ts'
 
 /** The name server address inside a monitored jail. */
 export const resolverAddress = '10.255.255.1'
@@ -15,7 +15,7 @@ const firstAddress = ((198 << 24) | (18 << 16)) >>> 0
 const namesMax = 4_096
 
 /** A fake DNS server that resolves every name and reports each query. */
-export class Resolver {
+export class RecordingResolver {
   readonly #onName: (name: string) => void
   readonly #numbers = new Map<string, number>()
   readonly #names = new Map<string, string>()
@@ -61,12 +61,12 @@ export class Resolver {
   }
 
   #answer(query: Uint8Array): Uint8Array | null {
-    const question = readQuestion(query)
+    const question = parseDnsQuestion(query)
     if (question === null) return null
     this.#onName(question.name)
     const number = question.type === typeA ? this.#numberOf(question.name) : null
     const bytes = number === null ? null : [24, 16, 8, 0].map((shift) => (number >>> shift) & 0xff)
-    return answerTo(query, question, bytes)
+    return encodeDnsAnswer(query, question, bytes)
   }
 
   #numberOf(name: string): number | null {

@@ -1,4 +1,4 @@
-import { cleanName } from './destination.ts'
+import { sanitizeHostName } from './destination.ts'
 
 /** A Unix socket on the host, which is reachable without a network. */
 export interface ListeningSocket {
@@ -25,7 +25,7 @@ export function listeningSockets(table: string): readonly ListeningSocket[] {
       /^\S+ \S+ \S+ (\S+) (\S+) \S+ +\d+ (.+)$/.exec(line) ?? []
     const isStream = Number.parseInt(type, 16) === 1
     if (!isStream || (Number.parseInt(flags, 16) & accepting) === 0) continue
-    if (cleanName(name) !== name || name.length > nameMax || nscdPath.test(name)) continue
+    if (sanitizeHostName(name) !== name || name.length > nameMax || nscdPath.test(name)) continue
     if (name.startsWith('@')) {
       found.set(name, { kind: 'abstract', name: name.slice(1) })
     } else if (isPlainPath(name)) {

@@ -1,8 +1,8 @@
-import { destinationsMax, showDestination, type Destination } from './destination.ts'
-import { expects } from './expect.ts'
+import { destinationsMax, formatDestination, type Destination } from './destination.ts'
+import { destinationMatcher } from './expect.ts'
 
 /** The traffic that an egress monitor observed. */
-export type Seen =
+export type ObservedEgress =
   | {
       readonly how: 'full'
       /** Distinct, in order of first use. */
@@ -18,7 +18,7 @@ export type Seen =
       readonly destinations: readonly Destination[]
     }
 
-export interface Verdict {
+export interface EgressVerdict {
   readonly answer: 'pass' | 'fail' | 'unavailable'
   /** At most 64. */
   readonly unexpected: readonly Destination[]
@@ -30,15 +30,15 @@ export interface Verdict {
  * Compares observed traffic with the declared destinations and those of the previous version. An
  * incomplete observation never passes.
  */
-export function judgeSeen(
-  seen: Seen,
+export function evaluateEgress(
+  seen: ObservedEgress,
   expect: readonly string[],
   before: readonly Destination[]
-): Verdict {
-  const isExpected = expects(expect)
-  const known = new Set(before.map(showDestination))
+): EgressVerdict {
+  const isExpected = destinationMatcher(expect)
+  const known = new Set(before.map(formatDestination))
   const undeclared = seen.destinations.filter(
-    (destination) => !isExpected(destination) && !known.has(showDestination(destination))
+    (destination) => !isExpected(destination) && !known.has(formatDestination(destination))
   )
   if (undeclared.length > 0) return failed(undeclared)
   if (seen.how === 'full') {
@@ -52,8 +52,8 @@ export function judgeSeen(
   return { answer, unexpected: [], why }
 }
 
-function failed(undeclared: readonly Destination[]): Verdict {
-  const names = undeclared.map(showDestination)
+function failed(undeclared: readonly Destination[]): EgressVerdict {
+  const names = undeclared.map(formatDestination)
   const shown = names.slice(0, 3).join(', ')
   const more = names.length > 3 ? ` and ${names.length - 3} more` : ''
   const unexpected = undeclared.slice(0, destinationsMax)

@@ -1,13 +1,13 @@
 import { closeSync, readFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
-import { noRoutes } from './count.ts'
-import { cleanName, seenMax, showDestination, type Destination } from './destination.ts'
-import { readQuestion } from './dns.ts'
-import { loadNative, nextPacket, type Native } from './native.ts'
+import { countUnroutedPackets } from './count.ts'
+import { sanitizeHostName, seenMax, formatDestination, type Destination } from './destination.ts'
+import { parseDnsQuestion } from './dns.ts'
+import { loadSyscalls, nextPacket, type Syscalls } from './native.ts'
 import { readPacket, type Packet } from './packet.ts'
-import { Resolver, resolverAddress } from './resolver.ts'
+import { RecordingResolver, resolverAddress } from './resolver.ts'
 import type { ListeningSocket } from './sockets.ts'
-import type { Seen } from './verdict.ts'
+import type { ObservedEgress } from './verdict.ts'
 
 /** A stand-in, inside the jail, for a Unix socket of the host. */
 export interface Decoy extends ListeningSocket {
@@ -15,7 +15,7 @@ export interface Decoy extends ListeningSocket {
   readonly at: string
 }
 
-export interface WatchOrder {
+export interface EgressMonitorOptions {
   /** `full` needs a network where every address leads to loopback; `count` one with no route. */
   readonly how: 'full' | 'count'
   readonly decoys: readonly Decoy[]
@@ -29,13 +29,13 @@ const dnsPort = 53
  * Records the outgoing traffic of its network namespace, which must have only loopback. Start it
  * before the program.
  */
-export class Watch {
-  readonly #options: WatchOrder
+export class EgressMonitor {
+  readonly #options: EgressMonitorOptions
   readonly #onFirst: (destination: Destination) => void
   readonly #seen = new Map<string, Destination>()
   readonly #servers: Server[] = []
-  readonly #resolver: Resolver
-  #syscalls: Native | null = null
+  readonly #resolver: RecordingResolver
+  #syscalls: Syscalls | null = null
   #packets: number | null = null
   #more = 0
   #missed = 0
@@ -45,23 +45,23 @@ export class Watch {
   #wakers: (() => void)[] = []
   #closed = false
 
-  private constructor(options: WatchOrder, onFirst: (destination: Destination) => void) {
+  private constructor(options: EgressMonitorOptions, onFirst: (destination: Destination) => void) {
     this.#options = options
     this.#onFirst = onFirst
-    this.#resolver = new Resolver((name) => this.#record({ proto: 'dns', host: name, port: 0 }))
+    this.#resolver = new RecordingResolver((name) => this.#record({ proto: 'dns', host: name, port: 0 }))
   }
 
   /** Null if the requested mode is unavailable. */
   static async start(
-    options: WatchOrder,
+    options: EgressMonitorOptions,
     onFirst: (destination: Destination) => void
-  ): Promise<Watch | null> {
-    const monitor = new Watch(options, onFirst)
+  ): Promise<EgressMonitor | null> {
+    const monitor = new EgressMonitor(options, onFirst)
     return (await monitor.#start()) ? monitor : null
   }
 
   /** The traffic so far, including every packet sent before this call. */
-  async seen(): Promise<Seen> {
+  async seen(): Promise<ObservedEgress> {
     const destinations = [...this.#seen.values()]
     if (this.#options.how === 'count') {
       const packets = (countNow() ?? Number.MAX_SAFE_INTEGER) - this.#before
@@ -80,7 +80,7 @@ export class Watch {
   }
 
   async #start(): Promise<boolean> {
-    this.#syscalls = await loadNative()
+    this.#syscalls = await loadSyscalls()
     for (const decoy of this.#options.decoys) await this.#addDecoy(decoy)
     if (this.#options.how === 'count') {
       const before = countNow()
@@ -148,13 +148,13 @@ export class Watch {
     if (protocol === tcp) return this.#record({ proto: 'tcp', host, port })
     if (protocol !== udp) return this.#record({ proto: 'ip', host, port: protocol })
     this.#record({ proto: 'udp', host, port })
-    const question = port === dnsPort ? readQuestion(payload) : null
+    const question = port === dnsPort ? parseDnsQuestion(payload) : null
     if (question !== null) this.#record({ proto: 'dns', host: question.name, port: 0 })
   }
 
   #record(destination: Destination): void {
-    const clean = { ...destination, host: cleanName(destination.host) }
-    const key = showDestination(clean)
+    const clean = { ...destination, host: sanitizeHostName(destination.host) }
+    const key = formatDestination(clean)
     if (this.#seen.has(key)) return
     if (this.#seen.size >= seenMax) {
       this.#more++
@@ -182,7 +182,7 @@ export class Watch {
 }
 
 function countNow(): number | null {
-  return orNull(() => noRoutes(readText('/proc/net/snmp'), readText('/proc/net/snmp6')))
+  return orNull(() => countUnroutedPackets(readText('/proc/net/snmp'), readText('/proc/net/snmp6')))
 }
 
 function readText(path: string): string {

@@ -4,16 +4,16 @@ import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { decodeOtaJson } from '../../records/ota-json/decode.ts'
 import { encodePointer, isReleaseName } from '../../records/pointer.ts'
-import { makeRunSpec, noLocalApp, readOtaJson, writeRunSpec, type Facts } from '../app/runspec.ts'
+import { makeRunSpec, noLocalApp, readOtaJson, writeRunSpec, type HostFacts } from '../app/runspec.ts'
 import { Home } from '../files/home.ts'
-import { daemonIn } from '../launcher/own/script.ts'
+import { findDaemonScript } from '../launcher/own/script.ts'
 
 /**
  * Prepares the self-update home. The packaged daemon, named by the launcher, is installed as an
  * ordinary version, so that the first release follows the normal rollout and can be rolled back.
  * Idempotent.
  */
-export async function layOwnHome(disk: Disk, path: string, facts: Facts): Promise<void> {
+export async function prepareSelfUpdateHome(disk: Disk, path: string, facts: HostFacts): Promise<void> {
   const packaged = toText((await disk.read(join(path, 'packaged'))) ?? fromText('')).trim()
   if (!isReleaseName(packaged)) {
     throw new OtaError('INTERNAL', `the launcher of "${path}" did not say which daemon it has`, {
@@ -57,7 +57,7 @@ const packagedOtaJson = {
 /** Throws `BAD_TREE` unless the release is a daemon without app state. */
 export async function checkDaemon(disk: Disk, tree: string): Promise<void> {
   const { state } = await readOtaJson(disk, tree)
-  if (daemonIn(tree) === null) {
+  if (findDaemonScript(tree) === null) {
     throw new OtaError('BAD_TREE', 'the release holds no daemon', {
       hint: 'its ota.json must start ["node", "SCRIPT"], and SCRIPT must be a file of the tree'
     })

@@ -2,7 +2,7 @@
 import { chmod, mkdir, realpath, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
-import { AppPrograms } from '../app/programs.ts'
+import { AppCommandRunner } from '../app/programs.ts'
 import { onDisk } from '../failure.ts'
 import { findProgram, systemPath } from '../jail/places.ts'
 import type { AppUser } from './user.ts'
@@ -51,7 +51,7 @@ export async function withHomeAccess(user: AppUser, home: string): Promise<AppUs
 /** The output of a short program run as `user`; null if it fails. */
 export async function outputAs(user: AppUser, argv: readonly string[]): Promise<string | null> {
   const bounds = { cwd: '/', env: { PATH: systemPath }, timeMs: 30_000 }
-  const { end, said } = await new AppPrograms(user).run(argv, bounds)
+  const { end, said } = await new AppCommandRunner(user).run(argv, bounds)
   return end.exit === 0 ? said.trim() : null
 }
 

@@ -2,7 +2,7 @@
  * The requests that a launcher accepts. It comes from the launcher's own configuration, so a
  * compromised daemon cannot run programs as root or outside the version folders.
  */
-export interface Allowed {
+export interface LauncherPolicy {
   /** The home with every link resolved; programs start in a folder below its `versions/`. */
   readonly root: string
   /** The app user; null allows only the launcher's own. */
@@ -12,7 +12,7 @@ export interface Allowed {
 }
 
 /** A spawn request, with symlinks in `cwd` resolved. */
-export interface AskedSpawn {
+export interface SpawnRequest {
   readonly cwd: string
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string>>
@@ -28,7 +28,7 @@ const environmentMax = 256
 const textMax = 64 * 1024
 
 /** Returns the reason a spawn is forbidden, or null. The caller resolves `cwd` first. */
-export function judgeSpawn(policy: Allowed, request: AskedSpawn): string | null {
+export function spawnViolation(policy: LauncherPolicy, request: SpawnRequest): string | null {
   const versions = `${policy.root}/versions/`
   const { cwd, argv, env } = request
   if (!cwd.startsWith(versions) || cwd === versions || hasDotSegments(cwd)) {
@@ -38,12 +38,12 @@ export function judgeSpawn(policy: Allowed, request: AskedSpawn): string | null 
 }
 
 /** Returns the reason listening on `address` is forbidden, or null. */
-export function judgeListen({ addresses }: Allowed, address: string): string | null {
+export function listenViolation({ addresses }: LauncherPolicy, address: string): string | null {
   if (addresses === null || addresses.includes(address)) return null
   return `"${address}" is not an address that this launcher may listen on`
 }
 
-function userViolation({ user }: Allowed, { uid, gid }: AskedSpawn): string | null {
+function userViolation({ user }: LauncherPolicy, { uid, gid }: SpawnRequest): string | null {
   if (user === null) {
     return uid === null && gid === null ? null : 'this launcher cannot start programs as another user'
   }

@@ -13,18 +13,18 @@ const leaf = 'upswell'
  * Prepares the cgroup that systemd delegated to this unit and moves this process into a leaf of it.
  * Null under cgroup v1, in a container or without delegation.
  */
-export async function delegated(
+export async function findDelegatedCgroup(
   root = mount,
   pid: number | 'self' = 'self'
 ): Promise<string | null> {
   const own = /^0::(\/.*)$/m.exec(await read(`/proc/${pid}/cgroup`))?.[1]
   // The root group holds the whole host and must not be modified.
   if (own === undefined || own === '/') return null
-  return await prepared(join(root, own))
+  return await prepareCgroup(join(root, own))
 }
 
 /** Enables controllers for child groups; null if that is not permitted. */
-export async function prepared(group: string): Promise<string | null> {
+export async function prepareCgroup(group: string): Promise<string | null> {
   const offered = (await read(join(group, 'cgroup.controllers'))).trim().split(' ')
   if (!controllers.every((name) => offered.includes(name))) return null
   const on = controllers.map((name) => `+${name}`).join(' ')
@@ -37,7 +37,7 @@ export async function prepared(group: string): Promise<string | null> {
 }
 
 /** Creates a slot's group with its limits; null on failure. */
-export async function slotGroup(
+export async function createSlotCgroup(
   group: string,
   slot: string,
   limits: Limits
@@ -66,12 +66,12 @@ export async function oomKills(folder: string): Promise<number> {
 }
 
 /** Ends every process in the group, also those that left their process group. */
-export async function killGroup(folder: string): Promise<boolean> {
+export async function killCgroup(folder: string): Promise<boolean> {
   return await attempt(async () => await writeFile(join(folder, 'cgroup.kill'), '1'))
 }
 
 /** Removes the group of a slot once nothing runs in it. */
-export async function dropGroup(folder: string): Promise<boolean> {
+export async function removeCgroup(folder: string): Promise<boolean> {
   return await attempt(async () => await rmdir(folder))
 }
 

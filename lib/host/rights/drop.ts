@@ -3,11 +3,11 @@ import { constants } from 'node:fs'
 import { access, readFile } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
 import { findProgram, systemPath } from '../jail/places.ts'
-import { delegated } from './cgroup.ts'
-import { limitsOf, prlimitWords, type Limits, type LimitsView, type Means } from './limits.ts'
+import { findDelegatedCgroup } from './cgroup.ts'
+import { enforcedLimits, prlimitArgv, type Limits, type LimitsView, type ConfinementSupport } from './limits.ts'
 import type { AppUser, HomeMount } from './user.ts'
 
-export interface Dropped {
+export interface UnprivilegedCommand {
   /** The wrappers and the command. Each wrapper calls `exec`, so the PID is kept. */
   readonly argv: readonly string[]
   /** For `spawn`, when there is no `setpriv`. Setting both IDs clears the other groups. */
@@ -25,15 +25,15 @@ const enter = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
  * Uses `setpriv` to switch user, clear groups and capabilities and forbid new privileges. Without
  * it, the caller's `spawn` switches user. `group` is the slot's existing cgroup.
  */
-export function dropRights(
+export function dropPrivileges(
   argv: readonly string[],
   options: { readonly user: AppUser | null; readonly limits: Limits; readonly group?: string | null },
-  support: Means
-): Dropped {
+  support: ConfinementSupport
+): UnprivilegedCommand {
   const { user, group = null } = options
   const inGroup = group !== null && support.cgroup !== null ? group : null
-  const limits = limitsOf(options.limits, { ...support, cgroup: inGroup }, user)
-  const command = [...prlimitWords(limits, support), ...argv]
+  const limits = enforcedLimits(options.limits, { ...support, cgroup: inGroup }, user)
+  const command = [...prlimitArgv(limits, support), ...argv]
   const { setpriv } = support
   // Only root can switch users; `doctor` reports when that is not possible.
   const other = support.isRoot ? user : null
@@ -76,11 +76,11 @@ function withoutGroup(limits: LimitsView): LimitsView {
  * Detects the confinement tools of this host. With `look`, no cgroup is prepared and this process
  * stays in its own.
  */
-export async function findMeans({ look = false } = {}): Promise<Means> {
+export async function detectConfinement({ look = false } = {}): Promise<ConfinementSupport> {
   const [setpriv, prlimit, cgroup, nofileHard] = await Promise.all([
     findProgram('setpriv', systemPath),
     findProgram('prlimit', systemPath),
-    look ? Promise.resolve(null) : delegated(),
+    look ? Promise.resolve(null) : findDelegatedCgroup(),
     hardOpenFiles()
   ])
   return { setpriv, prlimit, cgroup, nofileHard, isRoot: process.getuid?.() === 0 }
@@ -98,7 +98,7 @@ async function hardOpenFiles(): Promise<number | null> {
  * The errno that executing a program would give, or null. Checked in advance, because behind the
  * wrappers a missing program looks like an ordinary exit.
  */
-export async function whyNoProgram(
+export async function execErrno(
   program: string,
   { cwd, path }: { readonly cwd: string; readonly path: string }
 ): Promise<'ENOENT' | 'EACCES' | null> {

@@ -14,7 +14,7 @@ const othersWrite = 0o022
  * component must be a real folder, not writable by group or others, and owned by this user or root.
  * The last one may belong to the app user.
  */
-export async function checkWay(home: string, path: string, user: AppUser | null): Promise<void> {
+export async function checkPathIsSafe(home: string, path: string, user: AppUser | null): Promise<void> {
   const steps = relative(home, path).split(sep)
   if (steps[0] === '..') throw refusal(path, `is outside the home "${home}"`)
   let current = home
@@ -45,7 +45,7 @@ function findProblem(stats: Stats, user: AppUser | null): string | null {
  * Chowns a folder to the app user through a no-follow handle, so that it cannot be swapped after
  * the check. Its contents are left alone. Throws `NO_PERMISSION`.
  */
-export async function giveFolder(path: string, user: AppUser): Promise<void> {
+export async function chownFolder(path: string, user: AppUser): Promise<void> {
   const handle = await openFolder(path)
   try {
     const { uid, gid } = await handle.stat()

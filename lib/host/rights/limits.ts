@@ -11,7 +11,7 @@ export interface Limits {
 export const noLimits: Limits = { memory: null, pids: null, nofile: null }
 
 /** The confinement tools available on this host. */
-export interface Means {
+export interface ConfinementSupport {
   /** The delegated cgroup, with the memory and pids controllers. */
   readonly cgroup: string | null
   /** Absolute path; null if not installed. */
@@ -22,27 +22,27 @@ export interface Means {
   readonly nofileHard: number | null
 }
 
-export type LimitedBy = 'cgroup' | 'prlimit' | 'nothing'
+export type LimitMechanism = 'cgroup' | 'prlimit' | 'nothing'
 
 /** The enforced value, which may differ from the requested one, and its mechanism. */
-export interface Limited {
+export interface EnforcedLimit {
   readonly value: number | null
-  readonly by: LimitedBy
+  readonly by: LimitMechanism
 }
 
 export interface LimitsView {
-  readonly memory: Limited
-  readonly pids: Limited
-  readonly nofile: Limited
+  readonly memory: EnforcedLimit
+  readonly pids: EnforcedLimit
+  readonly nofile: EnforcedLimit
 }
 
-const unlimited: Limited = { value: null, by: 'nothing' }
+const unlimited: EnforcedLimit = { value: null, by: 'nothing' }
 
 /**
  * A cgroup limits memory and processes for the whole app. The fallback, `prlimit`, limits memory
  * per process, and processes only if the app has its own user, since the kernel counts per user.
  */
-export function limitsOf(requested: Limits, support: Means, user: AppUser | null): LimitsView {
+export function enforcedLimits(requested: Limits, support: ConfinementSupport, user: AppUser | null): LimitsView {
   const { cgroup, prlimit, nofileHard } = support
   const hasCgroup = cgroup !== null
   const hasPrlimit = prlimit !== null
@@ -67,7 +67,7 @@ export function stricter(a: Limits, b: Limits): Limits {
  * The `prlimit` command prefix; empty if it is not installed. It limits the data segment, because a
  * JavaScript engine reserves far more address space than it uses.
  */
-export function prlimitWords(view: LimitsView, { prlimit }: Means): readonly string[] {
+export function prlimitArgv(view: LimitsView, { prlimit }: ConfinementSupport): readonly string[] {
   if (prlimit === null) return []
   return [
     prlimit,
@@ -78,11 +78,11 @@ export function prlimitWords(view: LimitsView, { prlimit }: Means): readonly str
   ]
 }
 
-function flag(name: string, { value, by }: Limited): readonly string[] {
+function flag(name: string, { value, by }: EnforcedLimit): readonly string[] {
   return value === null || by !== 'prlimit' ? [] : [`--${name}=${value}:${value}`]
 }
 
-function enforced(value: number | null, by: LimitedBy | null): Limited {
+function enforced(value: number | null, by: LimitMechanism | null): EnforcedLimit {
   return value === null || by === null ? unlimited : { value, by }
 }
 

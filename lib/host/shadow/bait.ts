@@ -12,7 +12,7 @@ const sizeMax = 1 << 30
  * Creates a folder with the names and sizes of the live state but no data. It is mounted at the
  * live state's path, so a program that writes there leaves a trace.
  */
-export async function layBait(live: string, into: string): Promise<void> {
+export async function createDecoyState(live: string, into: string): Promise<void> {
   await fs.mkdir(into, { recursive: true, mode: 0o700 })
   let left = entriesMax
   await walkState(live, async ({ path, stats }) => {
@@ -26,10 +26,10 @@ export async function layBait(live: string, into: string): Promise<void> {
   })
 }
 
-export type Prints = ReadonlyMap<string, string>
+export type EntryFingerprints = ReadonlyMap<string, string>
 
 /** Fingerprints every entry. Includes ctime, which a program cannot set. */
-export async function printsOf(folder: string): Promise<Prints> {
+export async function fingerprintEntries(folder: string): Promise<EntryFingerprints> {
   const fingerprints = new Map<string, string>()
   await walkState(folder, ({ path, stats: { ino, size, mode, ctimeMs } }) => {
     fingerprints.set(path, `${ino} ${size} ${mode} ${ctimeMs}`)
@@ -38,7 +38,7 @@ export async function printsOf(folder: string): Promise<Prints> {
 }
 
 /** Paths created, changed or removed; "." is the folder itself. */
-export function changedPaths(before: Prints, after: Prints): readonly string[] {
+export function changedPaths(before: EntryFingerprints, after: EntryFingerprints): readonly string[] {
   const paths = [...new Set([...before.keys(), ...after.keys()])]
   const changed = paths.filter((path) => before.get(path) !== after.get(path))
   const files = changed.filter((path) => path !== '')

@@ -2,24 +2,24 @@ import type { ChildProcess } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import type { Socket } from 'node:net'
 import { resolve as resolvePath } from 'node:path'
-import { commandFailure, probeFailure, type Probed } from '../app/probe.ts'
-import { runBounded, type HookEnd } from '../bounded.ts'
+import { commandFailure, probeFailure, type ProbeTarget } from '../app/probe.ts'
+import { runBounded, type ProcessExit } from '../bounded.ts'
 import { realClock } from '../clock.ts'
-import { Channel } from '../launcher/channel.ts'
-import { filler, freePort } from '../launcher/ports.ts'
+import { AppChannel } from '../launcher/channel.ts'
+import { portExpander, freePort } from '../launcher/ports.ts'
 import { addressOf, bindRaw, isRaw, type RawSocket } from '../launcher/raw.ts'
 import { startProcess } from '../launcher/start.ts'
-import { Watch } from '../netwatch/watch.ts'
-import { judgeHookExit } from '../state/exits.ts'
-import { Meter, overLimit } from './meters.ts'
+import { EgressMonitor } from '../netwatch/watch.ts'
+import { interpretHookExit } from '../state/exits.ts'
+import { ResourceMeter, overLimit } from './meters.ts'
 import {
-  answerMs,
+  probeTimeoutMs,
   selfCheckMs,
   shadowProbeMs,
-  type InsideEnd,
-  type InsideReason,
-  type ShadowOrder,
-  type ShadowWord
+  type ObserverResult,
+  type ObserverReason,
+  type ShadowJob,
+  type ObserverMessage
 } from './order.ts'
 import { failedConnections } from './refused.ts'
 import { signalGroup } from '../signal-group.ts'
@@ -30,22 +30,22 @@ const backlog = 128
 /** Lower than the incarnation number of any live process. */
 const shadowIncarnation = 0
 
-type Outcome = Pick<InsideEnd, 'answer' | 'reason' | 'why' | 'exitCode' | 'signal' | 'errno'>
+type Outcome = Pick<ObserverResult, 'answer' | 'reason' | 'why' | 'exitCode' | 'signal' | 'errno'>
 const passed: Outcome = { answer: 'pass', reason: null, why: '' }
-const failed = (reason: InsideReason, why: string): Outcome => ({ answer: 'fail', reason, why })
+const failed = (reason: ObserverReason, why: string): Outcome => ({ answer: 'fail', reason, why })
 const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
 
 /** Runs inside the jail: starts the app, observes it for the window and reports the result. */
-export class Inside {
-  readonly #order: ShadowOrder
-  readonly #send: (message: ShadowWord) => void
+export class AppObserver {
+  readonly #order: ShadowJob
+  readonly #send: (message: ObserverMessage) => void
   readonly #clock = realClock()
-  readonly #meter = new Meter([1, process.pid])
+  readonly #meter = new ResourceMeter([1, process.pid])
   #ports: Readonly<Record<string, number>> = {}
   /** Bound addresses, with port 0 resolved. */
   readonly #bound = new Map<string, string>()
   #readyMs: number | null = null
-  #selfCheck: InsideEnd['selfCheck'] = 'silent'
+  #selfCheck: ObserverResult['selfCheck'] = 'silent'
   #probe: string | null = null
   /** Failed connections that were health probes, not the app's. */
   #refusedProbes = 0
@@ -53,22 +53,22 @@ export class Inside {
   #early: Outcome | null = null
   #wake: () => void = () => undefined
 
-  constructor(order: ShadowOrder, send: (message: ShadowWord) => void) {
+  constructor(order: ShadowJob, send: (message: ObserverMessage) => void) {
     this.#order = order
     this.#send = send
   }
 
   /** Never rejects: an error that is not the app's fault gives `unavailable`. */
-  async run(): Promise<InsideEnd> {
+  async run(): Promise<ObserverResult> {
     const { watch: egress } = this.#order
-    let watch: Watch | null = null
+    let watch: EgressMonitor | null = null
     let outcome: Outcome
-    let seen: InsideEnd['seen'] = null
+    let seen: ObserverResult['seen'] = null
     try {
       watch =
         egress === null
           ? null
-          : await Watch.start(egress, (destination) => {
+          : await EgressMonitor.start(egress, (destination) => {
               this.#send({ tag: 'tried', destination })
             })
       outcome = await this.#runApp()
@@ -134,7 +134,7 @@ export class Inside {
 
   #start(sockets: ReadonlyMap<string, RawSocket>): {
     readonly child: ChildProcess
-    readonly channel: Channel | null
+    readonly channel: AppChannel | null
   } {
     const { release, gen, argv, env, cwd, pass, listen } = this.#order
     const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
@@ -146,7 +146,7 @@ export class Inside {
       incarnation: shadowIncarnation,
       socket: (name) => sockets.get(name)?.fd,
       output: (bytes) => void process.stderr.write(bytes),
-      dress: (command) => ({ argv: this.#confine(command) })
+      confine: (command) => ({ argv: this.#confine(command) })
     })
     for (const socket of sockets.values()) socket.close()
     child.once('error', (error) => this.#end(unavailable(`the app could not be started: ${error.message}`)))
@@ -158,25 +158,25 @@ export class Inside {
     return { child, channel: stream === null ? null : this.#listen(stream) }
   }
 
-  #listen(stream: Socket): Channel {
-    return new Channel(stream, {
+  #listen(stream: Socket): AppChannel {
+    return new AppChannel(stream, {
       watchdogMs: this.#order.pass.watchdogMs,
-      onSaid: (message) => {
+      onMessage: (message) => {
         if (message.tag !== 'health') return
         this.#selfCheck = message.reason === null ? 'ok' : 'bad'
         if (message.reason !== null) this.#end(failed('health', `the app reports: ${message.reason}`))
       },
-      onSilent: () => this.#end(failed('watchdog', 'the app missed its watchdog deadline')),
+      onWatchdog: () => this.#end(failed('watchdog', 'the app missed its watchdog deadline')),
       onClosed: () => undefined
     })
   }
 
-  async #observe(startedMs: number, channel: Channel | null): Promise<Outcome> {
+  async #observe(startedMs: number, channel: AppChannel | null): Promise<Outcome> {
     const { startTimeoutMs, intervalMs, windowMs, badForMs, pass } = this.#order
     const target = this.#probeTarget(startedMs)
     let isActivated = false
     for (;;) {
-      const isReady = pass.level < 2 || channel?.word.ready === true
+      const isReady = pass.level < 2 || channel?.report.ready === true
       // A level 2 app accepts only after `takeover`, which is safe on the jail's sockets.
       if (isReady && !isActivated) isActivated = channel?.send(`OTA=takeover:${shadowIncarnation}`) === true
       if (isReady && (await this.#probesPass(target))) break
@@ -201,7 +201,7 @@ export class Inside {
   }
 
   /** Runs the app's self-check, then the release's shadow probe. */
-  async #finalChecks(target: Probed, channel: Channel | null): Promise<Outcome> {
+  async #finalChecks(target: ProbeTarget, channel: AppChannel | null): Promise<Outcome> {
     if (channel !== null) {
       this.#selfCheck = 'silent'
       channel.send('OTA=shadow-check')
@@ -211,7 +211,7 @@ export class Inside {
     if (this.#early !== null) return this.#early
     const { shadowProbe } = this.#order
     if (shadowProbe !== null) {
-      const verdict = judgeHookExit(await this.#hook(shadowProbe, target))
+      const verdict = interpretHookExit(await this.#hook(shadowProbe, target))
       if (verdict.tag === 'retry') return unavailable('the shadow probe cannot answer now (exit 75)')
       if (verdict.tag === 'failed') return failed('health', `the shadow probe failed: ${verdict.text}`)
     }
@@ -219,7 +219,7 @@ export class Inside {
   }
 
   /** Fails a version that would have to be killed at every upgrade. */
-  async #checkStop(child: ChildProcess, channel: Channel | null): Promise<Outcome> {
+  async #checkStop(child: ChildProcess, channel: AppChannel | null): Promise<Outcome> {
     const { signal, graceMs } = this.#order.stop
     const { pid } = child
     // From here on, an exit is expected.
@@ -238,19 +238,19 @@ export class Inside {
     return this.#selfCheck === 'silent' && this.#early === null
   }
 
-  async #hook(run: readonly string[], { cwd, env }: Probed): Promise<HookEnd> {
+  async #hook(run: readonly string[], { cwd, env }: ProbeTarget): Promise<ProcessExit> {
     const ran = await runBounded(this.#probeArgv(run), { cwd, env, timeMs: shadowProbeMs })
     this.#probe = commandFailure(ran)
     return ran.end
   }
 
   #probeArgv(run: readonly string[]): readonly string[] {
-    return this.#confine(run.map(filler(Object.keys(this.#ports), this.#ports)))
+    return this.#confine(run.map(portExpander(Object.keys(this.#ports), this.#ports)))
   }
 
-  async #probesPass(target: Probed): Promise<boolean> {
+  async #probesPass(target: ProbeTarget): Promise<boolean> {
     const { intervalMs, probes } = this.#order
-    const timeoutMs = answerMs(intervalMs)
+    const timeoutMs = probeTimeoutMs(intervalMs)
     const refusedBefore = failedConnections()
     const failures = await Promise.all(
       probes.map(async (probe) => {
@@ -267,7 +267,7 @@ export class Inside {
     return this.#probe === null
   }
 
-  #probeTarget(startedMs: number): Probed {
+  #probeTarget(startedMs: number): ProbeTarget {
     const { cwd, env, listen } = this.#order
     const addresses = listen.map(({ name, address, how }) => {
       const port = this.#ports[name]
@@ -293,7 +293,7 @@ export class Inside {
 
   #measure(): () => void {
     const sample = (): void => {
-      this.#meter.look()
+      this.#meter.sample()
       const exceeded = overLimit(this.#meter.meters, this.#order.limits)
       if (exceeded !== null) this.#end(failed('over-limit', exceeded))
     }

@@ -1,16 +1,16 @@
-import type { Insistence } from '../../cutover/state.ts'
+import type { CheckRequirement } from '../../cutover/state.ts'
 import type { Destination } from '../netwatch/destination.ts'
-import { expects } from '../netwatch/expect.ts'
-import { judgeSeen } from '../netwatch/verdict.ts'
-import type { InsideReason } from './order.ts'
-import type { Answer } from './report.ts'
-import type { ShadowEnd } from './run.ts'
+import { destinationMatcher } from '../netwatch/expect.ts'
+import { evaluateEgress } from '../netwatch/verdict.ts'
+import type { ObserverReason } from './order.ts'
+import type { ShadowAnswer } from './report.ts'
+import type { JailRunResult } from './run.ts'
 
-export type ShadowReason = InsideReason | 'phone-home' | 'shadow-write'
+export type ShadowReason = ObserverReason | 'phone-home' | 'shadow-write'
 
-export interface Judged {
-  readonly shadow: Answer
-  readonly phoneHome: Answer
+export interface ShadowVerdict {
+  readonly shadow: ShadowAnswer
+  readonly phoneHome: ShadowAnswer
   /** The release ran, but the result says nothing about it. */
   readonly inconclusive: boolean
   readonly reason: ShadowReason | null
@@ -18,9 +18,9 @@ export interface Judged {
   readonly unexpected: readonly Destination[]
 }
 
-export interface JudgeBy {
-  readonly shadow: Insistence
-  readonly phoneHome: Insistence
+export interface ShadowRules {
+  readonly shadow: CheckRequirement
+  readonly phoneHome: CheckRequirement
   readonly expect: readonly string[]
   /** Destinations that the previous version used in its own shadow. */
   readonly before: readonly Destination[]
@@ -29,20 +29,20 @@ export interface JudgeBy {
   /** The release had no writable state. */
   readonly readOnly?: boolean
   /** The running version in the same jail, if it was tried. */
-  readonly baseline?: ShadowEnd
+  readonly baseline?: JailRunResult
 }
 
 /**
  * Derives the shadow and phone-home verdicts. A write to the live state outranks undeclared
  * traffic, which outranks the app's own failure. An incomplete observation never passes.
  */
-export function judgeShadow(end: ShadowEnd, rules: JudgeBy): Judged {
+export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVerdict {
   const network = evaluateNetwork(end, rules)
   const isWritten = end.written.length > 0
   const hasFailed = isWritten || end.answer === 'fail'
   const doubt = hasFailed ? whyInconclusive(end, rules) : null
   const outcome = doubt === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
-  const shadow: Answer = rules.shadow === 'off' ? 'off' : outcome
+  const shadow: ShadowAnswer = rules.shadow === 'off' ? 'off' : outcome
   const why = [
     ...(isWritten ? [`the app wrote to the live state: ${end.written.join(', ')}`] : []),
     ...(end.why === '' ? [] : [end.why]),
@@ -61,7 +61,7 @@ export function judgeShadow(end: ShadowEnd, rules: JudgeBy): Judged {
 }
 
 /** Why the jail, not the release, may have caused a failure; null if the release is to blame. */
-function whyInconclusive(end: ShadowEnd, { baseline, readOnly }: JudgeBy): string | null {
+function whyInconclusive(end: JailRunResult, { baseline, readOnly }: ShadowRules): string | null {
   if (end.written.length > 0) {
     const isUsual = baseline !== undefined && baseline.written.length > 0
     return isUsual ? 'the running version writes to the live state path too' : null
@@ -77,24 +77,24 @@ function whyInconclusive(end: ShadowEnd, { baseline, readOnly }: JudgeBy): strin
   return readOnly === true ? 'the state was read-only and could not be copied' : null
 }
 
-function triedToConnect({ refused = 0, seen }: ShadowEnd): boolean {
+function triedToConnect({ refused = 0, seen }: JailRunResult): boolean {
   if (refused > 0 || (seen?.how === 'count' && seen.packets > 0)) return true
   // libc looks up the host's own name and asks local daemons without the app needing either.
   return seen?.destinations.some(({ proto }) => proto === 'tcp' || proto === 'udp') ?? false
 }
 
 function evaluateNetwork(
-  end: ShadowEnd,
-  rules: JudgeBy
-): { readonly answer: Answer; readonly why: string; readonly unexpected: readonly Destination[] } {
+  end: JailRunResult,
+  rules: ShadowRules
+): { readonly answer: ShadowAnswer; readonly why: string; readonly unexpected: readonly Destination[] } {
   if (rules.phoneHome === 'off') return { answer: 'off', why: '', unexpected: [] }
   if (end.seen === null) {
     return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }
   }
   const usual = rules.baseline?.seen
-  const isStruck = expects(rules.struck ?? [])
+  const isStruck = destinationMatcher(rules.struck ?? [])
   const known = usual?.destinations.filter((one) => !isStruck(one)) ?? []
-  const verdict = judgeSeen(end.seen, rules.expect, [...rules.before, ...known])
+  const verdict = evaluateEgress(end.seen, rules.expect, [...rules.before, ...known])
   const isOnlyCounted = verdict.answer === 'fail' && verdict.unexpected.length === 0
   if (isOnlyCounted && usual?.how === 'count' && usual.packets > 0) {
     return { ...verdict, answer: 'unavailable' }

@@ -1,13 +1,13 @@
-import { findJail, type JailFound } from '../jail/jail.ts'
-import { canWatch } from '../netwatch/probe.ts'
+import { findJail, type JailLookup } from '../jail/jail.ts'
+import { canMonitorEgress } from '../netwatch/probe.ts'
 import type { RehearsalOptions } from './rehearsal.ts'
 
 /**
  * Lazily detects and caches the jail and the egress monitoring mode. A failed jail lookup is
  * retried, because its cause may have been fixed.
  */
-export function shadowMeans(path?: string): Pick<RehearsalOptions, 'jail' | 'watches'> {
-  let jail: Promise<JailFound> | null = null
+export function shadowCapabilities(path?: string): Pick<RehearsalOptions, 'jail' | 'watches'> {
+  let jail: Promise<JailLookup> | null = null
   let mode: ReturnType<RehearsalOptions['watches']> | null = null
   return {
     async jail() {
@@ -17,9 +17,9 @@ export function shadowMeans(path?: string): Pick<RehearsalOptions, 'jail' | 'wat
       return found
     },
     async watches(found) {
-      mode ??= canWatch(found, 'full').then(async (isFull) => {
+      mode ??= canMonitorEgress(found, 'full').then(async (isFull) => {
         if (isFull) return 'full'
-        return (await canWatch(found, 'count')) ? 'count' : null
+        return (await canMonitorEgress(found, 'count')) ? 'count' : null
       })
       return await mode
     }

@@ -17,7 +17,7 @@ interface Reading {
  * Samples the app's resource use from the jail's `/proc`, skipping the PIDs in `except`. A process
  * that lives only between two samples counts only through its parent's CPU time.
  */
-export class Meter {
+export class ResourceMeter {
   readonly #except: ReadonlySet<number>
   readonly #sums = new Map<string, Reading>()
   #peak: Meters = noMeters
@@ -30,7 +30,7 @@ export class Meter {
     return this.#peak
   }
 
-  look(): void {
+  sample(): void {
     const now: Reading[] = []
     for (const name of readdirSync('/proc')) {
       const pid = Number(name)

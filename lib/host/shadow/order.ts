@@ -1,22 +1,22 @@
 /** Messages between the daemon and the observer process in a shadow's jail. */
 import type { Argv, Probe } from '../../records/ota-json/types.ts'
 import type { Destination } from '../netwatch/destination.ts'
-import type { Seen } from '../netwatch/verdict.ts'
-import type { WatchOrder } from '../netwatch/watch.ts'
-import type { Passing, SpawnOrder } from '../launcher/config.ts'
+import type { ObservedEgress } from '../netwatch/verdict.ts'
+import type { EgressMonitorOptions } from '../netwatch/watch.ts'
+import type { PassOptions, SpawnOrder } from '../launcher/config.ts'
 import type { Limits } from '../app/runspec.ts'
 
 /** Everything the observer needs to run a release. */
-export interface ShadowOrder {
+export interface ShadowJob {
   /** Null disables egress monitoring. */
-  readonly watch: WatchOrder | null
+  readonly watch: EgressMonitorOptions | null
   readonly release: string
   readonly gen: string
   /** `${PORT}` and `${PORT_NAME}` stand for ports that are chosen inside. */
   readonly argv: Argv
   readonly env: Readonly<Record<string, string>>
   readonly cwd: string
-  readonly pass: Passing
+  readonly pass: PassOptions
   /** `passed`: the app gets the socket; `port`: it gets a port number; `own`: it binds itself. */
   readonly listen: readonly {
     readonly name: string
@@ -39,14 +39,14 @@ const answerMsMax = 5_000
 export const selfCheckMs = 10_000
 export const shadowProbeMs = 60_000
 
-export function answerMs(intervalMs: number): number {
+export function probeTimeoutMs(intervalMs: number): number {
   return Math.min(answerMsMax, Math.max(1_000, intervalMs))
 }
 
 /** The sum of all timeouts of a shadow. */
-export function longestMs(job: ShadowOrder): number {
+export function maxShadowMs(job: ShadowJob): number {
   const { startTimeoutMs, windowMs, badForMs, intervalMs, pass, shadowProbe, stop } = job
-  const probingMs = intervalMs + badForMs + 2 * answerMs(intervalMs)
+  const probingMs = intervalMs + badForMs + 2 * probeTimeoutMs(intervalMs)
   const checksMs = (pass.level < 2 ? 0 : selfCheckMs) + (shadowProbe === null ? 0 : shadowProbeMs)
   return startTimeoutMs + windowMs + probingMs + checksMs + stop.graceMs
 }
@@ -63,18 +63,18 @@ export interface Meters {
 export const noMeters: Meters = { rssBytes: 0, cpuMs: 0, pids: 0, fds: 0, writtenBytes: 0 }
 
 /** The journal reasons that the observer can report. */
-export type InsideReason =
+export type ObserverReason =
   'exit' | 'start-timeout' | 'stop-timeout' | 'health' | 'watchdog' | 'over-limit'
 
 /** `unavailable` says nothing about the release. */
-export interface InsideEnd {
+export interface ObserverResult {
   readonly answer: 'pass' | 'fail' | 'unavailable'
-  readonly reason: InsideReason | null
+  readonly reason: ObserverReason | null
   /** The explanation, unless the answer is `pass`. */
   readonly why: string
   readonly meters: Meters
   /** Null if the network was not monitored. */
-  readonly seen: Seen | null
+  readonly seen: ObservedEgress | null
   /** Time from start to readiness; null if never ready. */
   readonly readyMs: number | null
   readonly selfCheck: 'ok' | 'bad' | 'silent'
@@ -89,9 +89,9 @@ export interface InsideEnd {
 }
 
 /** A message from the observer. */
-export type ShadowWord =
+export type ObserverMessage =
   /** The job was received. Earlier failures are the host's fault, not the app's. */
   | { readonly tag: 'up' }
   | { readonly tag: 'ready' }
   | { readonly tag: 'tried'; readonly destination: Destination }
-  | { readonly tag: 'end'; readonly end: InsideEnd }
+  | { readonly tag: 'end'; readonly end: ObserverResult }

@@ -7,15 +7,15 @@ import type { Reason } from '../../cutover/reasons.ts'
 import { readRunSpec } from '../app/runspec.ts'
 import type { FailureRecorder } from '../diagnostics/failures.ts'
 import type { Home } from '../files/home.ts'
-import type { Jail, JailFound } from '../jail/jail.ts'
-import { reasonOf } from '../performer.ts'
+import type { Jail, JailLookup } from '../jail/jail.ts'
+import { journalReasonOf } from '../performer.ts'
 import type { Freezer } from '../snapshot/take.ts'
-import { judgeShadow, type Judged } from './judge.ts'
-import { dropShadowReports, keepShadowReport, type Answer, type ShadowReport } from './report.ts'
+import { evaluateShadow, type ShadowVerdict } from './judge.ts'
+import { pruneShadowReports, saveShadowReport, type ShadowAnswer, type ShadowReport } from './report.ts'
 import { skippedShadow } from './run.ts'
 import { ShadowRunner, type ShadowResult } from './runner.ts'
-import type { StateWork } from '../state/work.ts'
-import { stateFor, type Shown } from './state.ts'
+import type { Migrator } from '../state/work.ts'
+import { prepareShadowState, type PreparedState } from './state.ts'
 
 /** Commands that precede a hand-over. `from` is the running version, if any. */
 export type RehearsalCommand = Extract<
@@ -28,14 +28,14 @@ export interface RehearsalOptions {
   readonly home: Home
   readonly failures?: FailureRecorder
   /** Migrates and checks a copy of the state. */
-  readonly state: Pick<StateWork, 'rehearse'>
+  readonly state: Pick<Migrator, 'rehearse'>
   /** Hashes an installed tree again; a reason if it is not what was signed. */
   readonly verify: (release: string) => Promise<Reason | null>
   /** The running app, for a copy of its state; null: it does not run. */
   readonly app: () => Freezer | null
   /** Receives `shadow-ready`. */
   readonly onEvent: (event: Event) => void
-  readonly jail: () => Promise<JailFound>
+  readonly jail: () => Promise<JailLookup>
   /** The available egress monitoring mode, if any. */
   readonly watches: (jail: Jail) => Promise<'full' | 'count' | null>
   /** Time allowed beyond the shadow's own timeouts; two minutes by default. */
@@ -46,7 +46,7 @@ export interface RehearsalOptions {
 
 interface RunningShadow {
   readonly op: number
-  readonly ending: AbortController
+  readonly controller: AbortController
   readonly ended: Promise<unknown>
 }
 
@@ -59,7 +59,7 @@ export class Rehearsal {
   readonly #disk: Disk
   readonly #log: Log
   readonly #options: RehearsalOptions
-  #snapshotState: (Shown & { readonly op: number }) | null = null
+  #snapshotState: (PreparedState & { readonly op: number }) | null = null
   #shadowing: RunningShadow | null = null
   readonly #queue = new SerialQueue()
 
@@ -103,7 +103,7 @@ export class Rehearsal {
           return null
       }
     } catch (error) {
-      const reason = reasonOf(error)
+      const reason = journalReasonOf(error)
       if (reason === null || command.tag === 'end-shadow') throw error
       const message = error instanceof Error ? error.message : reason
       this.#options.failures?.record({ release: command.release, source: 'shadow', message })
@@ -122,7 +122,7 @@ export class Rehearsal {
   async #stop(op: number | null): Promise<void> {
     const shadowing = this.#shadowing
     if (shadowing === null || (op !== null && shadowing.op !== op)) return
-    shadowing.ending.abort()
+    shadowing.controller.abort()
     await shadowing.ended
   }
 
@@ -131,7 +131,7 @@ export class Rehearsal {
     // Remove the leftovers of other ops.
     await this.#drop(null)
     const folder = await this.#folder(op)
-    const prepared = await stateFor(
+    const prepared = await prepareShadowState(
       { clock: this.#clock, disk: this.#disk, home: this.#options.home, app: this.#options.app() },
       { release, from, folder, maxBytes: this.#options.copyMax, jail: this.#options.jail }
     )
@@ -172,7 +172,7 @@ export class Rehearsal {
     await this.#stop(null)
     const controller = new AbortController()
     const done = this.#runShadow(command, controller.signal)
-    this.#shadowing = { op, ending: controller, ended: done.catch(() => undefined) }
+    this.#shadowing = { op, controller, ended: done.catch(() => undefined) }
     try {
       return await done
     } finally {
@@ -189,7 +189,7 @@ export class Rehearsal {
     const result = await new ShadowRunner(deps, command, signal).evaluate(prepared)
     if (signal.aborted) return null
     await this.#saveReport(command, result)
-    return resultEvent(op, result.judged, result.end.readyMs)
+    return resultEvent(op, result.verdict, result.end.readyMs)
   }
 
   /** Records why no shadow ran. A full disk is a likely cause, so the write may fail too. */
@@ -197,21 +197,21 @@ export class Rehearsal {
     try {
       const spec = await readRunSpec(this.#disk, this.#options.home.runSpec(about.release))
       const end = skippedShadow(why)
-      const verdict = judgeShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
-      await this.#saveReport(about, { end, judged: verdict, shown: null })
+      const verdict = evaluateShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
+      await this.#saveReport(about, { end, verdict, prepared: null })
     } catch (error) {
-      if (reasonOf(error) === null) throw error
+      if (journalReasonOf(error) === null) throw error
     }
   }
 
   /** Null after a daemon restart, when the rehearsal starts over. */
-  #stateFor(op: number): (Shown & { readonly op: number }) | null {
+  #stateFor(op: number): (PreparedState & { readonly op: number }) | null {
     return this.#snapshotState?.op === op ? this.#snapshotState : null
   }
 
   async #saveReport(
     { op, release }: Pick<ShadowReport, 'op' | 'release'>,
-    { end, judged: verdict, shown: prepared }: ShadowResult
+    { end, verdict, prepared }: ShadowResult
   ): Promise<void> {
     const { meters, readyMs, selfCheck, written, seen, output } = end
     const facts = { meters, readyMs, selfCheck, written, seen, output, probe: end.probe ?? null }
@@ -224,8 +224,8 @@ export class Rehearsal {
       this.#options.failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
     }
     const home = this.#options.home.path
-    await keepShadowReport(this.#disk, home, report)
-    await dropShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))
+    await saveShadowReport(this.#disk, home, report)
+    await pruneShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))
   }
 
   async #folder(op: number): Promise<string> {
@@ -237,7 +237,7 @@ export class Rehearsal {
 
 function resultEvent(
   op: number,
-  { shadow, phoneHome, reason }: Judged,
+  { shadow, phoneHome, reason }: ShadowVerdict,
   readyMs: number | null
 ): Event {
   if (reason !== null) return { tag: 'failed', op, reason }
@@ -246,6 +246,6 @@ function resultEvent(
 }
 
 /** A failure without a reason cannot be blamed on the release. */
-function passable(answer: Answer): Exclude<Answer, 'fail'> {
+function passable(answer: ShadowAnswer): Exclude<ShadowAnswer, 'fail'> {
   return answer === 'fail' ? 'unavailable' : answer
 }

@@ -4,15 +4,15 @@ import * as v from 'valibot'
 import { fromText, toText } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
-import { showDestination } from '../netwatch/destination.ts'
+import { formatDestination } from '../netwatch/destination.ts'
 import { reportSchema } from './report-schema.ts'
 
 /** The result of a release's shadow, kept until that version is removed. */
 export type ShadowReport = Readonly<v.InferOutput<typeof reportSchema>>
 /** `off`: not wanted; `unavailable`: skipped or inconclusive. Neither is a pass. */
-export type Answer = ShadowReport['shadow']
+export type ShadowAnswer = ShadowReport['shadow']
 /** How the state of a shadow was made. */
-export type StateShown = NonNullable<ShadowReport['state']>
+export type ShadowStateInfo = NonNullable<ShadowReport['state']>
 
 const bytesMax = 512 * 1_024
 const outputMax = 4_096
@@ -22,7 +22,7 @@ function fileOf(home: string, release: string): string {
 }
 
 /** Replaces the release's previous report. */
-export async function keepShadowReport(
+export async function saveShadowReport(
   disk: Disk,
   home: string,
   report: ShadowReport
@@ -55,7 +55,7 @@ export async function readShadowReports(disk: Disk, home: string): Promise<Shado
 }
 
 /** Removes the reports of versions that are gone. */
-export async function dropShadowReports(
+export async function pruneShadowReports(
   disk: Disk,
   home: string,
   keep: readonly string[]
@@ -88,7 +88,7 @@ export function shadowOutcome(answer: string, inconclusive: boolean): string {
 }
 
 /** Formats a report as lines, the most important first. */
-export function showShadowReport(report: ShadowReport): readonly string[] {
+export function formatShadowReport(report: ShadowReport): readonly string[] {
   const { shadow, phoneHome, why, state, meters, readyMs, seen, unexpected } = report
   const { rssBytes, cpuMs, pids, fds, writtenBytes } = meters
   const used = `memory ${mib(rssBytes)}, cpu ${cpuMs} ms, ${pids} processes, ${fds} open files`
@@ -103,6 +103,6 @@ export function showShadowReport(report: ShadowReport): readonly string[] {
     lines.push(`ready after ${readyMs} ms; ${used}, ${mib(writtenBytes)} written`)
   if (seen?.how === 'count') lines.push(`network: ${seen.packets} packets, not named (count only)`)
   else if (seen !== null) lines.push(`network: ${seen.destinations.length} destinations tried`)
-  lines.push(...unexpected.map((destination) => `undeclared: ${showDestination(destination)}`))
+  lines.push(...unexpected.map((destination) => `undeclared: ${formatDestination(destination)}`))
   return lines
 }

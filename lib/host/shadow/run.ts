@@ -1,21 +1,21 @@
 import { isOtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Jail } from '../jail/jail.ts'
-import { stayInJail } from '../jail/stay.ts'
-import { showDestination } from '../netwatch/destination.ts'
-import { changedPaths, printsOf, type Prints } from './bait.ts'
-import { longestMs, noMeters, type InsideEnd, type ShadowWord } from './order.ts'
+import { runJailSession } from '../jail/stay.ts'
+import { formatDestination } from '../netwatch/destination.ts'
+import { changedPaths, fingerprintEntries, type EntryFingerprints } from './bait.ts'
+import { maxShadowMs, noMeters, type ObserverResult, type ObserverMessage } from './order.ts'
 import { stageShadow, type Staging } from './stage.ts'
 
 /** The observer's result, plus what the daemon saw from outside the jail. */
-export interface ShadowEnd extends InsideEnd {
+export interface JailRunResult extends ObserverResult {
   /** Paths of the live state that it tried to write. */
   readonly written: readonly string[]
   /** The end of the app's output. */
   readonly output: string
 }
 
-export interface RunOptions {
+export interface ShadowRunOptions {
   readonly log: Log
   readonly signal: AbortSignal
   readonly onReady: () => void
@@ -33,25 +33,25 @@ const defaultSlackMs = 120_000
 export async function runShadow(
   jail: Jail,
   staging: Staging,
-  options: RunOptions
-): Promise<ShadowEnd> {
+  options: ShadowRunOptions
+): Promise<JailRunResult> {
   const { job, order } = await stageShadow(staging, jail.system)
-  const { bait: decoy } = staging
-  let [isUp, before, end]: [boolean, Prints, InsideEnd | null] = [false, new Map(), null]
-  const onMessage = (message: ShadowWord): void => {
+  const { decoy } = staging
+  let [isUp, before, end]: [boolean, EntryFingerprints, ObserverResult | null] = [false, new Map(), null]
+  const onMessage = (message: ObserverMessage): void => {
     if (message.tag === 'up') isUp = true
     else if (message.tag === 'ready') options.onReady()
     else if (message.tag === 'end') end ??= message.end
-    else options.log('shadow-tried', { destination: showDestination(message.destination) })
+    else options.log('shadow-tried', { destination: formatDestination(message.destination) })
   }
   const begin = async (send: (line: string) => void): Promise<void> => {
     // Fingerprint after the chown and before the app starts.
-    if (decoy !== null) before = await printsOf(decoy.path)
+    if (decoy !== null) before = await fingerprintEntries(decoy.path)
     send(JSON.stringify(order))
   }
-  const timeout = AbortSignal.timeout(longestMs(order) + (options.slackMs ?? defaultSlackMs))
+  const timeout = AbortSignal.timeout(maxShadowMs(order) + (options.slackMs ?? defaultSlackMs))
   try {
-    const session = await stayInJail(
+    const session = await runJailSession(
       jail,
       { ...job, signal: AbortSignal.any([options.signal, timeout]) },
       {
@@ -60,7 +60,7 @@ export async function runShadow(
       }
     )
     const result = end ?? missingResult(isUp && !options.signal.aborted, session.output)
-    const after = decoy === null || before.size === 0 ? before : await printsOf(decoy.path)
+    const after = decoy === null || before.size === 0 ? before : await fingerprintEntries(decoy.path)
     return { ...result, written: changedPaths(before, after), output: session.output }
   } catch (error) {
     if (options.signal.aborted) return skippedShadow('the shadow was cancelled')
@@ -70,17 +70,17 @@ export async function runShadow(
 }
 
 /** The result of a shadow that did not run. */
-export function skippedShadow(why: string): ShadowEnd {
+export function skippedShadow(why: string): JailRunResult {
   return { ...unavailable(why), written: [], output: '' }
 }
 
-function read(line: string, onMessage: (message: ShadowWord) => void): void {
+function read(line: string, onMessage: (message: ObserverMessage) => void): void {
   // The line comes from our own observer process.
-  onMessage(JSON.parse(line) as ShadowWord)
+  onMessage(JSON.parse(line) as ObserverMessage)
 }
 
 /** If a started jail exits without a result, blame the release, not the host. */
-function missingResult(isUp: boolean, output: string): InsideEnd {
+function missingResult(isUp: boolean, output: string): ObserverResult {
   const lines = output.trim().split('\n')
   // Node ends its report of an error with its own version.
   const last = lines.find((line) => /\berror\b/i.test(line)) ?? lines.at(-1) ?? ''
@@ -88,7 +88,7 @@ function missingResult(isUp: boolean, output: string): InsideEnd {
   return { ...unavailable('the jail exited prematurely'), answer: 'fail', reason: 'exit' }
 }
 
-function unavailable(why: string): InsideEnd {
+function unavailable(why: string): ObserverResult {
   const facts = { meters: noMeters, seen: null, readyMs: null, selfCheck: 'silent' } as const
   return { answer: 'unavailable', reason: null, why, ...facts }
 }

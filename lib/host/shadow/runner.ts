@@ -6,19 +6,19 @@ import type { Command } from '../../cutover/commands.ts'
 import { lacksMemory } from '../app/room.ts'
 import { readOtaJson, readRunSpec, type RunSpec } from '../app/runspec.ts'
 import { onDisk } from '../failure.ts'
-import { giveOver } from '../jail/spawn.ts'
-import { layBait } from './bait.ts'
-import { judgeShadow, type Judged } from './judge.ts'
+import { chownForJail } from '../jail/spawn.ts'
+import { createDecoyState } from './bait.ts'
+import { evaluateShadow, type ShadowVerdict } from './judge.ts'
 import type { RehearsalOptions } from './rehearsal.ts'
 import { readShadowReport } from './report.ts'
-import { runShadow, skippedShadow, type ShadowEnd } from './run.ts'
+import { runShadow, skippedShadow, type JailRunResult } from './run.ts'
 import type { Staging } from './stage.ts'
-import { stateFor, type Shown } from './state.ts'
+import { prepareShadowState, type PreparedState } from './state.ts'
 
 export interface ShadowResult {
-  readonly end: ShadowEnd
-  readonly judged: Judged
-  readonly shown: Shown | null
+  readonly end: JailRunResult
+  readonly verdict: ShadowVerdict
+  readonly prepared: PreparedState | null
 }
 
 type ShadowCommand = Extract<Command, { tag: 'shadow' }>
@@ -41,7 +41,7 @@ export class ShadowRunner {
   }
 
   /** The result is meaningless if the signal was aborted. */
-  async evaluate(snapshot: Shown | null): Promise<ShadowResult> {
+  async evaluate(snapshot: PreparedState | null): Promise<ShadowResult> {
     const { clock, disk, home } = this.#deps
     const { release, from, shadow, phoneHome } = this.#command
     const spec = await readRunSpec(disk, home.runSpec(release))
@@ -68,15 +68,15 @@ export class ShadowRunner {
       before: before?.seen?.destinations ?? [],
       readOnly: prepared?.state.tag === 'live'
     }
-    const verdict = judgeShadow(end, rules)
-    if (verdict.reason === null || from === null) return { end, judged: verdict, shown: prepared }
+    const verdict = evaluateShadow(end, rules)
+    if (verdict.reason === null || from === null) return { end, verdict, prepared }
     const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
     const baseline = await this.#baseline(from.release, windowMs, !rules.readOnly)
-    return { end, judged: judgeShadow(end, { ...rules, baseline }), shown: prepared }
+    return { end, verdict: evaluateShadow(end, { ...rules, baseline }), prepared }
   }
 
   /** Observes the running version on its own state; the window must cover the candidate's run. */
-  async #baseline(release: string, windowMs: number, writable: boolean): Promise<ShadowEnd> {
+  async #baseline(release: string, windowMs: number, writable: boolean): Promise<JailRunResult> {
     const { disk, home, log } = this.#deps
     log('shadow-baseline', { op: this.#command.op, release })
     try {
@@ -90,14 +90,14 @@ export class ShadowRunner {
   }
 
   /** Replaces all copies of this operation, so that a second run needs no more disk space. */
-  async #freshState(release: string, writable: boolean): Promise<Shown | null> {
+  async #freshState(release: string, writable: boolean): Promise<PreparedState | null> {
     if (this.#signal.aborted) return null
     const { clock, disk, home, app, jail, copyMax: maxBytes } = this.#deps
     const { op, from } = this.#command
     const folder = home.snapshots(op)
     await disk.remove(folder)
     await disk.makeFolder(folder, 0o700)
-    const prepared = await stateFor(
+    const prepared = await prepareShadowState(
       { clock, disk, home, app: app() },
       { release, from, folder, maxBytes, jail, writable }
     )
@@ -106,9 +106,9 @@ export class ShadowRunner {
 
   async #run(
     spec: RunSpec,
-    prepared: Shown | null,
+    prepared: PreparedState | null,
     role: 'candidate' | 'baseline'
-  ): Promise<ShadowEnd> {
+  ): Promise<JailRunResult> {
     const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
     const { op, from, phoneHome } = this.#command
     if (prepared === null) return skippedShadow('there is no copy of the state')
@@ -121,7 +121,7 @@ export class ShadowRunner {
     const decoy = from === null ? null : { path: join(folder, 'bait'), at: places.state }
     if (decoy !== null) {
       await disk.remove(decoy.path)
-      await layBait(places.state, decoy.path)
+      await createDecoyState(places.state, decoy.path)
     }
     const staging: Staging = {
       spec,
@@ -130,7 +130,7 @@ export class ShadowRunner {
       config: await this.#config(places.config, folder, found.jail.path),
       params: spec.params ? places.params : null,
       state: prepared.state,
-      bait: decoy,
+      decoy,
       scratch: join(folder, 'stage'),
       watch: phoneHome === 'off' ? null : await watches(found.jail)
     }
@@ -150,7 +150,7 @@ export class ShadowRunner {
       await disk.remove(copy)
       await fs.cp(config, copy, { recursive: true, verbatimSymlinks: true, errorOnExist: true })
     })
-    await giveOver(copy, path)
+    await chownForJail(copy, path)
     return copy
   }
 }

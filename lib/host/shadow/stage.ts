@@ -1,17 +1,17 @@
 /** Builds the mounts, environment and observer job for a shadow's jail. */
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { environment, filler } from '../app/environment.ts'
+import { environment, pathExpander } from '../app/environment.ts'
 import type { RunSpec } from '../app/runspec.ts'
-import type { Overlay, Place, StayingJob } from '../jail/job.ts'
-import { ownNode } from '../jail/own.ts'
-import { ourFolder, ownPlaces, pathInJail } from '../jail/program.ts'
-import type { SystemPlaces } from '../jail/places.ts'
+import type { Overlay, Mount, SessionJob } from '../jail/job.ts'
+import { nodeMounts } from '../jail/own.ts'
+import { packageMountPoint, packageMounts, pathInJail } from '../jail/program.ts'
+import type { SystemMounts } from '../jail/places.ts'
 import { resolverAddress } from '../netwatch/resolver.ts'
 import { listeningSockets, socketsMax } from '../netwatch/sockets.ts'
-import type { Decoy, WatchOrder } from '../netwatch/watch.ts'
+import type { Decoy, EgressMonitorOptions } from '../netwatch/watch.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
-import type { ShadowOrder } from './order.ts'
+import type { ShadowJob } from './order.ts'
 
 /** Paths inside the jail, the same on every host. */
 const jailPaths = {
@@ -27,7 +27,7 @@ const tmpBytes = 1 << 28
 const signalSlackMs = 5_000
 
 /** How the state is mounted. */
-export type ShownState =
+export type StateMount =
   | { readonly tag: 'folder'; readonly path: string }
   | { readonly tag: 'layer'; readonly layer: Omit<Overlay, 'at'> }
   /** The live state, read-only. */
@@ -45,30 +45,30 @@ export interface Staging {
   readonly config: string | null
   /** The file with its parameters; null: it takes none. */
   readonly params: string | null
-  readonly state: ShownState
+  readonly state: StateMount
   /** The decoy folder, and the live state path to mount it at. */
-  readonly bait: { readonly path: string; readonly at: string } | null
+  readonly decoy: { readonly path: string; readonly at: string } | null
   /** A temporary folder for this shadow. */
   readonly scratch: string
   /** Null disables egress monitoring. */
-  readonly watch: WatchOrder['how'] | null
+  readonly watch: EgressMonitorOptions['how'] | null
 }
 
 export interface Staged {
-  readonly job: Omit<StayingJob, 'signal'>
-  readonly order: ShadowOrder
+  readonly job: Omit<SessionJob, 'signal'>
+  readonly order: ShadowJob
 }
 
 /** Creates the needed files in `scratch` and describes the jail. */
-export async function stageShadow(staging: Staging, system: SystemPlaces): Promise<Staged> {
-  const { scratch, state, bait: decoy, config, params, watch } = staging
+export async function stageShadow(staging: Staging, system: SystemMounts): Promise<Staged> {
+  const { scratch, state, decoy, config, params, watch } = staging
   await fs.mkdir(scratch, { recursive: true, mode: 0o700 })
-  const node = await ownNode()
+  const node = await nodeMounts()
   const decoys = watch === null ? [] : await decoysFor(staging, system)
   const sockets = join(scratch, 'sockets')
   await fs.mkdir(sockets, { recursive: true, mode: 0o700 })
   const folders = [
-    { path: sockets, at: `${ourFolder}/sockets` },
+    { path: sockets, at: `${packageMountPoint}/sockets` },
     ...(state.tag === 'folder' ? [{ path: state.path, at: jailPaths.state }] : []),
     ...(decoy === null ? [] : [decoy])
   ]
@@ -83,7 +83,7 @@ export async function stageShadow(staging: Staging, system: SystemPlaces): Promi
     cwd: '/tmp',
     readOnly: [
       ...node.places,
-      ...(await ownPlaces(scratch)),
+      ...(await packageMounts(scratch)),
       ...(await systemFiles(scratch)),
       ...mounted
     ],
@@ -105,8 +105,8 @@ function observerJob(
   { spec, gen, state, watch }: Staging,
   path: string,
   decoys: readonly Decoy[]
-): ShadowOrder {
-  const fill = filler(jailPaths)
+): ShadowJob {
+  const fill = pathExpander(jailPaths)
   const env = environment(jailPaths, spec)
   const extra = Object.entries(spec.env).map(([key, value]) => [key, fill(value)] as const)
   const readOnly: Readonly<Record<string, string>> =
@@ -147,7 +147,7 @@ function onLoopback(address: string): string {
 }
 
 /** Name service files that reveal nothing of the host and point to the recording resolver. */
-async function systemFiles(scratch: string): Promise<readonly Place[]> {
+async function systemFiles(scratch: string): Promise<readonly Mount[]> {
   const texts = {
     'resolv.conf': `nameserver ${resolverAddress}\noptions timeout:1 attempts:2\n`,
     hosts: '127.0.0.1 localhost\n::1 localhost\n',
@@ -162,7 +162,7 @@ async function systemFiles(scratch: string): Promise<readonly Place[]> {
 }
 
 /** On most machines `/var/run` is `/run`: programs use both names for a socket. */
-function linksFor(decoys: readonly Decoy[]): readonly Place[] {
+function linksFor(decoys: readonly Decoy[]): readonly Mount[] {
   const paths = decoys.filter(({ kind }) => kind === 'path')
   const links = paths.map(({ name, at }) => ({ path: at, at: name }))
   const isUsed = paths.some(({ name }) => name.startsWith('/var/run/'))
@@ -170,23 +170,23 @@ function linksFor(decoys: readonly Decoy[]): readonly Place[] {
 }
 
 /** Decoys for the host's listening sockets, except at paths that the jail already uses. */
-async function decoysFor({ bait: decoy }: Staging, system: SystemPlaces): Promise<readonly Decoy[]> {
+async function decoysFor({ decoy }: Staging, system: SystemMounts): Promise<readonly Decoy[]> {
   const table = await fs.readFile('/proc/net/unix', 'latin1').catch(() => '')
   const taken = [...system.readOnly, ...system.links].map(({ at }) => at)
   const mounted = [
     ...taken,
-    ourFolder,
+    packageMountPoint,
     '/app',
     '/tmp',
     '/proc',
     '/dev',
     '/node',
-    decoy?.at ?? ourFolder
+    decoy?.at ?? packageMountPoint
   ]
   const isFree = (path: string): boolean =>
     !mounted.some((one) => path === one || path.startsWith(`${one}/`) || one.startsWith(`${path}/`))
   return listeningSockets(table)
     .filter(({ kind, name }) => kind === 'abstract' || isFree(name))
     .slice(0, socketsMax)
-    .map((socket, index) => ({ ...socket, at: `${ourFolder}/sockets/${index}` }))
+    .map((socket, index) => ({ ...socket, at: `${packageMountPoint}/sockets/${index}` }))
 }

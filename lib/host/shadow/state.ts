@@ -7,26 +7,26 @@ import type { Pair } from '../../records/pointer.ts'
 import { readOtaJson } from '../app/runspec.ts'
 import { onDisk } from '../failure.ts'
 import type { Home } from '../files/home.ts'
-import type { JailFound } from '../jail/jail.ts'
-import { ownNode } from '../jail/own.ts'
+import type { JailLookup } from '../jail/jail.ts'
+import { nodeMounts } from '../jail/own.ts'
 import { systemPath } from '../jail/places.ts'
-import { giveOver } from '../jail/spawn.ts'
-import { stayInJail } from '../jail/stay.ts'
+import { chownForJail } from '../jail/spawn.ts'
+import { runJailSession } from '../jail/stay.ts'
 import { planCopy } from '../snapshot/plan.ts'
 import { takeSnapshot, type Freezer, type Snapshot } from '../snapshot/take.ts'
-import { judgeHookExit } from '../state/exits.ts'
-import type { StateShown } from './report.ts'
-import type { ShownState } from './stage.ts'
+import { interpretHookExit } from '../state/exits.ts'
+import type { ShadowStateInfo } from './report.ts'
+import type { StateMount } from './stage.ts'
 
 /** The state prepared for a shadow and a migration rehearsal. */
-export interface Shown {
-  readonly state: ShownState
+export interface PreparedState {
+  readonly state: StateMount
   /** The folder to rehearse on; null if the state is not migrated. */
   readonly copy: string | null
-  readonly facts: StateShown
+  readonly facts: ShadowStateInfo
 }
 
-export interface StateTools {
+export interface ShadowStateDeps {
   readonly clock: Clock
   readonly disk: Disk
   readonly home: Home
@@ -34,7 +34,7 @@ export interface StateTools {
   readonly app: Freezer | null
 }
 
-export interface StateAsked {
+export interface ShadowStateRequest {
   readonly release: string
   readonly from: Pair | null
   /** The op's private folder. */
@@ -42,17 +42,17 @@ export interface StateAsked {
   /** Copy append-only state too, instead of mounting it read-only. */
   readonly writable?: boolean
   readonly maxBytes?: number | undefined
-  readonly jail: () => Promise<JailFound>
+  readonly jail: () => Promise<JailLookup>
 }
 
 const hookMs = 600_000
 
 /** Prepares the state according to its class, or explains why that is impossible. */
-export async function stateFor(
-  deps: StateTools,
-  request: StateAsked
+export async function prepareShadowState(
+  deps: ShadowStateDeps,
+  request: ShadowStateRequest
 ): Promise<
-  ({ readonly tag: 'shown' } & Shown) | { readonly tag: 'unavailable'; readonly why: string }
+  ({ readonly tag: 'shown' } & PreparedState) | { readonly tag: 'unavailable'; readonly why: string }
 > {
   const { disk, home } = deps
   const { from, release } = request
@@ -72,7 +72,7 @@ export async function stateFor(
     return { tag: 'shown', state, copy: path, facts }
   }
   // The jail user must own the copy, whatever the app user is.
-  if (process.getuid?.() === 0) await giveOver(path, systemPath)
+  if (process.getuid?.() === 0) await chownForJail(path, systemPath)
   return { tag: 'shown', state: { tag: 'folder', path }, copy: path, facts }
 }
 
@@ -80,7 +80,7 @@ export async function stateFor(
 async function mountLive(
   live: string
 ): Promise<
-  ({ readonly tag: 'shown' } & Shown) | { readonly tag: 'unavailable'; readonly why: string }
+  ({ readonly tag: 'shown' } & PreparedState) | { readonly tag: 'unavailable'; readonly why: string }
 > {
   const { uid, gid } = await onDisk('look at', live, async () => await fs.lstat(live))
   if (uid === 0) {
@@ -95,7 +95,7 @@ async function mountLive(
   return { tag: 'shown', state, copy: null, facts }
 }
 
-async function emptyState(folder: string): Promise<{ readonly tag: 'shown' } & Shown> {
+async function emptyState(folder: string): Promise<{ readonly tag: 'shown' } & PreparedState> {
   const path = join(folder, 'empty')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
   const facts = { how: 'none', consistency: null, bytes: 0, ms: 0, excluded: [] } as const
@@ -108,7 +108,7 @@ interface SnapshotSource {
   readonly before: OtaJson
 }
 
-async function snapshot(deps: StateTools, request: StateAsked, source: SnapshotSource): Promise<Snapshot> {
+async function snapshot(deps: ShadowStateDeps, request: ShadowStateRequest, source: SnapshotSource): Promise<Snapshot> {
   const { clock, app } = deps
   const { live, before } = source
   const into = join(request.folder, 'copy')
@@ -126,8 +126,8 @@ async function snapshot(deps: StateTools, request: StateAsked, source: SnapshotS
  * copy to `OTA_STATE_COPY`.
  */
 async function snapshotWithHook(
-  { clock, home }: StateTools,
-  { from, folder, jail }: StateAsked,
+  { clock, home }: ShadowStateDeps,
+  { from, folder, jail }: ShadowStateRequest,
   { live, before }: SnapshotSource
 ): Promise<Snapshot> {
   const start = clock.steadyMs()
@@ -142,10 +142,10 @@ async function snapshotWithHook(
   if (typeof run === 'string' || from === null) return unavailable('there is no hook')
   const path = join(folder, 'copy', 'state')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
-  const node = await ownNode()
+  const node = await nodeMounts()
   const { uid, gid } = await onDisk('look at', live, async () => await fs.lstat(live))
   const timeout = AbortSignal.timeout(hookMs)
-  const end = await stayInJail(
+  const end = await runJailSession(
     found.jail,
     {
       argv: run,
@@ -172,7 +172,7 @@ async function snapshotWithHook(
     { onBegin: () => undefined, onLine: () => undefined }
   )
   const how = { signal: null, timedOut: timeout.aborted, overflowed: false, hasResult: null }
-  const verdict = judgeHookExit({ ...how, exit: end.exit })
+  const verdict = interpretHookExit({ ...how, exit: end.exit })
   if (verdict.tag !== 'done') {
     const output = end.output.trim().slice(-1_024)
     const text = verdict.tag === 'failed' ? verdict.text : verdict.tag

@@ -6,13 +6,13 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import { formatSize } from '../../base/units.ts'
 import { errnoOf, onDisk } from '../failure.ts'
 import { jailUser } from '../jail/job.ts'
-import { walkState, type Found } from '../state/walk.ts'
+import { walkState, type StateEntry } from '../state/walk.ts'
 import { canOverlay, canReflink } from './ways.ts'
 import { isExcluded, planCopy, type CopyPlan } from './plan.ts'
 
 /** In the order in which they are tried. */
 const copyMethods = ['reflink', 'overlay', 'copy'] as const
-export type CopyWay = (typeof copyMethods)[number]
+export type CopyMethod = (typeof copyMethods)[number]
 
 /** Free space required for a full copy, relative to its size. */
 const spaceFactor = 1.2
@@ -21,7 +21,7 @@ const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_NONBLOCK, O_RDONLY 
 export interface CopyOptions {
   /** The source does not change. An overlay needs this: its behaviour is undefined otherwise. */
   readonly still: boolean
-  readonly ways?: readonly CopyWay[]
+  readonly ways?: readonly CopyMethod[]
   /** Size limit for a full copy. */
   readonly maxBytes?: number
   /** Program search path. */
@@ -30,7 +30,7 @@ export interface CopyOptions {
 
 /** A writable copy that never affects its source. */
 export type StateCopy = {
-  readonly how: CopyWay
+  readonly how: CopyMethod
   readonly bytes: number
   readonly files: number
   /** Corestore folders that were left out. */
@@ -98,7 +98,7 @@ async function tryMethods(task: Task, options: CopyOptions): Promise<CopyResult>
   return unavailable(`the state cannot be copied: ${reasons.join('; ')}`)
 }
 
-async function findObstacle(method: CopyWay, task: Task, options: CopyOptions): Promise<string | null> {
+async function findObstacle(method: CopyMethod, task: Task, options: CopyOptions): Promise<string | null> {
   const { from, into, plan } = task
   switch (method) {
     case 'reflink':
@@ -137,7 +137,7 @@ async function copyTree({ from, into, plan }: Task, flags: number): Promise<void
 }
 
 /** Folders are visited after their contents. Sockets, pipes and devices are skipped. */
-async function copyEntry({ path, at, stats }: Found, to: string, flags: number): Promise<void> {
+async function copyEntry({ path, at, stats }: StateEntry, to: string, flags: number): Promise<void> {
   if (stats.isDirectory()) {
     await fs.mkdir(to, { recursive: true, mode: 0o700 })
     await copyAttributes(to, stats)

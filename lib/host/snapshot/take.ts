@@ -21,7 +21,7 @@ export type Consistency = 'crash' | 'freeze' | 'still'
 
 export type Snapshot = CopyResult & { readonly consistency: Consistency; readonly ms: number }
 
-export interface TakeOptions extends Omit<CopyOptions, 'still'> {
+export interface SnapshotOptions extends Omit<CopyOptions, 'still'> {
   readonly asked: 'crash' | 'freeze'
   /** Null: the app does not run. */
   readonly app: Freezer | null
@@ -35,7 +35,7 @@ export async function takeSnapshot(
   clock: Clock,
   from: string,
   into: string,
-  options: TakeOptions
+  options: SnapshotOptions
 ): Promise<Snapshot> {
   const { asked: mode, app, ...rest } = options
   const start = clock.steadyMs()

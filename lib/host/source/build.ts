@@ -13,14 +13,14 @@ import type { JailLimits } from '../jail/job.ts'
 import { checkOut, type Checkout } from './checkout.ts'
 import { checkToolchain, findTools } from './toolchain.ts'
 import { checkDependencies, hashAt } from './vendor.ts'
-import { closeWorkshop, failed, insideTree, work, type Work, type Workshop } from './workshop.ts'
+import { removeWorkspace, buildCommandError, buildMountPoint, runInWorkspace, type BuildCommand, type BuildWorkspace } from './workshop.ts'
 import { applyExclusions } from '../../artifact/exclude.ts'
 
 /** A release's source description, without the core that carries the bundle. */
 export type SourceFacts = Omit<Source, 'core'>
 
 /** A verified checkout, none of which has been executed. */
-export interface OpenSource {
+export interface VerifiedSource {
   readonly facts: SourceFacts
   readonly recipe: Recipe
   readonly checkout: Checkout
@@ -32,10 +32,10 @@ export interface OpenSource {
  * `BAD_TREE` for a missing or invalid recipe, and like `checkOut` and `checkDependencies`.
  */
 export async function openSource(
-  workspace: Workshop,
+  workspace: BuildWorkspace,
   bundle: string,
   signed: SourceFacts | null
-): Promise<OpenSource> {
+): Promise<VerifiedSource> {
   const bundleHash = await hashBundle(workspace.disk, bundle)
   if (signed !== null) requireSigned('bundle', bundleHash, signed.bundleHash)
   const checkout = await checkOut(workspace, bundle)
@@ -68,13 +68,13 @@ export async function openSource(
  * Runs the recipe in the jail, without network and with fixed paths, dates and environment. Returns
  * the output folder in the workspace. Throws `CANNOT_BUILD` on any failure.
  */
-export async function buildSource(workspace: Workshop, source: OpenSource): Promise<string> {
+export async function buildSource(workspace: BuildWorkspace, source: VerifiedSource): Promise<string> {
   const { recipe, checkout } = source
   const tools = await findTools()
   const limits = limitsOf(recipe)
-  const base: Omit<Work, 'argv'> = {
+  const base: Omit<BuildCommand, 'argv'> = {
     env: buildEnv(recipe, checkout, tools.path),
-    writable: [{ path: checkout.tree, at: insideTree }],
+    writable: [{ path: checkout.tree, at: buildMountPoint }],
     readOnly: tools.places,
     limits
   }
@@ -83,15 +83,15 @@ export async function buildSource(workspace: Workshop, source: OpenSource): Prom
   for (const [index, argv] of recipe.steps.entries()) {
     const startMs = performance.now()
     const own = { ...limits, timeMs: Math.max(1, leftMs) }
-    const end = await work(workspace, { ...base, argv, limits: own })
+    const end = await runInWorkspace(workspace, { ...base, argv, limits: own })
     leftMs -= Math.ceil(performance.now() - startMs)
     const label = `step ${index + 1} of ${recipe.steps.length} (${argv.join(' ')})`
-    if (end.exit !== 0) throw failed(label, end, limits)
+    if (end.exit !== 0) throw buildCommandError(label, end, limits)
   }
   return await outFolder(workspace.disk, checkout.tree, recipe.out)
 }
 
-export interface BuildOrder {
+export interface ReleaseBuild {
   readonly source: Source
   /** Path of the unverified bundle. */
   readonly bundle: string
@@ -106,7 +106,7 @@ export interface BuildOrder {
  * fetched one. Any other result throws `BUILD_MISMATCH` and is discarded (S52). Also throws like
  * `openSource` and `buildSource`. Always removes the workspace.
  */
-export async function buildRelease(workspace: Workshop, build: BuildOrder): Promise<void> {
+export async function buildRelease(workspace: BuildWorkspace, build: ReleaseBuild): Promise<void> {
   const { disk, signal } = workspace
   const { artifact, into } = build
   try {
@@ -126,7 +126,7 @@ export async function buildRelease(workspace: Workshop, build: BuildOrder): Prom
     const readBlock = blockReader(pack)
     await unpackTree(disk, { artifact: own, readBlock, into, reuse: [folder], signal })
   } finally {
-    await closeWorkshop(workspace)
+    await removeWorkspace(workspace)
   }
 }
 

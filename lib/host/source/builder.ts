@@ -2,17 +2,17 @@ import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { formatSize, MIB } from '../../base/units.ts'
-import { findJail, type FindJail, type Jail } from '../jail/jail.ts'
+import { findJail, type FindJailOptions, type Jail } from '../jail/jail.ts'
 import type { Artifact, Source } from '../../records/authority/release.ts'
 import { findProgram, systemPath } from '../jail/places.ts'
 import { buildRelease } from './build.ts'
-import { noGit } from './git.ts'
+import { gitMissingError } from './git.ts'
 
 /** Disk space to keep free beyond the build's estimate. */
 const reserveBytes = 64 * MIB
 
 /** One release to be built; everything lies below `folder`, which the caller removes. */
-export interface Building {
+export interface SourceBuildJob {
   readonly source: Source
   readonly artifact: Artifact
   /** The bundle's blocks, read only after the host has passed its checks. */
@@ -26,9 +26,9 @@ export interface Building {
 /** Builds releases from source on nodes that are configured to do so. */
 export class SourceBuilder {
   readonly #disk: Disk
-  readonly #options: FindJail & { readonly git?: string }
+  readonly #options: FindJailOptions & { readonly git?: string }
 
-  constructor(disk: Disk, options: FindJail & { readonly git?: string } = {}) {
+  constructor(disk: Disk, options: FindJailOptions & { readonly git?: string } = {}) {
     this.#disk = disk
     this.#options = options
   }
@@ -37,14 +37,14 @@ export class SourceBuilder {
   async check(): Promise<void> {
     await this.#jail()
     const { git = 'git', path = systemPath } = this.#options
-    if ((await findProgram(git, path)) === null) throw noGit()
+    if ((await findProgram(git, path)) === null) throw gitMissingError()
   }
 
   /**
    * Builds the signed tree into `into`. Throws like `buildRelease`, `NO_SPACE` before writing
    * anything, and `LENGTH_EXCEEDED` for an oversized bundle.
    */
-  async build({ folder, blocks, ...job }: Building): Promise<void> {
+  async build({ folder, blocks, ...job }: SourceBuildJob): Promise<void> {
     const jail = await this.#jail()
     const disk = this.#disk
     const { source, artifact, into, signal } = job

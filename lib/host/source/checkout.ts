@@ -2,8 +2,8 @@ import { fromText, toText } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { encodeManifest, treeDigest, type Manifest } from '../../artifact/manifest.ts'
 import { scanTree } from '../../artifact/scan.ts'
-import { gitEnv, noGit, plainAttributes } from './git.ts'
-import { failed, insideTree, work, type Workshop } from './workshop.ts'
+import { gitEnv, gitMissingError, plainAttributes } from './git.ts'
+import { buildCommandError, buildMountPoint, runInWorkspace, type BuildWorkspace } from './workshop.ts'
 
 /** The checked-out files of a bundle's single ref. */
 export interface Checkout {
@@ -46,24 +46,24 @@ find "$tree" -exec touch -h -d "@$date" {} +
  * transports disabled. Throws `CANNOT_BUILD` without git or for a damaged, incomplete or multi-ref
  * bundle, and `BAD_TREE` for files that a tree may not contain.
  */
-export async function checkOut(workspace: Workshop, bundle: string): Promise<Checkout> {
+export async function checkOut(workspace: BuildWorkspace, bundle: string): Promise<Checkout> {
   const { disk, folder, git = 'git' } = workspace
   const [repository, tree] = [`${folder}/git`, `${folder}/tree`]
   await disk.makeFolder(`${repository}/info`)
   await disk.makeFolder(tree)
   await disk.clone(`${folder}/bundle`, bundle, 0o444)
   await disk.create(`${repository}/info/attributes`, fromText(plainAttributes), 0o644)
-  const env = new Map([...gitEnv('/tmp'), ['GIT_DIR', '/git'], ['GIT_WORK_TREE', insideTree]])
+  const env = new Map([...gitEnv('/tmp'), ['GIT_DIR', '/git'], ['GIT_WORK_TREE', buildMountPoint]])
   const readOnly = [{ path: `${folder}/bundle`, at: '/bundle' }]
   const writable = [
     { path: repository, at: '/git' },
-    { path: tree, at: insideTree }
+    { path: tree, at: buildMountPoint }
   ]
-  const argv = ['sh', '-c', openScript, 'sh', git, insideTree]
-  const end = await work(workspace, { argv, env, readOnly, writable })
-  if (end.exit === 127) throw noGit()
+  const argv = ['sh', '-c', openScript, 'sh', git, buildMountPoint]
+  const end = await runInWorkspace(workspace, { argv, env, readOnly, writable })
+  if (end.exit === 127) throw gitMissingError()
   if (end.exit === multipleRefsExit) throw invalidBundle('it has more than one ref')
-  if (end.exit !== 0) throw failed('git on the bundle', end)
+  if (end.exit !== 0) throw buildCommandError('git on the bundle', end)
   const [commit = '', date = '', ...listing] = toText(end.stdout).split('\n')
   const dateS = Number(date)
   if (!objectName.test(commit) || !/^\d{1,12}$/.test(date)) throw invalidBundle('its ref is not a commit')
@@ -82,7 +82,7 @@ function refuseSubmodules(listing: string): void {
 }
 
 /** Filtered files (LFS) are placeholders for content outside the bundle. */
-async function refuseFilters(workspace: Workshop, tree: string, manifest: Manifest): Promise<void> {
+async function refuseFilters(workspace: BuildWorkspace, tree: string, manifest: Manifest): Promise<void> {
   for (const { tag, path } of manifest.entries) {
     if (tag !== 'file' || path.split('/').at(-1) !== '.gitattributes') continue
     const text = toText((await workspace.disk.read(`${tree}/${path}`)) ?? new Uint8Array(0))

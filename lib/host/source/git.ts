@@ -43,11 +43,11 @@ export function gitEnv(home: string): ReadonlyMap<string, string> {
 }
 
 /** A repository with an optional tag, or a plain folder. */
-export type BundleFrom =
+export type GitBundleSource =
   | { readonly tag: 'git'; readonly repository: string; readonly name: string | null }
   | { readonly tag: 'folder'; readonly folder: string }
 
-export interface MakeBundle {
+export interface GitBundleOptions {
   /** Where it is written; must not exist. */
   readonly file: string
   /** A folder that does not exist yet, removed again. */
@@ -62,7 +62,7 @@ export interface MakeBundle {
  * commit that depends on its files alone. `USAGE` when there is no such repository, tag or commit,
  * `CANNOT_BUILD` without git.
  */
-export async function makeBundle(from: BundleFrom, options: MakeBundle): Promise<void> {
+export async function makeBundle(from: GitBundleSource, options: GitBundleOptions): Promise<void> {
   const { file, scratch, git = 'git' } = options
   await fs.mkdir(scratch, { recursive: true })
   try {
@@ -116,13 +116,13 @@ async function runGit(git: string, args: readonly string[], env: Env): Promise<s
     const options = { env: all, maxBuffer: outputBytesMax }
     return (await promisify(execFile)(git, args, options)).stdout
   } catch (cause) {
-    if (errnoOf(cause) === 'ENOENT') throw noGit(cause)
+    if (errnoOf(cause) === 'ENOENT') throw gitMissingError(cause)
     const stderr = cause instanceof Error && 'stderr' in cause ? String(cause.stderr).trim() : ''
     throw new OtaError('USAGE', `git: ${stderr.split('\n').at(-1) ?? ''}`, { cause })
   }
 }
 
-function noSource(from: BundleFrom, cause: OtaError): OtaError {
+function noSource(from: GitBundleSource, cause: OtaError): OtaError {
   const hint = cause.message === 'git: ' ? 'see: git tag --list, git log' : cause.message
   if (from.tag === 'folder') {
     return new OtaError('USAGE', `cannot create a bundle from ${from.folder}`, { hint, cause })
@@ -131,7 +131,7 @@ function noSource(from: BundleFrom, cause: OtaError): OtaError {
   return new OtaError('USAGE', `${from.repository} has no ${what} to bundle`, { hint, cause })
 }
 
-export function noGit(cause?: unknown): OtaError {
+export function gitMissingError(cause?: unknown): OtaError {
   return new OtaError('CANNOT_BUILD', 'git is not installed', {
     hint: 'install git, or use the prebuilt release',
     cause

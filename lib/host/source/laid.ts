@@ -18,7 +18,7 @@ const executable = 0o755
  * with its `ota.json`, is unpacked below `into` and cached by content. Throws `BAD_TREE` for an
  * unreadable archive and `USAGE` if `ota.json` is missing.
  */
-export async function layTree(disk: Disk, path: string, into: string): Promise<string> {
+export async function unpackInput(disk: Disk, path: string, into: string): Promise<string> {
   const stat = await disk.stat(path)
   if (stat === null) throw new OtaError('USAGE', `there is no folder or file ${path}`)
   if (stat.type !== 'file') return path

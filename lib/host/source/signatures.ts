@@ -8,7 +8,7 @@ import type { Disk } from '../../base/ports.ts'
 import { onDisk } from '../failure.ts'
 
 /** A built tree and its detached signatures, which were made elsewhere. */
-export interface Stages {
+export interface TreeWithSignatures {
   readonly tree: string
   /** The folder of signature files. */
   readonly signatures: string
@@ -20,7 +20,7 @@ export interface Stages {
  */
 export async function addSignatures(
   disk: Disk,
-  { tree, signatures }: Stages,
+  { tree, signatures }: TreeWithSignatures,
   into: string
 ): Promise<{ readonly folder: string; readonly added: readonly string[] }> {
   const [built, added] = [await scanTree(disk, tree), await scanTree(disk, signatures)]

@@ -5,21 +5,21 @@ import { dirname } from 'node:path'
 import { toText } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { isWithin, type Recipe } from '../../records/recipe.ts'
-import type { Place } from '../jail/job.ts'
+import type { Mount } from '../jail/job.ts'
 import { systemPath } from '../jail/places.ts'
-import { work, type Work, type Workshop } from './workshop.ts'
+import { runInWorkspace, type BuildCommand, type BuildWorkspace } from './workshop.ts'
 
 /** Program folders that every jail mounts. */
 const mountedFolders = ['/usr', '/bin', '/nix/store']
 
 /** The search path and extra mounts for a build. */
-export interface Tools {
+export interface BuildToolPaths {
   readonly path: string
-  readonly places: readonly Place[]
+  readonly places: readonly Mount[]
 }
 
 /** Also mounts this process's Node prefix, unless that would expose the user's home. */
-export async function findTools(program = process.execPath, home = homedir()): Promise<Tools> {
+export async function findTools(program = process.execPath, home = homedir()): Promise<BuildToolPaths> {
   const bin = dirname(await realpath(program))
   const prefix = dirname(bin)
   if (systemPath.split(':').includes(bin)) return { path: systemPath, places: [] }
@@ -34,9 +34,9 @@ export async function findTools(program = process.execPath, home = homedir()): P
  * throws `CANNOT_BUILD` (S52).
  */
 export async function checkToolchain(
-  workspace: Workshop,
+  workspace: BuildWorkspace,
   { toolchain }: Recipe,
-  base: Omit<Work, 'argv'>
+  base: Omit<BuildCommand, 'argv'>
 ): Promise<void> {
   // The recipe's timeout is for its steps: a short one must not cut off a version query.
   const { limits } = base
@@ -45,8 +45,8 @@ export async function checkToolchain(
   for (const [name, version] of toolchain) {
     // Most tools support the first form, some only the second.
     const results = [
-      await work(workspace, { ...query, argv: [name, '--version'] }),
-      await work(workspace, { ...query, argv: [name, 'version'] })
+      await runInWorkspace(workspace, { ...query, argv: [name, '--version'] }),
+      await runInWorkspace(workspace, { ...query, argv: [name, 'version'] })
     ]
     const [first] = results
     if (first?.exit === 127) {

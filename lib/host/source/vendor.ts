@@ -13,7 +13,7 @@ const vendorNames = ['node_modules', 'vendor', 'bower_components', 'third_party'
 
 interface Drift {
   readonly path: string
-  readonly why: string
+  readonly reason: string
   readonly have: Bytes | null
   readonly need: Bytes | null
 }
@@ -26,7 +26,7 @@ export function checkDependencies(manifest: Manifest, recipe: Recipe): void {
   const drifts = [...changed(manifest, recipe), ...unlisted(manifest, recipe)]
   const [first] = drifts
   if (first === undefined) return
-  const { path, why: reason, have, need } = first
+  const { path, reason, have, need } = first
   const more = drifts.length === 1 ? '' : ` (and ${drifts.length - 1} more)`
   const entry = have === null ? '' : JSON.stringify({ path, hash: toHex(have) })
   throw new OtaError('DEPENDENCY_DRIFT', `dependency "${path}" ${reason}${more}`, {
@@ -56,8 +56,8 @@ export function hashAt({ entries }: Manifest, path: string): Bytes | null {
 function changed(manifest: Manifest, { dependencies }: Recipe): readonly Drift[] {
   return dependencies.flatMap(({ path, hash: need }): Drift[] => {
     const have = hashAt(manifest, path)
-    if (have === null) return [{ path, why: 'is listed and not there', have, need }]
-    return equal(have, need) ? [] : [{ path, why: 'is not the one that is listed', have, need }]
+    if (have === null) return [{ path, reason: 'is listed and not there', have, need }]
+    return equal(have, need) ? [] : [{ path, reason: 'is not the one that is listed', have, need }]
   })
 }
 
@@ -76,7 +76,7 @@ function unlisted(manifest: Manifest, { vendor, dependencies }: Recipe): readonl
     })
     const named = folder ?? path
     const have = folderHashes.get(named) ?? hashAt(manifest, named)
-    drifts.set(named, { path: named, why: 'is not listed', have, need: null })
+    drifts.set(named, { path: named, reason: 'is not listed', have, need: null })
   }
   return [...drifts.values()]
 }

@@ -3,10 +3,10 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { GIB, MINUTE, MIB } from '../../base/units.ts'
 import { runJailed, type Jail } from '../jail/jail.ts'
-import type { JailEnd, JailLimits, Place } from '../jail/job.ts'
+import type { JailExit, JailLimits, Mount } from '../jail/job.ts'
 
 /** The folder and jail in which one source is checked out and built. */
-export interface Workshop {
+export interface BuildWorkspace {
   readonly disk: Disk
   readonly jail: Jail
   /** Must not exist yet. Jailed programs may write all of it. */
@@ -17,7 +17,7 @@ export interface Workshop {
 }
 
 /** A fixed path, so that no host path ends up in the build output. */
-export const insideTree = '/build'
+export const buildMountPoint = '/build'
 
 /** Limits for inspecting a source; the recipe sets those of the build. */
 const defaultLimits: JailLimits = {
@@ -31,18 +31,18 @@ const defaultLimits: JailLimits = {
 }
 
 /** A command and its mounts. */
-export interface Work {
+export interface BuildCommand {
   readonly argv: readonly string[]
   readonly env: ReadonlyMap<string, string>
-  readonly writable: readonly Place[]
-  readonly readOnly?: readonly Place[]
+  readonly writable: readonly Mount[]
+  readonly readOnly?: readonly Mount[]
   readonly limits?: JailLimits
 }
 
 /** Runs a command in the jail. The caller checks the exit status. */
-export async function work({ jail, signal }: Workshop, job: Work): Promise<JailEnd> {
+export async function runInWorkspace({ jail, signal }: BuildWorkspace, job: BuildCommand): Promise<JailExit> {
   const { argv, env, writable, readOnly = [], limits = defaultLimits } = job
-  const cwd = writable.some(({ at }) => at === insideTree) ? insideTree : '/tmp'
+  const cwd = writable.some(({ at }) => at === buildMountPoint) ? buildMountPoint : '/tmp'
   return await runJailed(jail, { argv, cwd, readOnly, writable, env, limits, signal })
 }
 
@@ -50,7 +50,7 @@ export async function work({ jail, signal }: Workshop, job: Work): Promise<JailE
  * Removes the workspace. Inaccessible or very deep folders left by a build are removed from inside
  * the jail, whose user owns them.
  */
-export async function closeWorkshop(workspace: Workshop): Promise<void> {
+export async function removeWorkspace(workspace: BuildWorkspace): Promise<void> {
   const { disk, folder } = workspace
   try {
     await disk.remove(folder)
@@ -58,8 +58,8 @@ export async function closeWorkshop(workspace: Workshop): Promise<void> {
     if (!isOtaError(error)) throw error
     const { jail } = workspace
     const script = 'chmod -R u+rwx tree; rm -rf tree/*'
-    const writable = [{ path: folder, at: insideTree }]
-    const job = { argv: ['sh', '-c', script], cwd: insideTree, readOnly: [], writable }
+    const writable = [{ path: folder, at: buildMountPoint }]
+    const job = { argv: ['sh', '-c', script], cwd: buildMountPoint, readOnly: [], writable }
     await runJailed(jail, { ...job, env: new Map(), limits: defaultLimits })
     await disk.remove(folder)
   }
@@ -78,7 +78,7 @@ function startAndEnd(lines: readonly string[]): string {
 }
 
 /** A `CANNOT_BUILD` error with the command's exit status and output. */
-export function failed(label: string, end: JailEnd, limits: JailLimits = defaultLimits): OtaError {
+export function buildCommandError(label: string, end: JailExit, limits: JailLimits = defaultLimits): OtaError {
   const lines = toText(end.output).trim().split('\n')
   const errorLine = lines.find((line) => isErrorLine(line))
   const how = end.timedOut

@@ -4,7 +4,7 @@ import type { CheckResult } from '../../records/ota-json/result.ts'
 import type { StateRules } from '../../records/ota-json/types.ts'
 
 /** A version's state rules and the result of its check. */
-export interface Side {
+export interface CheckedState {
   readonly rules: StateRules
   /** Null where that version has no check. */
   readonly found: CheckResult | null
@@ -14,7 +14,7 @@ export interface Side {
  * A digest that is equal on all nodes with the same state, whatever its layout on disk. Null if the
  * check reports only counts.
  */
-export function digestOf(found: CheckResult | null): string | null {
+export function checkResultDigest(found: CheckResult | null): string | null {
   const kinds = [...(found?.kinds ?? [])].toSorted(([a], [b]) => (a < b ? -1 : 1))
   if (found === null || kinds.every(([, { hash }]) => hash === null)) return null
   const lines = kinds.map(([name, { count, hash }]) => `${name} ${count} ${hash ?? '-'}\n`)
@@ -24,7 +24,7 @@ export function digestOf(found: CheckResult | null): string | null {
 }
 
 /** The reason a check result is invalid, or null. */
-export function resultFault({ rules, found }: Side): string | null {
+export function checkResultProblem({ rules, found }: CheckedState): string | null {
   if (found === null) return null
   if (found.schema !== rules.schema) {
     return `the check found schema ${found.schema}, the version has ${rules.schema}`
@@ -42,9 +42,9 @@ export function resultFault({ rules, found }: Side): string | null {
  * Describes the first durable kind that was lost, or returns null. The new version's rules say how
  * counts may change; `mayDrop` names the kinds that may disappear.
  */
-export function lostKind(
-  before: Side,
-  after: Side,
+export function findDataLoss(
+  before: CheckedState,
+  after: CheckedState,
   mayDrop: (name: string) => boolean
 ): string | null {
   for (const [name, old] of before.rules.kinds) {

@@ -1,5 +1,5 @@
 import type { LocalHooks } from '../app/runspec.ts'
-import type { HookEnd } from '../bounded.ts'
+import type { ProcessExit } from '../bounded.ts'
 
 /**
  * `retry` asks for a later attempt. In `failed`, `number` is the exit code if it signals a
@@ -20,8 +20,8 @@ const COSMOVISOR = { absent: 1, failed: 30, retry: 31 }
  * Interprets a hook's exit. Any unknown code is a failure, and no native code means "skip" (S89).
  * Other dialects apply only to operator hooks.
  */
-export function judgeHookExit(
-  end: HookEnd,
+export function interpretHookExit(
+  end: ProcessExit,
   dialect: LocalHooks['dialect'] = 'upswell'
 ): HookVerdict {
   const { exit } = end

@@ -4,7 +4,7 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { genNumber } from '../../cutover/choose-pointer.ts'
 import type { Pointer } from '../../records/pointer.ts'
-import { checkWay, giveFolder } from '../rights/folders.ts'
+import { checkPathIsSafe, chownFolder } from '../rights/folders.ts'
 import type { AppUser } from '../rights/user.ts'
 import { decodeMeta, encodeMeta, isGen, type GenMeta } from './meta.ts'
 import { removeState, sealTree, type Owner } from './walk.ts'
@@ -35,7 +35,7 @@ export class Generations {
   /** Throws `NO_PERMISSION` if another user could tamper with the path. */
   async check(gen: string | null = null): Promise<void> {
     const path = gen === null ? this.folder : this.path(gen)
-    await checkWay(dirname(this.folder), path, this.#user)
+    await checkPathIsSafe(dirname(this.folder), path, this.#user)
   }
 
   /** Null if the generation is missing or predates metadata files. */
@@ -106,7 +106,7 @@ export class Generations {
     // Metadata first: a folder without it would pass for complete legacy state.
     await this.#write(gen, { ...draft, sealed: false, rejected: false })
     await this.#disk.makeFolder(this.path(gen), 0o700)
-    if (this.#user !== null) await giveFolder(this.path(gen), this.#user)
+    if (this.#user !== null) await chownFolder(this.path(gen), this.#user)
     await this.#disk.syncFolder(this.folder)
     return gen
   }
@@ -125,7 +125,7 @@ export class Generations {
   }
 
   /** The symlink `live`, for programs that insist on one path, and for recovery. */
-  async showLive(gen: string): Promise<void> {
+  async linkLive(gen: string): Promise<void> {
     const path = join(this.folder, 'live')
     const found = await this.#disk.stat(path)
     if (found?.type === 'link' && (await this.#disk.readLink(path)) === gen) return

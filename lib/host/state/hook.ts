@@ -7,10 +7,10 @@ import type { Hook } from '../../records/ota-json/types.ts'
 import type { Limits } from '../app/runspec.ts'
 import { onDisk } from '../failure.ts'
 import { runJailed, type Jail } from '../jail/jail.ts'
-import type { JailEnd, JailLimits, Place } from '../jail/job.ts'
-import { ownNode } from '../jail/own.ts'
-import { judgeHookExit, type HookVerdict } from './exits.ts'
-import { Watch } from './watch.ts'
+import type { JailExit, JailLimits, Mount } from '../jail/job.ts'
+import { nodeMounts } from '../jail/own.ts'
+import { interpretHookExit, type HookVerdict } from './exits.ts'
+import { DiskGuard } from './watch.ts'
 
 /** One run of a release's migration or check hook. */
 export interface HookJob {
@@ -34,7 +34,7 @@ export interface HookOutcome {
   readonly result: Bytes | null
   readonly exitCode?: number | null
   /** The end of its output. */
-  readonly said: string
+  readonly output: string
   /** The disk space status; see `DiskGuard`. */
   readonly room: 'enough' | 'over' | 'none'
 }
@@ -53,8 +53,8 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
     await fs.mkdir(result, { mode: 0o700 })
   })
   const names = { ...pathVariables(job.reads), ...pathVariables(job.writes) }
-  const node = await ownNode()
-  const guard = new Watch(clock, Object.values(job.writes)[0] ?? result, job.limits.disk)
+  const node = await nodeMounts()
+  const guard = new DiskGuard(clock, Object.values(job.writes)[0] ?? result, job.limits.disk)
   try {
     const end = await guard.during(
       async (signal) =>
@@ -81,7 +81,7 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
         }),
       job.signal
     )
-    if (end === null) return { verdict: outOfSpace, result: null, said: '', room: guard.room }
+    if (end === null) return { verdict: outOfSpace, result: null, output: '', room: guard.room }
     return await outcomeOf(job, end, { file: join(result, 'result.json'), room: guard.room })
   } finally {
     await fs.rm(result, { recursive: true, force: true })
@@ -92,16 +92,16 @@ const outOfSpace: HookVerdict = { tag: 'failed', number: null, text: 'killed for
 
 async function outcomeOf(
   job: HookJob,
-  end: JailEnd,
+  end: JailExit,
   at: { readonly file: string; readonly room: HookOutcome['room'] }
 ): Promise<HookOutcome> {
   const result = job.owesResult ? await readResult(at.file) : null
   const hasResult = job.owesResult ? result !== null : null
   return {
-    verdict: judgeHookExit({ ...end, hasResult }),
+    verdict: interpretHookExit({ ...end, hasResult }),
     result,
     exitCode: end.exit,
-    said: toText(end.output).split('\n').slice(-20).join('\n').slice(-2_048),
+    output: toText(end.output).split('\n').slice(-20).join('\n').slice(-2_048),
     room: at.room
   }
 }
@@ -117,7 +117,7 @@ function pathVariables(folders: Readonly<Record<string, string>>): Readonly<Reco
   return Object.fromEntries(Object.keys(folders).map((name) => [name, mountPoint(name)]))
 }
 
-function toMounts(folders: Readonly<Record<string, string>>): readonly Place[] {
+function toMounts(folders: Readonly<Record<string, string>>): readonly Mount[] {
   return Object.entries(folders).map(([name, path]) => ({ path, at: mountPoint(name) }))
 }
 

@@ -2,10 +2,10 @@ import type { LocalHooks } from '../app/runspec.ts'
 import { systemPath } from '../jail/places.ts'
 import { runBounded } from '../bounded.ts'
 import type { FailureInput } from '../diagnostics/failures.ts'
-import { judgeHookExit } from './exits.ts'
+import { interpretHookExit } from './exits.ts'
 
 /** The result of a failed operator hook. Its fields are logged as they are. */
-export interface HookNo {
+export interface LocalHookFailure {
   readonly tag: 'retry' | 'failed'
   readonly text: string
   readonly said: string
@@ -20,7 +20,7 @@ export async function runLocalHook(
   hooks: LocalHooks,
   when: 'before' | 'after',
   env: Readonly<Record<string, string>>
-): Promise<HookNo | null> {
+): Promise<LocalHookFailure | null> {
   const argv = hooks[when]
   if (argv === null) return null
   const { LANG = 'C.UTF-8' } = process.env
@@ -29,14 +29,14 @@ export async function runLocalHook(
     env: { PATH: systemPath, LANG, ...env },
     timeMs: hooks.timeoutMs
   })
-  const verdict = judgeHookExit(end, hooks.dialect)
+  const verdict = interpretHookExit(end, hooks.dialect)
   if (verdict.tag === 'done' || verdict.tag === 'absent') return null
   const text = verdict.tag === 'retry' ? 'asked to be retried later' : verdict.text
   return { tag: verdict.tag, text, said, exitCode: end.exit }
 }
 
 /** A failed hook as `status` and `why` show it. */
-export function hookFailure(release: string, when: string, hook: HookNo): FailureInput {
+export function hookFailure(release: string, when: string, hook: LocalHookFailure): FailureInput {
   const { text, said: output, exitCode } = hook
   return { release, source: 'hook', message: `[hooks] ${when}: ${text}`, exitCode, output }
 }

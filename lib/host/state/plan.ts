@@ -1,11 +1,11 @@
 import { OtaError } from '../../base/errors.ts'
-import { stateFaults, type StateBefore } from '../../records/ota-json/change.ts'
+import { stateIncompatibilities, type StateBefore } from '../../records/ota-json/change.ts'
 import type { StateRules } from '../../records/ota-json/types.ts'
 import type { RunSpec } from '../app/runspec.ts'
-import type { HandoverPlan, Insistence } from '../../cutover/state.ts'
+import type { HandoverPlan, CheckRequirement } from '../../cutover/state.ts'
 
 /** `before` is null for a first install. */
-export interface PlanFrom {
+export interface HandoverPlanInput {
   readonly spec: RunSpec
   readonly rules: StateRules
   readonly before: StateBefore | null
@@ -17,8 +17,8 @@ export interface PlanFrom {
  * Decides how to hand over to a release and how far it can be rolled back. Throws `NOT_ELIGIBLE`,
  * with all reasons, if it is incompatible with the current state (S50).
  */
-export function planOf({ spec, rules, before, gen }: PlanFrom): HandoverPlan {
-  const problems = before === null ? [] : stateFaults(before, rules)
+export function planHandover({ spec, rules, before, gen }: HandoverPlanInput): HandoverPlan {
+  const problems = before === null ? [] : stateIncompatibilities(before, rules)
   if (problems.length > 0) {
     throw new OtaError('NOT_ELIGIBLE', `the release cannot follow: ${problems.join('; ')}`, {
       hint: 'install an intermediate release, or have the signers declare which data is retired'
@@ -28,7 +28,7 @@ export function planOf({ spec, rules, before, gen }: PlanFrom): HandoverPlan {
   const shares = rules.class === 'none' || rules.class === 'external'
   const { warmMs, observeMs, level, split, shadow, phoneHome } = spec
   const handover = schemaChanges && !shares ? 'exclusive' : spec.handover
-  const effective = (policy: Insistence): Insistence =>
+  const effective = (policy: CheckRequirement): CheckRequirement =>
     before === null && policy !== 'require' ? 'off' : policy
   return {
     gen,

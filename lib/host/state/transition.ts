@@ -12,23 +12,23 @@ import type { Limits } from '../app/runspec.ts'
 import { onDisk } from '../failure.ts'
 import type { Jail } from '../jail/jail.ts'
 import { jailUser } from '../jail/job.ts'
-import { giveOver } from '../jail/spawn.ts'
+import { chownForJail } from '../jail/spawn.ts'
 import { copyState } from '../snapshot/copy.ts'
-import { digestOf, lostKind, resultFault, type Side } from './account.ts'
+import { checkResultDigest, findDataLoss, checkResultProblem, type CheckedState } from './account.ts'
 import { runHook, type HookJob, type HookOutcome } from './hook.ts'
-import { freeOf } from './watch.ts'
+import { freeDiskBytes } from './watch.ts'
 
-export interface Version {
+export interface InstalledVersion {
   readonly ota: OtaJson
   readonly tree: string
   readonly limits: Limits
 }
 
 /** `down` marks a migration back to an earlier schema. */
-export interface Way {
+export interface StateTransition {
   readonly down: boolean
-  readonly before: Version
-  readonly after: Version
+  readonly before: InstalledVersion
+  readonly after: InstalledVersion
   /** The source state; it must not change meanwhile and is never modified. */
   readonly old: string
   /** The empty target folder; null to run only the checks. */
@@ -38,13 +38,13 @@ export interface Way {
 }
 
 /** How a transition ended; `retry`: a hook asked for another try later. */
-export type WayEnd =
+export type TransitionResult =
   /** `digest` summarizes the target version's check result. */
   | { readonly tag: 'done'; readonly digest: string | null }
   | { readonly tag: 'retry' }
   | { readonly tag: 'failed'; readonly reason: Reason; readonly text: string }
 
-export interface WayTools {
+export interface TransitionDeps {
   readonly clock: Clock
   readonly log: Log
   readonly jail: Jail
@@ -56,7 +56,7 @@ export interface WayTools {
  * Checks the old state, migrates it, checks the result and verifies that no durable kind was lost.
  * Every hook sees the old state read-only.
  */
-export async function goWay(deps: WayTools, transition: Way): Promise<WayEnd> {
+export async function runTransition(deps: TransitionDeps, transition: StateTransition): Promise<TransitionResult> {
   const { scratch } = transition
   await onDisk('make folder', scratch, async () => {
     await rm(scratch, { recursive: true, force: true })
@@ -65,11 +65,11 @@ export async function goWay(deps: WayTools, transition: Way): Promise<WayEnd> {
   try {
     const old = await readableState(deps, transition)
     if (old === null) {
-      const isFull = (await freeOf(scratch)) < diskMarginBytes / 2
+      const isFull = (await freeDiskBytes(scratch)) < diskMarginBytes / 2
       const text = 'the state cannot be copied'
       return { tag: 'failed', reason: isFull ? 'disk' : 'unavailable', text }
     }
-    return await new TransitionRunner(deps, transition, old).go()
+    return await new TransitionRunner(deps, transition, old).run()
   } finally {
     await onDisk('remove', scratch, async () => await rm(scratch, { recursive: true, force: true }))
   }
@@ -79,14 +79,14 @@ export async function goWay(deps: WayTools, transition: Way): Promise<WayEnd> {
  * A path to the old state that the jail user can read: a copy if another user owns it. Null if the
  * copy fails.
  */
-async function readableState({ jail, log }: WayTools, { old, scratch }: Way): Promise<string | null> {
+async function readableState({ jail, log }: TransitionDeps, { old, scratch }: StateTransition): Promise<string | null> {
   if (process.getuid?.() !== 0) return old
   const { uid } = await onDisk('look at', old, async () => await lstat(old))
   if (uid === Number(jailUser)) return old
   const ways = ['reflink', 'copy'] as const
   const result = await copyState(old, join(scratch, 'old'), { still: true, ways })
   if (result.tag === 'copied') {
-    await giveOver(result.copy.path, jail.path)
+    await chownForJail(result.copy.path, jail.path)
     return result.copy.path
   }
   log('state-not-copied', { why: result.why })
@@ -94,17 +94,17 @@ async function readableState({ jail, log }: WayTools, { old, scratch }: Way): Pr
 }
 
 class TransitionRunner {
-  readonly #deps: WayTools
-  readonly #transition: Way
+  readonly #deps: TransitionDeps
+  readonly #transition: StateTransition
   readonly #old: string
 
-  constructor(deps: WayTools, transition: Way, old: string) {
+  constructor(deps: TransitionDeps, transition: StateTransition, old: string) {
     this.#deps = deps
     this.#transition = transition
     this.#old = old
   }
 
-  async go(): Promise<WayEnd> {
+  async run(): Promise<TransitionResult> {
     const { before, after, made } = this.#transition
     const counted = await this.#check(before, this.#old, 'before')
     // Without a migration, a failed first check is tolerated: the new version may be the fix.
@@ -119,9 +119,9 @@ class TransitionRunner {
     const newCheck = await this.#check(after, made ?? this.#old, 'after')
     if (newCheck.tag !== 'counted') return newCheck
     const mayDrop = (name: string): boolean => this.#mayDrop(name)
-    const lost = lostKind(oldCheck.side, newCheck.side, mayDrop)
+    const lost = findDataLoss(oldCheck.side, newCheck.side, mayDrop)
     if (lost !== null) return this.#failed('kind-lost', lost)
-    return { tag: 'done', digest: digestOf(newCheck.side.found) }
+    return { tag: 'done', digest: checkResultDigest(newCheck.side.found) }
   }
 
   /** In a rollback, kinds that only the newer version knows stay in its retained generation. */
@@ -131,12 +131,12 @@ class TransitionRunner {
     return down ? !kinds.has(name) : retired.includes(name)
   }
 
-  async #migrate(made: string): Promise<WayEnd> {
+  async #migrate(made: string): Promise<TransitionResult> {
     const { before, after, down } = this.#transition
     const [owner, hook] = down ? [before, downHook(before)] : [after, after.ota.migrate]
     if (hook === null) return this.#failed('migrate', 'the release has no migration command')
     const label = down ? 'migrate.down' : 'migrate'
-    const { verdict, said: output, result, room } = await this.#runHook(owner, {
+    const { verdict, output, result, room } = await this.#runHook(owner, {
       hook,
       reads: { OTA_STATE_OLD: this.#old },
       writes: { OTA_STATE_NEW: made },
@@ -156,13 +156,13 @@ class TransitionRunner {
   }
 
   async #check(
-    version: Version,
+    version: InstalledVersion,
     state: string,
     when: 'before' | 'after'
-  ): Promise<WayEnd | { readonly tag: 'counted'; readonly side: Side }> {
+  ): Promise<TransitionResult | { readonly tag: 'counted'; readonly side: CheckedState }> {
     const { check, state: rules } = version.ota
     if (check === null) return { tag: 'counted', side: { rules, found: null } }
-    const { verdict, result, said: output, room } = await this.#runHook(version, {
+    const { verdict, result, output, room } = await this.#runHook(version, {
       hook: check,
       reads: { OTA_STATE_DIR: state },
       writes: {},
@@ -177,13 +177,13 @@ class TransitionRunner {
     }
     const found = readResult(result)
     if (typeof found === 'string') return this.#failed(reason, `check ${when}: ${found}`)
-    const side: Side = { rules, found }
-    const problem = resultFault(side)
+    const side: CheckedState = { rules, found }
+    const problem = checkResultProblem(side)
     return problem === null ? { tag: 'counted', side } : this.#failed(reason, problem)
   }
 
   async #runHook(
-    { tree, limits }: Version,
+    { tree, limits }: InstalledVersion,
     job: Pick<HookJob, 'hook' | 'reads' | 'writes' | 'owesResult'>
   ): ReturnType<typeof runHook> {
     const { before, after, scratch } = this.#transition
@@ -197,13 +197,13 @@ class TransitionRunner {
     return outcome
   }
 
-  #failed(reason: Reason, text: string, output = ''): WayEnd {
+  #failed(reason: Reason, text: string, output = ''): TransitionResult {
     this.#deps.log('state-not-moved', { reason, text, said: output })
     return { tag: 'failed', reason, text }
   }
 }
 
-function downHook({ ota }: Version): Hook | null {
+function downHook({ ota }: InstalledVersion): Hook | null {
   const run = ota.migrate?.down ?? null
   return run === null || ota.migrate === null ? null : { run, timeoutMs: ota.migrate.timeoutMs }
 }

@@ -8,7 +8,7 @@ import { errnoOf, onDisk } from '../failure.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
-export interface Found {
+export interface StateEntry {
   /** From the top of the walk, "" for the top itself. */
   readonly path: string
   /** A path through the open parent folder, so that no symlink is followed. */
@@ -22,7 +22,7 @@ export interface Found {
  */
 export async function walkState(
   top: string,
-  visit: (found: Found) => Promise<void> | void
+  visit: (found: StateEntry) => Promise<void> | void
 ): Promise<void> {
   await onDisk('walk', top, async () => await walk({ real: top, path: '' }, visit))
 }
@@ -34,7 +34,7 @@ interface Position {
 
 async function walk(
   { real, path }: Position,
-  visit: (found: Found) => Promise<void> | void
+  visit: (found: StateEntry) => Promise<void> | void
 ): Promise<void> {
   const folder = await fs.open(real, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
   try {

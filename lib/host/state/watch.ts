@@ -12,7 +12,7 @@ class OutOfSpace extends Error {}
  * Stops a hook before it fills the disk, which would break the journal and the running app (S73).
  * `over` means that the hook exceeded its limit; `none` that the disk filled up for another reason.
  */
-export class Watch {
+export class DiskGuard {
   room: 'enough' | 'over' | 'none' = 'enough'
   readonly #clock: Clock
   readonly #folder: string
@@ -34,7 +34,7 @@ export class Watch {
     const forward = (): void => controller.abort(outer?.reason)
     outer?.addEventListener('abort', forward, { once: true })
     if (outer?.aborted === true) forward()
-    const startFree = await freeOf(this.#folder)
+    const startFree = await freeDiskBytes(this.#folder)
     const stop = this.#startPolling(startFree, (reason) => controller.abort(reason))
     try {
       return await work(controller.signal)
@@ -68,7 +68,7 @@ export class Watch {
     if (this.room !== 'enough') return true
     const folder = this.#folder
     const { startFree, atEnd } = when
-    const free = await freeOf(folder)
+    const free = await freeDiskBytes(folder)
     const isLow = free < diskMarginBytes / 2
     const maxBytes = this.#maxBytes ?? Math.max(startFree / 2, startFree - diskMarginBytes)
     if (!isLow && !atEnd && startFree - free < maxBytes) return false
@@ -81,7 +81,7 @@ export class Watch {
 }
 
 /** Free bytes on the folder's file system. */
-export async function freeOf(folder: string): Promise<number> {
+export async function freeDiskBytes(folder: string): Promise<number> {
   const { bavail, bsize } = await fs.statfs(folder)
   return bavail * bsize
 }

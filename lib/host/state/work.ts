@@ -10,21 +10,21 @@ import { readOtaJson, readRunSpec, type LocalApp } from '../app/runspec.ts'
 import type { FailureRecorder } from '../diagnostics/failures.ts'
 import { onDisk } from '../failure.ts'
 import type { Home } from '../files/home.ts'
-import type { Jail, JailFound } from '../jail/jail.ts'
-import { reasonOf } from '../performer.ts'
+import type { Jail, JailLookup } from '../jail/jail.ts'
+import { journalReasonOf } from '../performer.ts'
 import type { HookOutcome } from './hook.ts'
 import { hookFailure, runLocalHook } from './local-hook.ts'
-import { goWay, type Version, type Way, type WayEnd } from './transition.ts'
+import { runTransition, type InstalledVersion, type StateTransition, type TransitionResult } from './transition.ts'
 import { firstDifference } from './walk.ts'
 
 export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
 
-export interface StateOptions {
+export interface MigratorDeps {
   readonly home: Home
   readonly failures?: FailureRecorder
   readonly local: () => LocalApp
   /** Called for each job, since a jail may become available later. */
-  readonly jail: () => Promise<JailFound>
+  readonly jail: () => Promise<JailLookup>
   /** Hashes an installed tree again; a reason if it is not what was signed. */
   readonly verify: (release: string) => Promise<Reason | null>
 }
@@ -33,13 +33,13 @@ export interface StateOptions {
  * Creates new state generations by running a release's hooks in a jail, for real or as a rehearsal.
  * It never modifies the generation that `current` names.
  */
-export class StateWork {
+export class Migrator {
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #deps: StateOptions
+  readonly #deps: MigratorDeps
 
-  constructor(clock: Clock, disk: Disk, log: Log, deps: StateOptions) {
+  constructor(clock: Clock, disk: Disk, log: Log, deps: MigratorDeps) {
     this.#clock = clock
     this.#disk = disk
     this.#log = log
@@ -77,7 +77,7 @@ export class StateWork {
 
   /** Records an expected failure and returns its reason; rethrows any other error. */
   #reasonOf(error: unknown, release: string): Reason {
-    const reason = reasonOf(error)
+    const reason = journalReasonOf(error)
     if (reason === null) throw error
     const message = isOtaError(error) ? error.message : ''
     this.#log('state-not-moved', { reason, text: message })
@@ -88,7 +88,7 @@ export class StateWork {
   async #rehearse(
     { op, release, from }: MigrationRequest,
     copy: string
-  ): Promise<Exclude<WayEnd, { tag: 'done' }> | { readonly tag: 'event'; readonly event: Event }> {
+  ): Promise<Exclude<TransitionResult, { tag: 'done' }> | { readonly tag: 'event'; readonly event: Event }> {
     const rehearsed = { tag: 'event', event: { tag: 'rehearsed', op } } as const
     const [before, after] = [await this.#version(from.release), await this.#version(release)]
     const migrates = needsMigration(before, after)
@@ -182,18 +182,18 @@ export class StateWork {
     return { tag: 'sealed', op, gen }
   }
 
-  async #runTransition(jail: Jail, release: string, transition: Way): Promise<WayEnd> {
+  async #runTransition(jail: Jail, release: string, transition: StateTransition): Promise<TransitionResult> {
     const hooks: HookOutcome[] = []
     const onHook = (outcome: HookOutcome): void => void hooks.push(outcome)
-    const result = await goWay({ clock: this.#clock, log: this.#log, jail, onHook }, transition)
+    const result = await runTransition({ clock: this.#clock, log: this.#log, jail, onHook }, transition)
     if (result.tag === 'done') return result
     const message = result.tag === 'retry' ? 'asked to be retried (exit code 75)' : result.text
-    const { exitCode, said: output } = hooks.at(-1) ?? {}
+    const { exitCode, output } = hooks.at(-1) ?? {}
     this.#deps.failures?.record({ release, source: 'hook', message, exitCode, output })
     return result
   }
 
-  async #version(release: string): Promise<Version> {
+  async #version(release: string): Promise<InstalledVersion> {
     const { home } = this.#deps
     const ota = await readOtaJson(this.#disk, home.tree(release))
     const { limits } = await readRunSpec(this.#disk, home.runSpec(release))
@@ -225,10 +225,10 @@ interface MigrationRequest {
   readonly from: Pair
 }
 
-type Direction = Pick<Way, 'down' | 'before' | 'after'>
+type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
 
 /** Only `snapshot` state is migrated, and only when the schema changes. */
-function needsMigration({ ota: before }: Version, { ota: after }: Version): boolean {
+function needsMigration({ ota: before }: InstalledVersion, { ota: after }: InstalledVersion): boolean {
   return after.state.class === 'snapshot' && before.state.schema !== after.state.schema
 }
 

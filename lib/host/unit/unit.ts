@@ -5,7 +5,7 @@
 import { isIPv4, isIPv6 } from 'node:net'
 import { OtaError } from '../../base/errors.ts'
 
-export interface UnitOf {
+export interface UnitOptions {
   /** The instance name in `ota-node@NAME.service`. */
   readonly name: string
   /** Absolute paths. */
@@ -33,7 +33,7 @@ const successLine = 'SuccessExitStatus=130 143'
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9.-]{0,63}$/
 
 /** Returns the service and socket units. Throws `USAGE` for values systemd would misread. */
-export function unitFiles(unit: UnitOf): readonly UnitFile[] {
+export function unitFiles(unit: UnitOptions): readonly UnitFile[] {
   checkUnit(unit)
   const sockets = unit.sockets.map((socket): UnitFile => ({
     file: socketFile(unit.name, socket.name),
@@ -66,7 +66,7 @@ function socketFile(name: string, listen: string): string {
   return `ota-node@${name}_${listen}.socket`
 }
 
-function serviceText({ name, home, config, program, sockets }: UnitOf): string {
+function serviceText({ name, home, config, program, sockets }: UnitOptions): string {
   const args = [...program, 'run', '--home', home]
   const start = config === null ? args : [...args, '--config', config]
   const socketUnits = sockets.map((socket) => socketFile(name, socket.name))
@@ -103,7 +103,7 @@ function serviceText({ name, home, config, program, sockets }: UnitOf): string {
 }
 
 function socketText(
-  { name }: UnitOf,
+  { name }: UnitOptions,
   socket: { readonly name: string; readonly address: string }
 ): string {
   return joinLines([
@@ -137,7 +137,7 @@ function isListenStream(address: string): boolean {
   return (isIPv6(v6) || isIPv4(v4)) && Number(port) > 0 && Number(port) <= 65_535
 }
 
-function checkUnit({ name, home, config, program, sockets }: UnitOf): void {
+function checkUnit({ name, home, config, program, sockets }: UnitOptions): void {
   if (!namePattern.test(name)) {
     throw new OtaError('USAGE', `"${name}" is not a valid service name`, {
       hint: 'pass --name NAME with only letters, digits, dots and dashes'

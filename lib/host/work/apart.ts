@@ -6,23 +6,23 @@ import { OtaError } from '../../base/errors.ts'
 type Message<W, T> =
   { readonly tag: 'word'; readonly word: W } | { readonly tag: 'end'; readonly end: T }
 
-export interface ApartOptions<W> {
+export interface ThreadOptions<W> {
   /** Path of the worker module, which calls `workerContext`. */
   readonly file: string
   /** The worker's input, passed as a copy. */
-  readonly given: unknown
+  readonly input: unknown
   /** Size of V8's young generation in MiB; larger means fewer collections. */
   readonly youngMb: number
   readonly signal: AbortSignal
-  readonly heard: (progress: W) => void
+  readonly onProgress: (progress: W) => void
 }
 
 /**
  * Runs long work in a worker thread with its own heap settings. Returns null if aborted, and throws
  * `INTERNAL` if the thread fails.
  */
-export async function runApart<W, T>(options: ApartOptions<W>): Promise<T | null> {
-  const { file, given: input, youngMb, signal, heard: onProgress } = options
+export async function runInThread<W, T>(options: ThreadOptions<W>): Promise<T | null> {
+  const { file, input, youngMb, signal, onProgress } = options
   if (signal.aborted) return null
   const worker = new Worker(file, {
     workerData: input,
@@ -50,19 +50,19 @@ export async function runApart<W, T>(options: ApartOptions<W>): Promise<T | null
 }
 
 /** The worker's side: its input and the functions to report back. */
-export interface OwnThread {
-  readonly given: unknown
-  readonly say: (progress: unknown) => void
+export interface WorkerContext {
+  readonly input: unknown
+  readonly progress: (progress: unknown) => void
   readonly end: (end: unknown) => void
 }
 
-export function ownThread(): OwnThread {
+export function workerContext(): WorkerContext {
   const port = parentPort
   assert(port !== null, 'running in a worker thread')
   const post = (message: Message<unknown, unknown>): void => port.postMessage(message)
   return {
-    given: workerData,
-    say: (progress) => post({ tag: 'word', word: progress }),
+    input: workerData,
+    progress: (progress) => post({ tag: 'word', word: progress }),
     end: (end) => post({ tag: 'end', end })
   }
 }

@@ -6,15 +6,15 @@ import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
 import type { Pack } from '../../artifact/pack.ts'
-import { workHere, type TreeWork } from '../../artifact/work.ts'
-import type { Ask, Fault, Job, OwnerWord, PackFound, ThreadWord } from './words.ts'
+import { inlineTreeWorker, type TreeWorker } from '../../artifact/work.ts'
+import type { WorkerRequest, WorkerError, TreeJob, ToTreeWorker, PackMetadata, FromTreeWorker } from './words.ts'
 
 /** A tree up to this size takes less time than starting a thread. */
 const smallBytes = 4 * MIB
 /** JavaScript heap limits. File contents are in bounded buffers outside the heap. */
 const heap = { maxOldGenerationSizeMb: 192, maxYoungGenerationSizeMb: 8 }
 
-export interface AsideOptions {
+export interface TreeWorkerOptions {
   /** Trees up to this size are processed on the main thread; 4 MiB by default. */
   readonly smallBytes?: number
 }
@@ -23,28 +23,28 @@ export interface AsideOptions {
  * Packs and unpacks trees in a low-priority thread per job, whose memory is freed afterwards. The
  * main thread supplies the blocks that it requests.
  */
-export function workAside(disk: Disk, options: AsideOptions = {}): TreeWork {
-  const inline = workHere(disk)
+export function threadedTreeWork(disk: Disk, options: TreeWorkerOptions = {}): TreeWorker {
+  const inline = inlineTreeWorker(disk)
   const isSmall = (bytes: number): boolean => bytes <= (options.smallBytes ?? smallBytes)
   return {
     unpackTree: async (job) => {
       const { artifact, into, reuse, readBlock, onNeed, signal } = job
       if (isSmall(artifact.bytes)) return await inline.unpackTree(job)
-      const handler = async (request: Ask): Promise<Bytes | null> => {
+      const handler = async (request: WorkerRequest): Promise<Bytes | null> => {
         if (request.tag === 'block') return await readBlock(request.index)
         if (request.tag === 'need') await onNeed?.(request.blocks)
         return null
       }
       const thread = new Thread({ do: 'tree', artifact, into, reuse }, handler)
-      await thread.over(signal)
+      await thread.finish(signal)
     },
     unpackPatch: async (job) => {
       const { artifact, into, from, patch, signal } = job
       if (isSmall(artifact.bytes)) return await inline.unpackPatch(job)
-      const handler = async (request: Ask): Promise<Bytes | null> =>
+      const handler = async (request: WorkerRequest): Promise<Bytes | null> =>
         request.tag === 'patch' ? await patch.read(request.offset, request.size) : null
       const thread = new Thread({ do: 'patch', artifact, into, from, size: patch.size }, handler)
-      await thread.over(signal)
+      await thread.finish(signal)
     },
     packed: async (tree, use) => {
       if (isSmall(tree.bytes)) return await inline.packed(tree, use)
@@ -60,11 +60,11 @@ export function workAside(disk: Disk, options: AsideOptions = {}): TreeWork {
   }
 }
 
-type RequestHandler = (request: Ask) => Promise<Bytes | null>
+type RequestHandler = (request: WorkerRequest) => Promise<Bytes | null>
 
 interface Waiting {
-  readonly tag: ThreadWord['tag']
-  readonly give: (message: ThreadWord) => void
+  readonly tag: FromTreeWorker['tag']
+  readonly give: (message: FromTreeWorker) => void
   readonly fail: (error: unknown) => void
 }
 
@@ -73,12 +73,12 @@ class Thread {
   readonly #handler: RequestHandler
   readonly #ended: Promise<void>
   #waiting: Waiting | null = null
-  #early: ThreadWord | null = null
+  #early: FromTreeWorker | null = null
   #failed: { readonly error: unknown } | null = null
   /** The error raised on this side by a request or an abort. */
   #localError: { readonly error: unknown } | null = null
 
-  constructor(job: Job, handler: RequestHandler) {
+  constructor(job: TreeJob, handler: RequestHandler) {
     this.#handler = handler
     this.#worker = new Worker(join(import.meta.dirname, 'thread.js'), {
       workerData: job,
@@ -86,13 +86,13 @@ class Thread {
       stdin: false
     })
     this.#ended = new Promise((resolve) => this.#worker.once('exit', () => resolve()))
-    this.#worker.on('message', (message: ThreadWord) => this.#onMessage(message))
+    this.#worker.on('message', (message: FromTreeWorker) => this.#onMessage(message))
     this.#worker.once('error', (cause) => this.#fail(workerError('the tree worker failed', cause)))
     this.#worker.once('exit', () => this.#fail(workerError('the tree worker exited early')))
   }
 
   /** Waits for the job. Throws its error or the abort reason. */
-  async over(signal: AbortSignal | undefined): Promise<void> {
+  async finish(signal: AbortSignal | undefined): Promise<void> {
     const abort = (): void => {
       this.#localError ??= { error: signal?.reason }
       this.#send({ tag: 'abort' })
@@ -107,7 +107,7 @@ class Thread {
     }
   }
 
-  async packed(): Promise<PackFound> {
+  async packed(): Promise<PackMetadata> {
     const message = await this.#next('packed')
     assert(message.tag === 'packed', 'a pack job reports its pack')
     return message.pack
@@ -129,17 +129,17 @@ class Thread {
     await this.#ended
   }
 
-  async #next(tag: ThreadWord['tag']): Promise<ThreadWord> {
+  async #next(tag: FromTreeWorker['tag']): Promise<FromTreeWorker> {
     if (this.#failed !== null) throw this.#failed.error
     const early = this.#early
     this.#early = null
     if (early !== null) return early
-    return await new Promise<ThreadWord>((resolve, reject) => {
+    return await new Promise<FromTreeWorker>((resolve, reject) => {
       this.#waiting = { tag, give: resolve, fail: reject }
     })
   }
 
-  #onMessage(message: ThreadWord): void {
+  #onMessage(message: FromTreeWorker): void {
     if (message.tag === 'ask') this.#reply(message.number, message.ask)
     else if (message.tag === 'failed') this.#fail(this.#errorOf(message.fault))
     else if (this.#waiting === null) this.#early = message
@@ -150,7 +150,7 @@ class Thread {
     }
   }
 
-  #reply(number: number, request: Ask): void {
+  #reply(number: number, request: WorkerRequest): void {
     this.#handler(request)
       .then((bytes) => {
         // Copy, because transferring a view would transfer its whole buffer.
@@ -162,7 +162,7 @@ class Thread {
       })
   }
 
-  #send(message: OwnerWord): void {
+  #send(message: ToTreeWorker): void {
     const bytes = message.tag === 'answer' ? message.bytes : null
     this.#worker.postMessage(message, bytes === null ? [] : [bytes.buffer as ArrayBuffer])
   }
@@ -173,7 +173,7 @@ class Thread {
     this.#waiting = null
   }
 
-  #errorOf(fault: Fault): unknown {
+  #errorOf(fault: WorkerError): unknown {
     if (fault.tag === 'broken') return new Error(fault.text)
     if (fault.tag === 'yours') return this.#localError?.error ?? workerError('the tree worker was aborted')
     const { code, message, hint, facts } = fault

@@ -3,12 +3,12 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { copy, type Bytes } from '../../base/bytes.ts'
 import { errorStack, isOtaError } from '../../base/errors.ts'
-import { packBytesHere } from '../../artifact/encoder.ts'
+import { compressOnThisThread } from '../../artifact/encoder.ts'
 import { packTree, type Pack } from '../../artifact/pack.ts'
 import { unpackPatch } from '../../artifact/unpack-patch.ts'
 import { unpackTree } from '../../artifact/unpack.ts'
-import { aloneDisk } from '../alone.ts'
-import type { Ask, Fault, Job, OwnerWord, ThreadWord } from './words.ts'
+import { blockingDisk } from '../alone.ts'
+import type { WorkerRequest, WorkerError, TreeJob, ToTreeWorker, FromTreeWorker } from './words.ts'
 
 /** Entry point of the low-priority thread that packs, unpacks or patches one tree. */
 const port = parentPort
@@ -22,11 +22,11 @@ let blocks: AsyncIterator<Bytes> | null = null
 /** The main thread holds the actual error. */
 class Refused extends Error {}
 
-function send(message: ThreadWord, bytes: Bytes | null = null): void {
+function send(message: FromTreeWorker, bytes: Bytes | null = null): void {
   port?.postMessage(message, bytes === null ? [] : [bytes.buffer as ArrayBuffer])
 }
 
-async function request(body: Ask): Promise<Bytes> {
+async function request(body: WorkerRequest): Promise<Bytes> {
   count += 1
   const number = count
   return await new Promise<Bytes>((resolve, reject) => {
@@ -35,7 +35,7 @@ async function request(body: Ask): Promise<Bytes> {
   })
 }
 
-function onMessage(message: OwnerWord): void {
+function onMessage(message: ToTreeWorker): void {
   if (message.tag === 'abort') aborted.abort(new Refused('aborted by the main thread'))
   else if (message.tag === 'next') sendNextBlock().catch((error: unknown) => fail(error))
   else {
@@ -46,8 +46,8 @@ function onMessage(message: OwnerWord): void {
   }
 }
 
-async function runJob(job: Job): Promise<void> {
-  const disk = aloneDisk()
+async function runJob(job: TreeJob): Promise<void> {
+  const disk = blockingDisk()
   const { signal } = aborted
   if (job.do === 'tree') {
     await unpackTree(disk, {
@@ -63,7 +63,7 @@ async function runJob(job: Job): Promise<void> {
       await request({ tag: 'patch', offset, size })
     await unpackPatch(disk, { ...job, signal, patch: { size: job.size, read } })
   } else {
-    sendPack(await packTree(disk, job.folder, job.platform, packBytesHere))
+    sendPack(await packTree(disk, job.folder, job.platform, compressOnThisThread))
     return
   }
   send({ tag: 'done' })
@@ -91,7 +91,7 @@ function fail(error: unknown): void {
   send({ tag: 'failed', fault: serializeError(error) })
 }
 
-function serializeError(error: unknown): Fault {
+function serializeError(error: unknown): WorkerError {
   if (error instanceof Refused || aborted.signal.aborted) return { tag: 'yours' }
   if (isOtaError(error)) {
     const { code, message, hint, facts } = error
@@ -105,4 +105,4 @@ function serializeError(error: unknown): Fault {
 if (process.platform === 'linux') setPriority(constants.priority.PRIORITY_LOW)
 port.on('message', onMessage)
 // The main thread always passes a job.
-runJob(workerData as Job).catch(fail)
+runJob(workerData as TreeJob).catch(fail)

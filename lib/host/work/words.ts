@@ -3,43 +3,43 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import type { Facts } from '../../base/errors.ts'
 import type { Pack } from '../../artifact/pack.ts'
-import type { PatchOptions } from '../../artifact/unpack-patch.ts'
+import type { UnpackPatchOptions } from '../../artifact/unpack-patch.ts'
 import type { UnpackOptions } from '../../artifact/unpack.ts'
 
-export type Job =
+export type TreeJob =
   | ({ readonly do: 'tree' } & Pick<UnpackOptions, 'artifact' | 'into' | 'reuse'>)
   | ({ readonly do: 'patch'; readonly size: number } & Pick<
-      PatchOptions,
+      UnpackPatchOptions,
       'artifact' | 'into' | 'from'
     >)
   | { readonly do: 'pack'; readonly folder: string; readonly platform: string }
 
 /** A request from the worker, answered by number. */
-export type Ask =
+export type WorkerRequest =
   | { readonly tag: 'block'; readonly index: number }
   | { readonly tag: 'need'; readonly blocks: readonly number[] }
   | { readonly tag: 'patch'; readonly offset: number; readonly size: number }
 
-export type PackFound = Omit<Pack, 'blocks'>
+export type PackMetadata = Omit<Pack, 'blocks'>
 
 /** From the thread. */
-export type ThreadWord =
-  | { readonly tag: 'ask'; readonly number: number; readonly ask: Ask }
-  | { readonly tag: 'packed'; readonly pack: PackFound }
+export type FromTreeWorker =
+  | { readonly tag: 'ask'; readonly number: number; readonly ask: WorkerRequest }
+  | { readonly tag: 'packed'; readonly pack: PackMetadata }
   /** The next block of the pack; null: that was the last. */
   | { readonly tag: 'block'; readonly bytes: Bytes | null }
   | { readonly tag: 'done' }
-  | { readonly tag: 'failed'; readonly fault: Fault }
+  | { readonly tag: 'failed'; readonly fault: WorkerError }
 
 /** To the thread. */
-export type OwnerWord =
+export type ToTreeWorker =
   | { readonly tag: 'answer'; readonly number: number; readonly bytes: Bytes | null }
   /** The request failed; the main thread keeps the error. */
   | { readonly tag: 'refusal'; readonly number: number }
   | { readonly tag: 'next' }
   | { readonly tag: 'abort' }
 
-export type Fault =
+export type WorkerError =
   /** Caused by the main thread's refusal or abort. */
   | { readonly tag: 'yours' }
   | {

@@ -3,28 +3,28 @@ import type { Clock } from '../../base/ports.ts'
 import { HOUR } from '../../base/units.ts'
 import { isClockOff } from '../../rollout/decide/against.ts'
 import type { EraFacts } from '../../rollout/decide/input.ts'
-import { heardFrom, shareOf } from '../../rollout/eras/share.ts'
-import { unheard } from '../../rollout/eras/signal.ts'
+import { collectEraReports, eraShare } from '../../rollout/eras/share.ts'
+import { noBacking } from '../../rollout/eras/signal.ts'
 import { stepEras, type EraMemory, type EraState } from '../../rollout/eras/step.ts'
-import { dateText, erasOf, type EraPlan } from '../../rollout/eras/table.ts'
-import { backingOf, eraBitsOf } from '../../rollout/eras/word.ts'
-import type { Guarded } from '../guards.ts'
-import type { Hands } from '../hands.ts'
-import type { NodeParts } from '../ports.ts'
-import type { Queue } from '../queue.ts'
-import type { Teller } from '../teller.ts'
+import { dateText, eraPlans, type EraPlan } from '../../rollout/eras/table.ts'
+import { eraBacking, eraBitsOf } from '../../rollout/eras/word.ts'
+import type { GuardResult } from '../guards.ts'
+import type { CutoverExecutor } from '../hands.ts'
+import type { NodeDeps } from '../ports.ts'
+import type { FailStopQueue } from '../queue.ts'
+import type { EventPublisher } from '../teller.ts'
 import type { EraView } from '../views.ts'
 import { erasNote } from '../notes.ts'
-import type { Unfit } from '../operator/words.ts'
+import type { IneligibleRelease } from '../operator/words.ts'
 
-export interface ErasParts {
+export interface EraControllerDeps {
   readonly clock: Clock
-  readonly parts: Pick<NodeParts, 'authority' | 'machine' | 'pool' | 'wire' | 'eras'>
-  readonly queue: Queue
-  readonly hands: Hands
-  readonly teller: Teller
+  readonly parts: Pick<NodeDeps, 'authority' | 'machine' | 'pool' | 'wire' | 'eras'>
+  readonly queue: FailStopQueue
+  readonly executor: CutoverExecutor
+  readonly events: EventPublisher
   readonly nowMs: () => number
-  readonly changed: () => void
+  readonly onChange: () => void
 }
 
 /** Counters are polled often so that all nodes switch at nearly the same value. */
@@ -37,8 +37,8 @@ const upcomingPhases: ReadonlySet<string> = new Set(['announced', 'dated', 'sign
  * Manages eras on a node: persists each activation, notifies the app, and stops an app that does
  * not support it. Runs at startup, after every event, and at each era's date.
  */
-export class Eras {
-  readonly #deps: ErasParts
+export class EraController {
+  readonly #deps: EraControllerDeps
   #memory: EraMemory
   #states: readonly EraState[] = []
   /** Supported eras by release. Safe to cache because trees are immutable. */
@@ -50,7 +50,7 @@ export class Eras {
   #lastWarningHour = 0
   #cancelTimer: () => void = () => undefined
 
-  constructor(deps: ErasParts) {
+  constructor(deps: EraControllerDeps) {
     this.#deps = deps
     this.#memory = erasNote.read(deps.parts.machine.notes)
   }
@@ -65,7 +65,7 @@ export class Eras {
   }
 
   /** Releases that do not support an active era, with an explanation. */
-  get unfit(): readonly Unfit[] {
+  get unfit(): readonly IneligibleRelease[] {
     return [...this.#supports].flatMap(([release, eras]) => {
       const missing = this.#active.filter((name) => !eras.includes(name))
       const text = `it does not support the era ${missing.join(', ')}, which is in force`
@@ -74,7 +74,7 @@ export class Eras {
   }
 
   /** The guard result that blocks a release, or null if no era does. */
-  against(release: string): Guarded | null {
+  checkRelease(release: string): GuardResult | null {
     const unsupported = this.unfit.find((entry) => entry.release === release)
     if (unsupported === undefined) return null
     return { tag: 'withhold', why: unsupported.text, code: 'ERA_UNSUPPORTED' }
@@ -98,10 +98,10 @@ export class Eras {
   /** Active and upcoming eras, for `status`. */
   get view(): readonly EraView[] {
     const { parts, nowMs } = this.#deps
-    const signals = heardFrom(parts.pool, nowMs())
+    const signals = collectEraReports(parts.pool, nowMs())
     const running = this.#running
     return this.#states.map(({ plan, phase, begunMs, waitsForClock }) => {
-      const share = shareOf(signals.now, plan.bit, signals.nodes)
+      const share = eraShare(signals.now, plan.bit, signals.nodes)
       return {
         name: plan.name,
         phase,
@@ -117,18 +117,18 @@ export class Eras {
   }
 
   /** Persists changes, notifies the app, then stops it if necessary. Must run on the queue. */
-  async look(): Promise<void> {
-    const { clock, parts, queue, nowMs, changed: onChange } = this.#deps
-    const { believed } = parts.authority
+  async reconcile(): Promise<void> {
+    const { clock, parts, queue, nowMs, onChange } = this.#deps
+    const { trustState } = parts.authority
     const before = this.#states
-    const plans = believed.trust === null ? null : erasOf(believed)
+    const plans = trustState.trust === null ? null : eraPlans(trustState)
     const step = stepEras({
       plans,
       memory: this.#memory,
       nowMs: nowMs(),
       isClockOff: isClockOff(parts.wire.clockSkewMs()),
       counters: this.#needsCounters(plans) ? ((await parts.eras?.counters()) ?? {}) : {},
-      backing: (plan) => (parts.wire.settled(0) ? backingOf(parts.pool, plan, nowMs()) : unheard)
+      backing: (plan) => (parts.wire.settled(0) ? eraBacking(parts.pool, plan, nowMs()) : noBacking)
     })
     if (step.memory !== this.#memory) {
       await parts.machine.note(erasNote.key, erasNote.encode(step.memory))
@@ -145,7 +145,7 @@ export class Eras {
     this.#cancelTimer = clock.after(step.countsOn ? counterPollMs : waitMs, () => {
       queue.push(async () => {
         const last = this.#states
-        await this.look()
+        await this.reconcile()
         if (phaseKey(last) !== phaseKey(this.#states)) onChange()
       })
     })
@@ -161,7 +161,7 @@ export class Eras {
   }
 
   get #running(): string | null {
-    return this.#deps.hands.state.pointer?.release ?? null
+    return this.#deps.executor.state.pointer?.release ?? null
   }
 
   get #active(): readonly string[] {
@@ -176,7 +176,7 @@ export class Eras {
 
   /** Loads the supported eras of the current, previous and incoming releases. */
   async #loadSupportedEras(): Promise<void> {
-    const { hands: executor, parts } = this.#deps
+    const { executor, parts } = this.#deps
     const { pointer, op } = executor.state
     if (this.#states.length === 0) return
     for (const release of [pointer?.release, pointer?.prev?.release, op?.release]) {
@@ -205,12 +205,12 @@ export class Eras {
   }
 
   #publishChanges(before: readonly EraState[]): void {
-    const { teller: events, nowMs } = this.#deps
+    const { events, nowMs } = this.#deps
     for (const { plan, phase } of this.#states) {
       const previousPhase = before.find((entry) => entry.plan.name === plan.name)?.phase
       if (previousPhase === phase) continue
       const at = plan.date === null ? '' : dateText(plan.date)
-      events.tell('era', { era: plan.name, phase, at })
+      events.publish('era', { era: plan.name, phase, at })
     }
     const hour = Math.floor(nowMs() / HOUR)
     const running = this.#running
@@ -224,22 +224,22 @@ export class Eras {
       const at = plan.date === null ? 'no date yet' : dateText(plan.date)
       const problem = `the running release does not support the era "${plan.name}" (${at})`
       const text = `${problem}: the app will stop when it begins`
-      events.tell('era-unsupported', { era: plan.name, release: running, text })
+      events.publish('era-unsupported', { era: plan.name, release: running, text })
     }
   }
 
   /** Tells the state machine which releases must not run. */
   async #park(): Promise<void> {
-    const { hands: executor, teller: events } = this.#deps
+    const { executor, events } = this.#deps
     const { pointer, op, parked, slots, live } = executor.state
     const known = [pointer?.release, pointer?.prev?.release, op?.release]
     const unfit = this.unfit.filter(({ release }) => known.includes(release))
     const releases = unfit.map(({ release }) => release)
     const installed = unfit.find(({ release }) => release === pointer?.release)
     if (installed !== undefined && !this.#isStopped) {
-      events.tell('alarm', { code: 'ERA_UNSUPPORTED', text: `the app stops: ${installed.text}` })
+      events.publish('alarm', { code: 'ERA_UNSUPPORTED', text: `the app stops: ${installed.text}` })
     } else if (installed === undefined && this.#isStopped) {
-      events.tell('over', { code: 'ERA_UNSUPPORTED' })
+      events.publish('over', { code: 'ERA_UNSUPPORTED' })
     }
     this.#isStopped = installed !== undefined
     const status = slots[live]?.status

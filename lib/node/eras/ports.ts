@@ -1,5 +1,5 @@
 import { OtaError } from '../../base/errors.ts'
-import type { State } from '../../cutover/state.ts'
+import type { CutoverState } from '../../cutover/state.ts'
 
 /** Host operations needed to manage eras. */
 export interface EraPorts {
@@ -12,7 +12,7 @@ export interface EraPorts {
 }
 
 /** Throws `ERA_UNSUPPORTED` if an active era forbids the release. */
-export function refuseParked({ parked }: Pick<State, 'parked'>, release: string): void {
+export function assertNotParked({ parked }: Pick<CutoverState, 'parked'>, release: string): void {
   if (!parked.includes(release)) return
   const text = 'the previous version does not support an era that is in force'
   throw new OtaError('ERA_UNSUPPORTED', text)

@@ -1,12 +1,12 @@
-import { unheard } from '../../rollout/eras/signal.ts'
+import { noBacking } from '../../rollout/eras/signal.ts'
 import { stepEras } from '../../rollout/eras/step.ts'
-import { erasOf } from '../../rollout/eras/table.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import { eraPlans } from '../../rollout/eras/table.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { EraPorts } from './ports.ts'
 import { erasNote } from '../notes.ts'
 
-export interface AtStart {
-  readonly believed: Believed
+export interface EraStartupContext {
+  readonly trustState: TrustState
   readonly nowMs: number
   readonly supportedBy: EraPorts['supportedBy']
 }
@@ -19,15 +19,15 @@ export interface AtStart {
 export async function parkedAtStart(
   notes: ReadonlyMap<string, string>,
   releases: readonly string[],
-  { believed, nowMs, supportedBy }: AtStart
+  { trustState, nowMs, supportedBy }: EraStartupContext
 ): Promise<readonly string[]> {
   const { eras } = stepEras({
-    plans: believed.trust === null ? null : erasOf(believed),
+    plans: trustState.trust === null ? null : eraPlans(trustState),
     memory: erasNote.read(notes),
     nowMs,
     isClockOff: false,
     counters: {},
-    backing: () => unheard
+    backing: () => noBacking
   })
   const active = eras.filter(({ phase }) => phase === 'active').map(({ plan }) => plan.name)
   const parked: string[] = []

@@ -2,13 +2,13 @@ import type { Code } from '../../base/codes.ts'
 import type { Clock } from '../../base/ports.ts'
 import { MINUTE } from '../../base/units.ts'
 import { inBackground } from '../../base/life.ts'
-import type { NodeParts } from '../ports.ts'
+import type { NodeDeps } from '../ports.ts'
 
 /** Delay that lets the app and the network start first. */
 const delayMs = MINUTE
 
-export interface IntactParts {
-  readonly verify: NodeParts['verify']
+export interface IntegrityCheckDeps {
+  readonly verify: NodeDeps['verify']
   /** The id of the running release, or null. */
   readonly runs: () => string | null
   readonly alarm: (code: Code, text: string) => void
@@ -18,7 +18,7 @@ export interface IntactParts {
  * Checks once after startup that the running release's files still match the signed tree. Returns a
  * function that cancels the check.
  */
-export function lookAtFiles(clock: Clock, { verify, runs, alarm }: IntactParts): () => void {
+export function scheduleIntegrityCheck(clock: Clock, { verify, runs, alarm }: IntegrityCheckDeps): () => void {
   const check = async (): Promise<void> => {
     const release = runs()
     const reason = release === null ? null : await verify?.(release)

@@ -2,17 +2,17 @@
  * Operator commands that act on the cutover state machine. An event it ignores becomes an error.
  */
 import { OtaError } from '../../base/errors.ts'
-import type { RollbackHow, WentBack } from '../answers.ts'
-import { refuseParked } from '../eras/ports.ts'
-import type { Hands } from '../hands.ts'
+import type { RollbackOptions, RollbackResult } from '../answers.ts'
+import { assertNotParked } from '../eras/ports.ts'
+import type { CutoverExecutor } from '../hands.ts'
 
-type Executor = Pick<Hands, 'state' | 'order'>
+type Executor = Pick<CutoverExecutor, 'state' | 'dispatch'>
 
 /** Rolls back to the previous version, or throws an error explaining why it cannot. */
 export async function rollBack(
   executor: Executor,
-  { to = null, acceptLoss = false }: RollbackHow
-): Promise<WentBack> {
+  { to = null, acceptLoss = false }: RollbackOptions
+): Promise<RollbackResult> {
   const { pointer, barred } = executor.state
   const prev = pointer?.prev ?? null
   if (pointer === null || prev === null) {
@@ -23,7 +23,7 @@ export async function rollBack(
     const hint = `the previous one is ${prev.release.slice(0, 8)}`
     throw new OtaError('ROLLBACK_REFUSED', text, { hint })
   }
-  refuseParked(executor.state, prev.release)
+  assertNotParked(executor.state, prev.release)
   if (barred.includes(prev.release)) {
     throw new OtaError('ROLLBACK_REFUSED', 'the previous version is below a floor')
   }
@@ -33,7 +33,7 @@ export async function rollBack(
     const hint = `roll back to generation ${prev.gen} with --accept-loss: ${consequence}`
     throw new OtaError('ROLLBACK_REFUSED', text, { hint })
   }
-  if (!(await executor.order({ tag: 'rollback', acceptLoss }))) {
+  if (!(await executor.dispatch({ tag: 'rollback', acceptLoss }))) {
     const text = 'a handover is in progress, or the previous version is no longer usable'
     throw new OtaError('ROLLBACK_REFUSED', text, { hint: 'see: ota-node status' })
   }
@@ -42,24 +42,24 @@ export async function rollBack(
 }
 
 /** Resolves a stuck upgrade by keeping the installed release. Returns its id. */
-export async function stay(executor: Executor): Promise<string> {
+export async function keepStuckRelease(executor: Executor): Promise<string> {
   const release = executor.state.pointer?.release ?? null
-  if (release !== null && (await executor.order({ tag: 'keep' }))) return release
+  if (release !== null && (await executor.dispatch({ tag: 'keep' }))) return release
   throw new OtaError('NOTHING_TO_DO', 'no upgrade is stuck here')
 }
 
 /** Removes the previous version early. Returns its id. */
-export async function forget(executor: Executor): Promise<string> {
+export async function removePrevious(executor: Executor): Promise<string> {
   const { op, pointer } = executor.state
   const prev = pointer?.prev?.release ?? null
   if (prev === null) throw new OtaError('NOTHING_TO_DO', 'no previous version is kept here')
-  if (await executor.order({ tag: 'forget' })) return prev
+  if (await executor.dispatch({ tag: 'forget' })) return prev
   const text = `an upgrade is in progress (${op?.state ?? 'idle'}) and may need the previous version`
   throw new OtaError('HELD', text, { hint: 'see: ota-node status' })
 }
 
 /** Lifts the quarantine of the single release with this id prefix. Returns its id. */
-export async function clear(executor: Executor, release: string): Promise<string> {
+export async function clearQuarantine(executor: Executor, release: string): Promise<string> {
   const matches = executor.state.quarantine.filter(
     ({ active, release: name }) => active && release.length >= 6 && name.startsWith(release)
   )
@@ -70,6 +70,6 @@ export async function clear(executor: Executor, release: string): Promise<string
       hint: 'see: ota-node quarantine ls'
     })
   }
-  await executor.order({ tag: 'clear', release: name })
+  await executor.dispatch({ tag: 'clear', release: name })
   return name
 }

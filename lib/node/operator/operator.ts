@@ -1,19 +1,19 @@
 import { OtaError, type Facts } from '../../base/errors.ts'
-import type { Hands } from '../hands.ts'
-import type { NodeParts } from '../ports.ts'
-import type { Queue } from '../queue.ts'
-import type { Teller } from '../teller.ts'
-import { afterInstall, among, holdEndMs, type Unfit, type Words } from './words.ts'
+import type { CutoverExecutor } from '../hands.ts'
+import type { NodeDeps } from '../ports.ts'
+import type { FailStopQueue } from '../queue.ts'
+import type { EventPublisher } from '../teller.ts'
+import { afterInstall, toggleEntry, holdEndMs, type IneligibleRelease, type OperatorOverrides } from './words.ts'
 import { overridesNote } from '../notes.ts'
 
-export interface OperatorParts {
-  readonly machine: Pick<NodeParts['machine'], 'notes' | 'note'>
-  readonly queue: Queue
-  readonly hands: Hands
-  readonly teller: Teller
+export interface OperatorSettingsDeps {
+  readonly machine: Pick<NodeDeps['machine'], 'notes' | 'note'>
+  readonly queue: FailStopQueue
+  readonly executor: CutoverExecutor
+  readonly events: EventPublisher
   /** Describes the unmet requirements of a release that was found ineligible. */
   readonly unfitText: (release: string) => Promise<string>
-  readonly changed: () => void
+  readonly onChange: () => void
 }
 
 const labelsMax = 32
@@ -24,38 +24,38 @@ const valuePattern = /^[A-Za-z0-9._-]{0,64}$/
  * Stores the operator's holds, pins, skips, approvals and labels in the journal. These can block a
  * release but never permit one that the signers, the fleet or the guards refuse.
  */
-export class Operator {
-  readonly #deps: OperatorParts
-  #overrides: Words
+export class OperatorSettings {
+  readonly #deps: OperatorSettingsDeps
+  #overrides: OperatorOverrides
   /** Not persisted, because the host, configuration or daemon may change between starts. */
-  #unfit: readonly Unfit[] = []
+  #unfit: readonly IneligibleRelease[] = []
 
-  constructor(deps: OperatorParts) {
+  constructor(deps: OperatorSettingsDeps) {
     this.#deps = deps
     this.#overrides = overridesNote.read(deps.machine.notes)
-    deps.teller.onEvent((event, facts) => this.#onEvent(event, facts))
+    deps.events.onEvent((event, facts) => this.#onEvent(event, facts))
   }
 
-  get words(): Words {
+  get overrides(): OperatorOverrides {
     return this.#overrides
   }
 
-  get unfit(): readonly Unfit[] {
+  get unfit(): readonly IneligibleRelease[] {
     return this.#unfit
   }
 
   /** When the active hold expires, or null. */
   get holdEndMs(): number | null {
-    return holdEndMs(this.#deps.hands.state, this.#overrides)
+    return holdEndMs(this.#deps.executor.state, this.#overrides)
   }
 
   /** Expires the hold and clears approvals of the installed release. Must run on the queue. */
-  async look(nowMs: number): Promise<void> {
-    const { hands: executor, teller: events } = this.#deps
+  async reconcile(nowMs: number): Promise<void> {
+    const { executor, events } = this.#deps
     const endMs = this.holdEndMs
     if (endMs !== null && endMs <= nowMs) {
       await executor.step({ tag: 'hold', on: false })
-      events.tell('unhold', { by: 'time' })
+      events.publish('unhold', { by: 'time' })
     }
     const { held, pointer } = executor.state
     const overrides = afterInstall(this.#overrides, pointer?.release ?? null)
@@ -67,7 +67,7 @@ export class Operator {
     readonly untilMs: number | null
     readonly reason: string
   }): Promise<boolean> {
-    const { hands: executor, queue } = this.#deps
+    const { executor, queue } = this.#deps
     return await queue.add(async () => {
       const before = this.#overrides
       await this.#save({ ...before, hold: requested })
@@ -79,7 +79,7 @@ export class Operator {
   }
 
   async unhold(): Promise<boolean> {
-    const { hands: executor, queue } = this.#deps
+    const { executor, queue } = this.#deps
     return await queue.add(async () => {
       const changed = await executor.step({ tag: 'hold', on: false })
       await this.#save({ ...this.#overrides, hold: null })
@@ -97,20 +97,20 @@ export class Operator {
   /** Adds a release to the skip list, or removes it. */
   async skip(release: string, on: boolean): Promise<boolean> {
     return await this.#change((overrides) => {
-      const skipped = among(overrides.skipped, release, on)
+      const skipped = toggleEntry(overrides.skipped, release, on)
       return skipped === overrides.skipped ? overrides : { ...overrides, skipped }
     })
   }
 
   /** Records the `now` and `skipWindow` options of `apply`. */
-  async applied(
+  async recordApply(
     release: string,
     options: { readonly now: boolean; readonly skipWindow: boolean }
   ): Promise<void> {
     await this.#change((overrides) => ({
       ...overrides,
-      now: options.now ? among(overrides.now, release, true) : overrides.now,
-      skipWindow: options.skipWindow ? among(overrides.skipWindow, release, true) : overrides.skipWindow
+      now: options.now ? toggleEntry(overrides.now, release, true) : overrides.now,
+      skipWindow: options.skipWindow ? toggleEntry(overrides.skipWindow, release, true) : overrides.skipWindow
     }))
   }
 
@@ -131,15 +131,15 @@ export class Operator {
     return labels
   }
 
-  async #change(update: (overrides: Words) => Words): Promise<boolean> {
-    const { queue, changed } = this.#deps
+  async #change(update: (overrides: OperatorOverrides) => OperatorOverrides): Promise<boolean> {
+    const { queue, onChange } = this.#deps
     const isNew = await queue.add(async () => await this.#save(update(this.#overrides)))
-    if (isNew) changed()
+    if (isNew) onChange()
     return isNew
   }
 
   /** Persists the overrides before using them. Must run on the queue. */
-  async #save(overrides: Words): Promise<boolean> {
+  async #save(overrides: OperatorOverrides): Promise<boolean> {
     if (overrides === this.#overrides) return false
     const text = overridesNote.encode(overrides)
     if (text === overridesNote.encode(this.#overrides)) return false
@@ -153,14 +153,14 @@ export class Operator {
     const { release, reason } = facts
     if (event !== 'report' || reason !== 'not-eligible' || typeof release !== 'string') return
     if (this.#unfit.some((entry) => entry.release === release)) return
-    const { queue, unfitText, changed } = this.#deps
+    const { queue, unfitText, onChange } = this.#deps
     const text = 'this machine does not meet the requirements in its ota.json'
     this.#unfit = [...this.#unfit, { release, text }]
     queue.push(async () => {
       const details = await unfitText(release)
       const others = this.#unfit.filter((entry) => entry.release !== release)
       this.#unfit = [...others, { release, text: details === '' ? text : details }]
-      changed()
+      onChange()
     })
   }
 }

@@ -1,13 +1,13 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import type { State } from '../../cutover/state.ts'
-import type { Wishes } from '../../rollout/decide/operator.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
-import { fromName, toName, toShortName } from '../../trust/names.ts'
+import type { CutoverState } from '../../cutover/state.ts'
+import type { OperatorPolicy } from '../../rollout/decide/operator.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
+import { fromZ32, toZ32, toShortZ32 } from '../../trust/names.ts'
 import type { NodeOptions } from '../ports.ts'
 
 /** The operator's overrides, stored as a journal note so that they survive restarts. */
-export interface Words {
+export interface OperatorOverrides {
   /** The hold's expiry and reason. `CutoverState.held` says whether it is active. */
   readonly hold: { readonly untilMs: number | null; readonly reason: string } | null
   /** A z32 release id, as are the entries of the lists below. */
@@ -19,7 +19,7 @@ export interface Words {
   readonly labels: Readonly<Record<string, string>>
 }
 
-export const noWords: Words = {
+export const noOverrides: OperatorOverrides = {
   hold: null,
   pinned: null,
   skipped: [],
@@ -29,7 +29,7 @@ export const noWords: Words = {
 }
 
 /** Removes the `apply` options of a release once it is installed. */
-export function afterInstall(overrides: Words, release: string | null): Words {
+export function afterInstall(overrides: OperatorOverrides, release: string | null): OperatorOverrides {
   if (release === null) return overrides
   const now = overrides.now.filter((name) => name !== release)
   const skipWindow = overrides.skipWindow.filter((name) => name !== release)
@@ -38,13 +38,13 @@ export function afterInstall(overrides: Words, release: string | null): Words {
 }
 
 /** Appends or removes `name`. Returns the same array if nothing changes. */
-export function among(list: readonly string[], name: string, on: boolean): readonly string[] {
+export function toggleEntry(list: readonly string[], name: string, on: boolean): readonly string[] {
   if (list.includes(name) === on) return list
   return on ? [...list, name] : list.filter((entry) => entry !== name)
 }
 
 /** A release that this host cannot run, and the reason. */
-export interface Unfit {
+export interface IneligibleRelease {
   readonly release: string
   readonly text: string
 }
@@ -55,11 +55,11 @@ const minPrefixLength = 6
 /**
  * Resolves an id prefix or an admitted release's label. Throws `USAGE` unless exactly one matches.
  */
-export function releaseNamed(believed: Believed, text: string): Bytes {
-  const known = [...believed.held.values()].flatMap(({ any }) =>
-    any.tag === 'release' ? [any.known] : []
+export function resolveRelease(believed: TrustState, text: string): Bytes {
+  const known = [...believed.held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known] : []
   )
-  const byId = known.filter(({ id }) => text.length >= minPrefixLength && toName(id).startsWith(text))
+  const byId = known.filter(({ id }) => text.length >= minPrefixLength && toZ32(id).startsWith(text))
   // Match labels only among admitted releases, whose text a quorum signed.
   const byLabel = believed.releases.filter(({ body }) => text !== '' && body.label === text)
   const matches = byId.length > 0 ? byId : byLabel
@@ -69,30 +69,30 @@ export function releaseNamed(believed: Believed, text: string): Bytes {
   if (match === undefined) {
     throw new OtaError('USAGE', `unknown release "${text}"`, { hint })
   }
-  const ids = matches.map(({ id }) => toShortName(id)).join(', ')
+  const ids = matches.map(({ id }) => toShortZ32(id)).join(', ')
   throw new OtaError('USAGE', `"${text}" matches several releases: ${ids}`, { hint })
 }
 
 /** Combines configuration and overrides into the operator policy for a decision. */
-export function wishesOf(options: NodeOptions, overrides: Words, unfit: readonly Unfit[]): Wishes {
+export function buildOperatorPolicy(options: NodeOptions, overrides: OperatorOverrides, unfit: readonly IneligibleRelease[]): OperatorPolicy {
   return {
     windows: options.windows ?? [],
     zone: options.zone ?? noZone,
     urgentWaits: options.urgentWaits ?? false,
-    skipWindow: bytesOf(overrides.skipWindow),
+    skipWindow: decodeIds(overrides.skipWindow),
     consent: options.consent ?? 'none',
     jitterMs: options.jitterMs ?? 0,
     holdText: overrides.hold?.reason ?? '',
-    unfit: unfit.map(({ release, text }) => ({ release: fromName(release), text }))
+    unfit: unfit.map(({ release, text }) => ({ release: fromZ32(release), text }))
   }
 }
 
-export function bytesOf(names: readonly string[]): readonly Bytes[] {
-  return names.map((name) => fromName(name))
+export function decodeIds(names: readonly string[]): readonly Bytes[] {
+  return names.map((name) => fromZ32(name))
 }
 
 /** When the active hold expires; null if it is indefinite or there is none. */
-export function holdEndMs({ held }: State, { hold }: Words): number | null {
+export function holdEndMs({ held }: CutoverState, { hold }: OperatorOverrides): number | null {
   return held ? (hold?.untilMs ?? null) : null
 }
 

@@ -1,11 +1,11 @@
 /** Per-key records of signed evidence, which prevent sequence numbers from being reused. */
 import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { fromName, toName } from '../../trust/names.ts'
-import type { Desk } from '../desk.ts'
+import { fromZ32, toZ32 } from '../../trust/names.ts'
+import type { PublisherContext } from '../desk.ts'
 
 /** A brake or attestation recorded in the key's `.acts` file. */
-export interface Acted {
+export interface EvidenceJournalEntry {
   readonly kind: 'brake' | 'attest'
   readonly network: Bytes
   readonly release: Bytes
@@ -21,7 +21,7 @@ export interface Acted {
 const LINE = /^(brake|attest) (\w{52}) (\w{52}) (\d+) (\d+) (\d+) (\d+) (\w{52})$/
 
 /** Reads a key's journal, oldest first. Throws `JOURNAL_DAMAGED`. */
-export async function readActed(publisher: Desk, label: string): Promise<readonly Acted[]> {
+export async function readEvidenceJournal(publisher: PublisherContext, label: string): Promise<readonly EvidenceJournalEntry[]> {
   const path = journalPath(publisher, label)
   const bytes = await publisher.disk.read(path)
   if (bytes === null) return []
@@ -33,19 +33,19 @@ export async function readActed(publisher: Desk, label: string): Promise<readonl
 }
 
 /** Appends an entry. Must be called before signing. */
-export async function noteActed(publisher: Desk, label: string, entry: Acted): Promise<void> {
+export async function appendEvidenceJournal(publisher: PublisherContext, label: string, entry: EvidenceJournalEntry): Promise<void> {
   const { kind, network, release, epoch, seq, fromMs, untilMs, id } = entry
-  const fields = [kind, toName(network), toName(release), epoch, seq, fromMs, untilMs, toName(id)]
+  const fields = [kind, toZ32(network), toZ32(release), epoch, seq, fromMs, untilMs, toZ32(id)]
   await publisher.disk.append(journalPath(publisher, label), fromText(`${fields.join(' ')}\n`))
 }
 
 /** Returns the key's next sequence number for this kind and network. */
 export function nextSeq(
-  entries: readonly Acted[],
-  { kind, network }: { readonly kind: Acted['kind']; readonly network: Bytes }
+  entries: readonly EvidenceJournalEntry[],
+  { kind, network }: { readonly kind: EvidenceJournalEntry['kind']; readonly network: Bytes }
 ): number {
   const own = entries.filter(
-    (entry) => entry.kind === kind && toName(entry.network) === toName(network)
+    (entry) => entry.kind === kind && toZ32(entry.network) === toZ32(network)
   )
   return Math.max(0, ...own.map(({ seq }) => seq)) + 1
 }
@@ -54,8 +54,8 @@ export function nextSeq(
  * Reserves a number above both the stored one and the highest seen on the network. It is persisted
  * first, so a restart never signs two beacons with one number (S38).
  */
-export async function takeBeaconSeq(
-  publisher: Desk,
+export async function reserveBeaconSeq(
+  publisher: PublisherContext,
   label: string,
   { network, heard }: { readonly network: Bytes; readonly heard: number }
 ): Promise<number> {
@@ -67,7 +67,7 @@ export async function takeBeaconSeq(
     if (match === null) throw damaged(path)
     stored.set(match[1] ?? '', Number(match[2]))
   }
-  const name = toName(network)
+  const name = toZ32(network)
   const seq = Math.max(stored.get(name) ?? 0, heard) + 1
   stored.set(name, seq)
   const text = [...stored].map(([network52, number]) => `${network52} ${number}\n`).join('')
@@ -75,20 +75,20 @@ export async function takeBeaconSeq(
   return seq
 }
 
-function readLine(path: string): (line: string) => Acted {
+function readLine(path: string): (line: string) => EvidenceJournalEntry {
   return (line) => {
     const match = LINE.exec(line)
     if (match === null) throw damaged(path)
     const [, kind, network = '', release = '', epoch, seq, fromMs, untilMs, id = ''] = match
     return {
       kind: kind === 'brake' ? 'brake' : 'attest',
-      network: fromName(network),
-      release: fromName(release),
+      network: fromZ32(network),
+      release: fromZ32(release),
       epoch: Number(epoch),
       seq: Number(seq),
       fromMs: Number(fromMs),
       untilMs: Number(untilMs),
-      id: fromName(id)
+      id: fromZ32(id)
     }
   }
 }
@@ -99,6 +99,6 @@ function damaged(path: string): OtaError {
   })
 }
 
-function journalPath(publisher: Desk, label: string): string {
+function journalPath(publisher: PublisherContext, label: string): string {
   return `${publisher.places.keys}/${label}.acts`
 }

@@ -2,8 +2,8 @@ import { equal } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
-import { membersOf } from '../../trust/belief/quorum.ts'
-import type { Desk } from '../desk.ts'
+import { roleMembers } from '../../trust/belief/quorum.ts'
+import type { PublisherContext } from '../desk.ts'
 import type { KeyInfo } from '../papers/key-codec.ts'
 import { listKeys } from '../papers/keyfile.ts'
 
@@ -19,8 +19,8 @@ const ROLE_ACTIONS: Readonly<Partial<Record<RoleName, string>>> = {
  * role. Needs no passphrase. Throws `USAGE` if the key is missing or ambiguous, and `BAD_KEY` if it
  * lacks the role.
  */
-export async function actorFor(
-  publisher: Desk,
+export async function selectKeyForRole(
+  publisher: PublisherContext,
   trust: Trust,
   { role, label }: { readonly role: RoleName; readonly label: string | null }
 ): Promise<KeyInfo> {
@@ -30,7 +30,7 @@ export async function actorFor(
     const what = label === null ? 'there is no key here' : `there is no key "${label}"`
     throw new OtaError('USAGE', what, { hint: 'see: ota-publish keys list' })
   }
-  const members = membersOf(trust, role)
+  const members = roleMembers(trust, role)
   const eligible = named.filter(({ key }) => members.some((member) => equal(member.key, key)))
   const [first] = eligible
   if (first !== undefined && eligible.length === 1) return first

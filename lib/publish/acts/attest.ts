@@ -1,16 +1,16 @@
 /** Compares a builder's output with a release and drafts the attestation. */
 import { alloc, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { packBytesHere } from '../../artifact/encoder.ts'
+import { compressOnThisThread } from '../../artifact/encoder.ts'
 import { packTree } from '../../artifact/pack.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import { toName, toShortName } from '../../trust/names.ts'
-import type { Desk } from '../desk.ts'
+import { toZ32, toShortZ32 } from '../../trust/names.ts'
+import type { PublisherContext } from '../desk.ts'
 import { applyExclusions } from '../../artifact/exclude.ts'
 
-export interface Compared {
+export interface BuildComparison {
   /** Index into the release's `artifacts`. */
   readonly index: number
   readonly artifact: Artifact
@@ -26,7 +26,7 @@ export interface Compared {
  * `BAD_TREE` for an invalid folder.
  */
 export async function compareBuild(
-  publisher: Desk,
+  publisher: PublisherContext,
   release: KnownRelease,
   build: {
     readonly folder: string
@@ -34,7 +34,7 @@ export async function compareBuild(
     readonly here: string
     readonly exclude?: readonly string[]
   }
-): Promise<Compared> {
+): Promise<BuildComparison> {
   const { artifacts } = release.body
   const wanted = build.platform ?? build.here
   const named = artifacts.findIndex(({ platform }) => platform === wanted)
@@ -42,12 +42,12 @@ export async function compareBuild(
   const artifact = artifacts[index]
   if (artifact === undefined) {
     const has = artifacts.map(({ platform }) => platform).join(', ')
-    throw new OtaError('USAGE', `release ${toShortName(release.id)} has nothing for ${wanted}`, {
+    throw new OtaError('USAGE', `release ${toShortZ32(release.id)} has nothing for ${wanted}`, {
       hint: `it has ${has}: say which of them you built with --platform`
     })
   }
   const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
-  const { treeDigest } = await packTree(disk, build.folder, artifact.platform, packBytesHere)
+  const { treeDigest } = await packTree(disk, build.folder, artifact.platform, compressOnThisThread)
   const isEqual = equal(treeDigest, artifact.treeDigest)
   return { index, artifact, treeDigest, isEqual }
 }
@@ -56,8 +56,8 @@ export async function compareBuild(
  * Throws `BUILD_MISMATCH` if the builds differ and no dispute was requested (S55), and `USAGE` for
  * a dispute of a matching build.
  */
-export function refuseUntrue(
-  { artifact, treeDigest, isEqual }: Compared,
+export function checkAttestIntent(
+  { artifact, treeDigest, isEqual }: BuildComparison,
   { folder, dispute }: { readonly folder: string; readonly dispute: boolean }
 ): void {
   if (isEqual && dispute) {
@@ -66,7 +66,7 @@ export function refuseUntrue(
     })
   }
   if (isEqual || dispute) return
-  const [have, need] = [toName(treeDigest), toName(artifact.treeDigest)]
+  const [have, need] = [toZ32(treeDigest), toZ32(artifact.treeDigest)]
   throw new OtaError('BUILD_MISMATCH', `digest of ${folder} is ${have}, the release has ${need}`, {
     hint: 'build the same source again; --dispute says so to all nodes and blocks the release',
     facts: { have, need, platform: artifact.platform }
@@ -76,7 +76,7 @@ export function refuseUntrue(
 /** Drafts an attestation of the digest the builder obtained, whether or not it matches. */
 export function draftAttest(
   release: KnownRelease,
-  { index, treeDigest, recipe }: Compared,
+  { index, treeDigest, recipe }: BuildComparison,
   seq: number
 ): EvidenceDraft {
   return {

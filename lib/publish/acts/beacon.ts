@@ -1,7 +1,7 @@
 import { alloc } from '../../base/bytes.ts'
 import { DAY, SECOND } from '../../base/units.ts'
 import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { authorityDigest } from '../../trust/views/digest.ts'
 import { currentTrust } from '../drafts/control.ts'
 
@@ -9,7 +9,7 @@ import { currentTrust } from '../drafts/control.ts'
  * Drafts a beacon with the current trust version, trust id and authority digest. A beacon can only
  * delay nodes. Throws `TRUST_GAP` if there is no trust.
  */
-export function draftBeacon(trustState: Believed, seq: number): EvidenceDraft {
+export function draftBeacon(trustState: TrustState, seq: number): EvidenceDraft {
   const { body, id } = currentTrust(trustState)
   const digest = authorityDigest(trustState)
   return {

@@ -3,17 +3,17 @@ import { alloc, equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import type { Brake, EvidenceDraft } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import { toShortName } from '../../trust/names.ts'
+import { toShortZ32 } from '../../trust/names.ts'
 import { resumeNumber } from '../../trust/views/permission.ts'
-import type { Acted } from './acted.ts'
+import type { EvidenceJournalEntry } from './acted.ts'
 
 const NOTE_BYTES_MAX = 96
 /** Maximum brakes per key and epoch (S104). */
 const PER_EPOCH = 3
 
-export interface BrakeWish {
+export interface BrakeRequest {
   readonly reason: Brake['reason']
   readonly note: string
   /** 1 min to 24 h. */
@@ -26,7 +26,7 @@ const REASONS = ['security', 'data-loss', 'outage', 'other'] as const
  * Parses an optional `security:`, `data-loss:` or `outage:` prefix (default `other`). Throws
  * `USAGE` if the note is empty or over 96 bytes.
  */
-export function parseReason(text: string): Pick<BrakeWish, 'reason' | 'note'> {
+export function parseReason(text: string): Pick<BrakeRequest, 'reason' | 'note'> {
   const named = REASONS.find((reason) => text.startsWith(`${reason}:`))
   const note = (named === undefined ? text : text.slice(named.length + 1)).trim().normalize('NFC')
   const size = fromText(note).byteLength
@@ -49,8 +49,8 @@ export function checkBrakeTime(forMs: number): void {
  * Rejects brakes that nodes would ignore: a key's second active brake on a release, or its fourth
  * in the epoch (S104).
  */
-export function refuseBrake(
-  journal: readonly Acted[],
+export function checkBrakeLimits(
+  journal: readonly EvidenceJournalEntry[],
   { network, release, nowMs }: { network: Bytes; release: KnownRelease; nowMs: number }
 ): void {
   const own = journal.filter((entry) => entry.kind === 'brake' && equal(entry.network, network))
@@ -60,7 +60,7 @@ export function refuseBrake(
     const remaining = left > 90 ? `${Math.round((live.untilMs - nowMs) / HOUR)} h` : `${left} min`
     throw new OtaError(
       'CONTROL_OUT_OF_BOUNDS',
-      `this key brakes release ${toShortName(release.id)} already, for ${remaining} more`,
+      `this key brakes release ${toShortZ32(release.id)} already, for ${remaining} more`,
       { hint: 'one at a time; for longer a quorum signs: ota-publish pause' }
     )
   }
@@ -79,9 +79,9 @@ export function refuseBrake(
 
 /** Drafts a brake under the current resume number. Its duration starts when a node receives it. */
 export function draftBrake(
-  trustState: Believed,
+  trustState: TrustState,
   release: KnownRelease,
-  { wish: request, seq }: { readonly wish: BrakeWish; readonly seq: number }
+  { wish: request, seq }: { readonly wish: BrakeRequest; readonly seq: number }
 ): EvidenceDraft {
   checkBrakeTime(request.forMs)
   const { reason, note } = request

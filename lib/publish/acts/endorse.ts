@@ -6,10 +6,10 @@ import { endorserOf, type Endorser } from '../../records/authority/assent.ts'
 import { encodeEvidence, sealEvidence } from '../../records/evidence/envelope.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import { toShortName } from '../../trust/names.ts'
+import { toShortZ32 } from '../../trust/names.ts'
 import { verifyEvidence } from '../../trust/sign.ts'
 
-export interface EndorseWish {
+export interface EndorseRequest {
   /** False withdraws an earlier endorsement. */
   readonly given: boolean
   /** Validity from now; null means no expiry. */
@@ -17,10 +17,10 @@ export interface EndorseWish {
 }
 
 /** Returns the release's required endorser. Throws `NOTHING_TO_DO` if it has none. */
-export function endorserFor({ id, body }: KnownRelease): Endorser {
+export function requireEndorser({ id, body }: KnownRelease): Endorser {
   const endorser = endorserOf(body.policy.ext)
   if (typeof endorser !== 'string') return endorser
-  throw new OtaError('NOTHING_TO_DO', `release ${toShortName(id)} asks for no endorsement`, {
+  throw new OtaError('NOTHING_TO_DO', `release ${toShortZ32(id)} asks for no endorsement`, {
     hint: 'its policy names who must endorse it: see ota-publish show'
   })
 }
@@ -32,10 +32,10 @@ export function endorserFor({ id, body }: KnownRelease): Endorser {
 export async function signEndorse(
   network: Bytes,
   release: KnownRelease,
-  request: EndorseWish,
+  request: EndorseRequest,
   signer: { readonly sign: (message: Bytes) => Promise<Bytes>; readonly nowMs: number }
 ): Promise<Evidence> {
-  const endorser = endorserFor(release)
+  const endorser = requireEndorser(release)
   const tsS = Math.floor(signer.nowMs / SECOND)
   const ttlS = request.forMs === null ? 0 : Math.floor(request.forMs / SECOND)
   if (request.forMs !== null && ttlS < 1) {
@@ -52,12 +52,12 @@ export async function signEndorse(
   })
   const evidence = sealEvidence(unsigned, await signer.sign(unsigned.canonical))
   if (verifyEvidence(evidence)) return evidence
-  const who = `"${endorser.name}" (${toShortName(endorser.key)})`
+  const who = `"${endorser.name}" (${toShortZ32(endorser.key)})`
   throw new OtaError('BAD_SIGNATURE', `that signature is not of ${who}, whom the release names`, {
     hint: 'the program must sign exactly the bytes of its stdin with that Ed25519 key'
   })
 }
 
 export function isEndorser(release: KnownRelease, key: Bytes): boolean {
-  return equal(endorserFor(release).key, key)
+  return equal(requireEndorser(release).key, key)
 }

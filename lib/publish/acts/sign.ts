@@ -7,15 +7,15 @@ import {
   type UnsignedEvidence
 } from '../../records/evidence/envelope.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
 import { evidenceId } from '../../trust/ids.ts'
-import type { Desk } from '../desk.ts'
+import type { PublisherContext } from '../desk.ts'
 import type { SigningKey } from '../papers/keyfile.ts'
-import { nextSeq, noteActed, readActed, takeBeaconSeq } from './acted.ts'
-import { draftAttest, type Compared } from './attest.ts'
+import { nextSeq, appendEvidenceJournal, readEvidenceJournal, reserveBeaconSeq } from './acted.ts'
+import { draftAttest, type BuildComparison } from './attest.ts'
 import { draftBeacon } from './beacon.ts'
-import { draftBrake, refuseBrake, type BrakeWish } from './brake.ts'
+import { draftBrake, checkBrakeLimits, type BrakeRequest } from './brake.ts'
 
 interface SignOptions {
   readonly key: Pick<SigningKey, 'label' | 'key' | 'sign'>
@@ -27,19 +27,19 @@ interface SignOptions {
  * like `checkBrakeLimits` and `checkBrakeTime`.
  */
 export async function signBrake(
-  publisher: Desk,
-  trustState: Believed,
-  subject: { readonly release: KnownRelease; readonly wish: BrakeWish },
+  publisher: PublisherContext,
+  trustState: TrustState,
+  subject: { readonly release: KnownRelease; readonly wish: BrakeRequest },
   { key, nowMs }: SignOptions
 ): Promise<Evidence> {
   const { network } = trustState
   const { release, wish: request } = subject
-  const journal = await readActed(publisher, key.label)
-  refuseBrake(journal, { network, release, nowMs })
+  const journal = await readEvidenceJournal(publisher, key.label)
+  checkBrakeLimits(journal, { network, release, nowMs })
   const seq = nextSeq(journal, { kind: 'brake', network })
   const draft = draftBrake(trustState, release, { wish: request, seq })
   const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft)
-  await noteActed(publisher, key.label, {
+  await appendEvidenceJournal(publisher, key.label, {
     kind: 'brake',
     network,
     release: release.id,
@@ -54,13 +54,13 @@ export async function signBrake(
 
 /** Signs an attestation, matching or not, with the key's next sequence number. */
 export async function signAttest(
-  publisher: Desk,
+  publisher: PublisherContext,
   network: Bytes,
-  subject: { readonly release: KnownRelease; readonly compared: Compared },
+  subject: { readonly release: KnownRelease; readonly compared: BuildComparison },
   { key, nowMs }: SignOptions
 ): Promise<Evidence> {
   const { release, compared } = subject
-  const journal = await readActed(publisher, key.label)
+  const journal = await readEvidenceJournal(publisher, key.label)
   const seq = nextSeq(journal, { kind: 'attest', network })
   const draft = draftAttest(release, compared, seq)
   const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft)
@@ -68,19 +68,19 @@ export async function signAttest(
   const { epoch } = release.body
   const times = { fromMs: nowMs, untilMs: nowMs }
   const entry = { kind: 'attest', network, release: release.id, epoch, seq, ...times, id } as const
-  await noteActed(publisher, key.label, entry)
+  await appendEvidenceJournal(publisher, key.label, entry)
   return await seal(unsigned, key)
 }
 
 /** Signs the current trust state. `seenSeq` is the key's highest number known to peers. */
 export async function signBeacon(
-  publisher: Desk,
-  trustState: Believed,
+  publisher: PublisherContext,
+  trustState: TrustState,
   seenSeq: number,
   { key, nowMs }: SignOptions
 ): Promise<Evidence> {
   const { network } = trustState
-  const seq = await takeBeaconSeq(publisher, key.label, { network, heard: seenSeq })
+  const seq = await reserveBeaconSeq(publisher, key.label, { network, heard: seenSeq })
   const draft = draftBeacon(trustState, seq)
   return await seal(encodeEvidence(network, key.key, inSeconds(nowMs), draft), key)
 }

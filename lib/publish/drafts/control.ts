@@ -3,11 +3,11 @@ import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Control } from '../../records/authority/control.ts'
 import type { Floor, Head } from '../../records/authority/head.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease, KnownTrust } from '../../trust/belief/known.ts'
-import { toShortName } from '../../trust/names.ts'
+import { toShortZ32 } from '../../trust/names.ts'
 import { isLifted, refusals, resumeNumber } from '../../trust/views/permission.ts'
-import { draftOf, type Draft } from '../papers/request.ts'
+import { createDraft, type Draft } from '../papers/request.ts'
 
 export interface ControlOptions {
   readonly action: Control['action']
@@ -19,7 +19,7 @@ export interface ControlOptions {
   /** Resume only: ids of the blockers to lift, each from `inForce`. */
   readonly lifts: readonly Bytes[]
   /** Resume only: the active blockers. */
-  readonly inForce: readonly InForce[]
+  readonly inForce: readonly ReleaseBlocker[]
   /** Resume only: reporting keys that no longer count. */
   readonly exclude: readonly Bytes[]
   /** Resume only: the highest resume number signed by a local key. */
@@ -28,7 +28,7 @@ export interface ControlOptions {
 }
 
 /** An active restriction on a release, which a resume can lift by id. */
-export interface InForce {
+export interface ReleaseBlocker {
   readonly id: Bytes
   readonly what: 'pause' | 'abort' | 'floor' | 'brake' | 'dispute'
   /** Labels of its signers. */
@@ -40,7 +40,7 @@ export interface InForce {
 }
 
 /** Locally known brakes and disputes of a release. */
-export interface Against {
+export interface ReleaseObjections {
   readonly brakes: readonly {
     readonly id: Bytes
     readonly label: string
@@ -62,7 +62,7 @@ export interface Against {
  * outside the signed plan (S66).
  */
 export function draftControl(
-  trustState: Believed,
+  trustState: TrustState,
   release: KnownRelease,
   options: ControlOptions
 ): Draft {
@@ -71,7 +71,7 @@ export function draftControl(
   if (action === 'resume') checkLifts(release, options)
   if (action === 'widen') checkWidenStage(release, options.stage)
   const control: Control = {
-    head: headOf(currentTrust(trustState), options.nowMs),
+    head: statementHead(currentTrust(trustState), options.nowMs),
     action,
     release: release.id,
     resume: action === 'resume' ? Math.max(number, options.signed ?? 0) + 1 : number,
@@ -82,15 +82,15 @@ export function draftControl(
     reason: options.reason,
     ext: []
   }
-  return draftOf(trustState.network, { tag: 'control', control })
+  return createDraft(trustState.network, { tag: 'control', control })
 }
 
 /** Lists the active pauses, aborts, floors, brakes and disputes of a release. */
-export function inForce(
-  trustState: Believed,
+export function activeBlockers(
+  trustState: TrustState,
   release: Bytes,
-  { brakes, disputes }: Against
-): readonly InForce[] {
+  { brakes, disputes }: ReleaseObjections
+): readonly ReleaseBlocker[] {
   const { paused, aborted, floor } = refusals(trustState, release)
   const found = [
     ...paused.map((id) => toBlocker(trustState, id, 'pause')),
@@ -100,36 +100,36 @@ export function inForce(
   if (floor !== null && !named.has(toHex(floor.by)) && !isLifted(trustState, floor.by)) {
     found.push(toBlocker(trustState, floor.by, 'floor'))
   }
-  const singleKey: InForce[] = brakes.map(({ id, label, reason, note, untilMs }) => {
+  const singleKey: ReleaseBlocker[] = brakes.map(({ id, label, reason, note, untilMs }) => {
     const text = reason === 'other' ? note : `${reason}: ${note}`
     return { id, what: 'brake', by: [label], reason: text, untilMs }
   })
   for (const { id, label, organisation, treeDigest } of disputes) {
-    const reason = `${organisation} built ${toShortName(treeDigest)}`
+    const reason = `${organisation} built ${toShortZ32(treeDigest)}`
     singleKey.push({ id, what: 'dispute', by: [label], reason, untilMs: null })
   }
   return [...found, ...singleKey]
 }
 
-function toBlocker(trustState: Believed, id: Bytes, what: InForce['what']): InForce {
-  const any = trustState.held.get(toHex(id))?.any
+function toBlocker(trustState: TrustState, id: Bytes, what: ReleaseBlocker['what']): ReleaseBlocker {
+  const any = trustState.held.get(toHex(id))?.parsed
   const untilMs = null
   if (any?.tag === 'control') {
-    const by = labelsOf(trustState, any.known.signers)
+    const by = signerLabels(trustState, any.known.signers)
     return { id, what, by, reason: any.known.body.reason, untilMs }
   }
   // A floor set by a release has no reason text.
   return {
     id,
     what,
-    by: any === undefined ? [] : labelsOf(trustState, any.known.signers),
+    by: any === undefined ? [] : signerLabels(trustState, any.known.signers),
     reason: '',
     untilMs
   }
 }
 
 /** Looks up each key's label in the newest trust that lists it. Unknown keys are omitted. */
-export function labelsOf({ trusts }: Believed, keys: readonly Bytes[]): readonly string[] {
+export function signerLabels({ trusts }: TrustState, keys: readonly Bytes[]): readonly string[] {
   return keys.flatMap((key) => {
     for (const { body } of trusts.toReversed()) {
       const members = body.roles.flatMap((role) => role.members)
@@ -141,7 +141,7 @@ export function labelsOf({ trusts }: Believed, keys: readonly Bytes[]): readonly
 }
 
 /** Throws `TRUST_GAP` if there is no trust yet. */
-export function currentTrust({ trust }: Believed): KnownTrust {
+export function currentTrust({ trust }: TrustState): KnownTrust {
   if (trust !== null) return trust
   throw new OtaError('TRUST_GAP', 'no trust is here yet', {
     hint: 'follow a network first: ota-publish join JOIN'
@@ -149,14 +149,14 @@ export function currentTrust({ trust }: Believed): KnownTrust {
 }
 
 /** Builds the header shared by statement types 2 to 5. */
-export function headOf(trust: KnownTrust, nowMs: number): Head {
+export function statementHead(trust: KnownTrust, nowMs: number): Head {
   return { trustVersion: trust.body.version, trustId: trust.id, issuedMs: nowMs }
 }
 
 function checkLifts({ id }: KnownRelease, { lifts, inForce: known }: ControlOptions): void {
   const unknownId = lifts.find((lift) => !known.some((blocker) => equal(blocker.id, lift)))
   if (unknownId === undefined) return
-  throw new OtaError('USAGE', `${toShortName(unknownId)} is not in force on ${toShortName(id)}`)
+  throw new OtaError('USAGE', `${toShortZ32(unknownId)} is not in force on ${toShortZ32(id)}`)
 }
 
 /** A widen can target stage 2 up to the last stage of the signed plan. */
@@ -164,7 +164,7 @@ function checkWidenStage({ id, body }: KnownRelease, stage: number): void {
   const { plan } = body.policy
   const last = plan.stages.length
   if (!plan.small && stage >= 2 && stage <= last) return
-  const what = `release ${toShortName(id)}`
+  const what = `release ${toShortZ32(id)}`
   if (plan.small || last < 2) {
     const reason = plan.small ? 'goes node by node' : 'has one stage'
     throw new OtaError('CONTROL_OUT_OF_BOUNDS', `${what} ${reason}: there is no stage to widen to`)

@@ -3,10 +3,10 @@ import { OtaError } from '../../base/errors.ts'
 import { DAY, HOUR, PPM } from '../../base/units.ts'
 import type { Era } from '../../records/authority/era.ts'
 import type { Readiness } from '../../rollout/eras/share.ts'
-import { erasOf, type EraDate, type EraPlan } from '../../rollout/eras/table.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
-import { draftOf, type Draft } from '../papers/request.ts'
-import { currentTrust, headOf } from './control.ts'
+import { eraPlans, type EraDate, type EraPlan } from '../../rollout/eras/table.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
+import { createDraft, type Draft } from '../papers/request.ts'
+import { currentTrust, statementHead } from './control.ts'
 
 /** Long enough for a node that is offline over a weekend to learn the date. */
 const noticeMsMin = 72 * HOUR
@@ -19,7 +19,7 @@ const bitStaysMs = 7 * DAY
 /** The start of a counter-based era is unknown, so its bit is reserved longer. */
 const countedBitStaysMs = 365 * DAY
 
-export const usualTerms: EraTerms = { noticeMs: 7 * DAY, thresholdPpm: 950_000, censuses: 3 }
+export const defaultEraTerms: EraTerms = { noticeMs: 7 * DAY, thresholdPpm: 950_000, censuses: 3 }
 
 /** The support and notice period required to schedule an era. */
 export interface EraTerms {
@@ -38,7 +38,7 @@ interface DraftOptions {
  * Throws `USAGE` if the name is invalid or in use, and `ERA_TOO_SOON` if the notice is too short.
  */
 export function draftAnnounce(
-  trustState: Believed,
+  trustState: TrustState,
   name: string,
   { terms, ...options }: DraftOptions & { readonly terms: EraTerms }
 ): Draft {
@@ -52,7 +52,7 @@ export function draftAnnounce(
       hint: 'nodes that are switched off over a weekend must hear of it in time'
     })
   }
-  const plans = erasOf(trustState)
+  const plans = eraPlans(trustState)
   const existing = plans.find((plan) => plan.name === name)
   if (existing !== undefined && existing.stand !== 'cancelled') {
     throw new OtaError('USAGE', `era "${name}" is ${existing.stand} already`, {
@@ -68,7 +68,7 @@ export function draftAnnounce(
   )
 }
 
-export interface DateWish {
+export interface EraDateRequest {
   readonly date: EraDate
   /** Behaviour if support is below the threshold at the date. */
   readonly onShort: Era['onShort']
@@ -84,13 +84,13 @@ export interface DateWish {
  * date is forced or left to the fleet to confirm.
  */
 export function draftDate(
-  trustState: Believed,
+  trustState: TrustState,
   name: string,
-  { date, onShort, forced, readiness, ...options }: DraftOptions & DateWish
+  { date, onShort, forced, readiness, ...options }: DraftOptions & EraDateRequest
 ): Draft {
   const open = requireActiveEra(trustState, name)
   // A forced date has threshold 0; a new date needs support again.
-  const plan = { ...open, thresholdPpm: open.thresholdPpm || usualTerms.thresholdPpm }
+  const plan = { ...open, thresholdPpm: open.thresholdPpm || defaultEraTerms.thresholdPpm }
   const { nowMs } = options
   checkNotFrozen(plan, nowMs, 'moved')
   if (date.source === 'time') checkDateRange(trustState, plan, date.atMs, nowMs)
@@ -115,7 +115,7 @@ export function draftDate(
 
 /** Throws `ERA_TOO_SOON` in the last 48 hours before its date, unless `late` is accepted. */
 export function draftCancel(
-  trustState: Believed,
+  trustState: TrustState,
   name: string,
   { late, ...options }: DraftOptions & { readonly late: boolean }
 ): Draft {
@@ -125,14 +125,14 @@ export function draftCancel(
 }
 
 function draftEraStatement(
-  trustState: Believed,
+  trustState: TrustState,
   { nowMs, signed }: DraftOptions,
   plan: EraTerms & Pick<EraPlan, 'name' | 'bit' | 'seq'>,
   fields: Partial<Era>
 ): Draft {
   const { name, bit, noticeMs, thresholdPpm, censuses } = plan
   const era: Era = {
-    head: headOf(currentTrust(trustState), nowMs),
+    head: statementHead(currentTrust(trustState), nowMs),
     action: 'announce',
     name,
     bit,
@@ -147,11 +147,11 @@ function draftEraStatement(
     ext: [],
     ...fields
   }
-  return draftOf(trustState.network, { tag: 'era', era })
+  return createDraft(trustState.network, { tag: 'era', era })
 }
 
-function requireActiveEra(trustState: Believed, name: string): EraPlan {
-  const plan = erasOf(trustState).find((era) => era.name === name)
+function requireActiveEra(trustState: TrustState, name: string): EraPlan {
+  const plan = eraPlans(trustState).find((era) => era.name === name)
   if (plan !== undefined && plan.stand !== 'cancelled') return plan
   const what = plan === undefined ? 'is not announced' : 'is cancelled'
   throw new OtaError('USAGE', `era "${name}" ${what}`, {
@@ -177,7 +177,7 @@ function checkNotFrozen(
   })
 }
 
-function checkDateRange({ trust }: Believed, plan: EraPlan, atMs: number, nowMs: number): void {
+function checkDateRange({ trust }: TrustState, plan: EraPlan, atMs: number, nowMs: number): void {
   const { noticeMs, name } = plan
   if (atMs < nowMs + noticeMs) {
     const hours = Math.round(noticeMs / HOUR)

@@ -6,7 +6,7 @@ import { ROLE, type Member, type Role } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import { wireVersions } from '../../records/frames/standing.ts'
 import type { Card } from '../../records/people.ts'
-import { draftOf, type Draft } from '../papers/request.ts'
+import { createDraft, type Draft } from '../papers/request.ts'
 
 /** A party that builds from source and attests the result. */
 export interface Builder {
@@ -15,7 +15,7 @@ export interface Builder {
 }
 
 /** Options of `init`. Null thresholds default to a majority, or 1 for brake. */
-export interface Founding {
+export interface InitialTrustOptions {
   readonly name: string
   readonly cards: readonly Card[]
   readonly root: number | null
@@ -42,7 +42,7 @@ const FEEDS_MAX = 4
  * thresholds, `SPLIT_QUORUM` if disjoint groups can meet the root or release threshold (S95), and
  * `BAD_TRUST` for a key with two labels (S3).
  */
-export function foundNetwork(options: Founding): Draft {
+export function draftInitialTrust(options: InitialTrustOptions): Draft {
   const { cards, nowMs } = options
   const members = cards.map(memberOf)
   const majority = Math.floor(cards.length / 2) + 1
@@ -67,11 +67,11 @@ export function foundNetwork(options: Founding): Draft {
     ext: []
   }
   checkThresholds(trust, options.allowSplit)
-  return draftOf(null, { tag: 'trust', trust })
+  return createDraft(null, { tag: 'trust', trust })
 }
 
 /** Builds the optional roles that have members. */
-function optionalRoles(options: Founding): readonly Role[] {
+function optionalRoles(options: InitialTrustOptions): readonly Role[] {
   const { beacons, drawers, builders, enrollers } = options
   if (builders.length === 0 && options.attest !== null) {
     throw new OtaError('USAGE', '--attest needs builders', {
@@ -158,7 +158,7 @@ export function explainTrust(trust: Trust): readonly string[] {
 }
 
 /** Warns about roles that have one key or cannot survive losing one. */
-export function warningsOf(trust: Trust): readonly string[] {
+export function trustWarnings(trust: Trust): readonly string[] {
   const warnings: string[] = []
   for (const name of ['root', 'release'] as const) {
     const role = trust.roles.find((entry) => entry.role === ROLE[name])

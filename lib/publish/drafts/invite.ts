@@ -11,16 +11,16 @@ import {
   type Label
 } from '../../records/authority/membership.ts'
 import { decodeInviteFile, encodeInviteFile } from '../../records/people.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { hasKey } from '../../trust/belief/quorum.ts'
 import { keyPairFromSeed } from '../../trust/keys.ts'
-import { fromName, toName } from '../../trust/names.ts'
+import { fromZ32, toZ32 } from '../../trust/names.ts'
 import { wipe } from '../../trust/secretbox.ts'
 import { currentTrust } from './control.ts'
-import type { Desk } from '../desk.ts'
+import type { PublisherContext } from '../desk.ts'
 import type { SigningKey } from '../papers/keyfile.ts'
 import { readLineFile, toLine } from '../papers/line.ts'
-import { refuseOtherFile } from '../papers/request.ts'
+import { checkFileKind } from '../papers/request.ts'
 
 const LABELS_MAX = 16
 const SIGNATURE_BYTES = 64
@@ -43,8 +43,8 @@ export interface InviteOptions {
  * grants membership. Throws `BAD_KEY` if the key lacks the enrol role.
  */
 export async function makeInvite(
-  publisher: Desk,
-  trustState: Believed,
+  publisher: PublisherContext,
+  trustState: TrustState,
   { key, options }: { readonly key: SigningKey; readonly options: InviteOptions }
 ): Promise<Bytes> {
   const trust = currentTrust(trustState)
@@ -62,7 +62,7 @@ export async function makeInvite(
       hint: 'give --until a duration from now, as 14d'
     })
   }
-  const seed = publisher.dice.fill(alloc(32))
+  const seed = publisher.random.fill(alloc(32))
   const pair = keyPairFromSeed(seed)
   try {
     const canonical = encodeInvite({
@@ -94,44 +94,44 @@ export async function makeInvite(
  * Writes a new owner-only file. The invite is recorded in the home first, so it can be revoked
  * after the file is lost.
  */
-export async function writeInvite(publisher: Desk, path: string, file: Bytes): Promise<void> {
+export async function writeInvite(publisher: PublisherContext, path: string, file: Bytes): Promise<void> {
   if ((await publisher.disk.stat(path)) !== null) {
     throw new OtaError('USAGE', `${path} exists already`, { hint: 'name another file with -o' })
   }
   const { invite } = decodeInviteFile(file)
-  const line = `${toName(invite.network)} ${toName(invite.invite)} ${invite.slots}\n`
+  const line = `${toZ32(invite.network)} ${toZ32(invite.invite)} ${invite.slots}\n`
   await publisher.disk.append(invitesPath(publisher), fromText(line))
   await publisher.disk.create(path, toLine(file), 0o600)
 }
 
-export interface KeptInvite {
+export interface IssuedInvite {
   readonly network: Bytes
   readonly invite: Bytes
   readonly slots: number
 }
 
 /** Lists invites issued from this home, oldest first. */
-export async function keptInvites(publisher: Desk): Promise<readonly KeptInvite[]> {
+export async function listIssuedInvites(publisher: PublisherContext): Promise<readonly IssuedInvite[]> {
   const bytes = await publisher.disk.read(invitesPath(publisher))
   const lines = bytes === null ? [] : toText(bytes).split('\n')
   return lines.flatMap((line) => {
     const match = /^(\w{52}) (\w{52}) (\d+)$/.exec(line)
     if (match === null) return []
     const [, network = '', invite = '', slots] = match
-    return [{ network: fromName(network), invite: fromName(invite), slots: Number(slots) }]
+    return [{ network: fromZ32(network), invite: fromZ32(invite), slots: Number(slots) }]
   })
 }
 
 /** The invite in a file, without its secret. `WRONG_TYPE` when the file is something else. */
 export async function readInvite(disk: Disk, path: string): Promise<Invite> {
   const bytes = await readLineFile(disk, path)
-  refuseOtherFile(bytes, 'invite', path)
+  checkFileKind(bytes, 'invite', path)
   const { invite, seed } = decodeInviteFile(bytes)
   wipe(seed)
   return invite
 }
 
-function invitesPath({ places }: Desk): string {
+function invitesPath({ places }: PublisherContext): string {
   return `${places.home}/invites`
 }
 

@@ -5,16 +5,16 @@ import type { Floor } from '../../records/authority/head.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Release, Source } from '../../records/authority/release.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
 import { admittedReleases } from '../../trust/belief/order.ts'
-import { membersOf } from '../../trust/belief/quorum.ts'
-import { toShortName } from '../../trust/names.ts'
-import { offerFor } from '../../rollout/decide/offer.ts'
+import { roleMembers } from '../../trust/belief/quorum.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import { selectArtifact } from '../../rollout/decide/offer.ts'
 import { checkPolicy } from '../../rollout/plan/policy.ts'
-import { currentTrust, headOf } from './control.ts'
+import { currentTrust, statementHead } from './control.ts'
 import type { PackFile } from '../pack.ts'
-import { draftOf, type Draft } from '../papers/request.ts'
+import { createDraft, type Draft } from '../papers/request.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
@@ -42,7 +42,7 @@ export interface Proposal {
  * Drafts a release in the current epoch. Throws `POLICY_INVALID` with the path of a bad field
  * (S57), and `USAGE` for inconsistent input.
  */
-export function proposeRelease(trustState: Believed, proposal: Proposal): Draft {
+export function proposeRelease(trustState: TrustState, proposal: Proposal): Draft {
   const trust = currentTrust(trustState)
   const { packs, channel } = proposal
   const label = proposal.label ?? packs[0]?.otaJson.version ?? ''
@@ -57,7 +57,7 @@ export function proposeRelease(trustState: Believed, proposal: Proposal): Draft 
   const drawers = drawerKeys(trustState, proposal.drawers)
   const { epoch } = trust.body
   const release: Release = {
-    head: headOf(trust, proposal.nowMs),
+    head: statementHead(trust, proposal.nowMs),
     channel,
     epoch,
     seq: seqFor(trustState, { channel, epoch }, proposal),
@@ -75,11 +75,11 @@ export function proposeRelease(trustState: Believed, proposal: Proposal): Draft 
     policy,
     ext: []
   }
-  return draftOf(trustState.network, { tag: 'release', release })
+  return createDraft(trustState.network, { tag: 'release', release })
 }
 
 /** Returns the release whose rollout must end before this one starts. */
-export function waitsFor(trustState: Believed, release: Release): KnownRelease | null {
+export function precedingRollout(trustState: TrustState, release: Release): KnownRelease | null {
   if (release.supersedes !== null || release.fixes !== null) return null
   return admittedReleases(trustState, release.channel)[0] ?? null
 }
@@ -89,7 +89,7 @@ export function waitsFor(trustState: Believed, release: Release): KnownRelease |
  * key never signs one twice (S98).
  */
 function seqFor(
-  trustState: Believed,
+  trustState: TrustState,
   { channel, epoch }: ChannelEpoch,
   { seq, signed }: Proposal
 ): number {
@@ -106,28 +106,28 @@ interface ChannelEpoch {
   readonly epoch: number
 }
 
-function highestSeq({ held }: Believed, { channel, epoch }: ChannelEpoch): number {
+function highestSeq({ held }: TrustState, { channel, epoch }: ChannelEpoch): number {
   let highest = 0
-  for (const { any } of held.values()) {
-    if (any.tag !== 'release') continue
-    const { body } = any.known
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release') continue
+    const { body } = parsed.known
     if (body.channel === channel && body.epoch === epoch) highest = Math.max(highest, body.seq)
   }
   return highest
 }
 
 /** Draw numbers are never reused in a network, even across channels (S100). */
-function nextDraw({ held }: Believed): number {
+function nextDraw({ held }: TrustState): number {
   let next = 0
-  for (const { any } of held.values()) {
-    if (any.tag !== 'release' || any.known.body.drawNumber === null) continue
-    next = Math.max(next, any.known.body.drawNumber + 1)
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release' || parsed.known.body.drawNumber === null) continue
+    next = Math.max(next, parsed.known.body.drawNumber + 1)
   }
   return next
 }
 
-function drawerKeys(trustState: Believed, labels: readonly string[]): readonly Bytes[] {
-  const listed = membersOf(currentTrust(trustState).body, 'draw')
+function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly Bytes[] {
+  const listed = roleMembers(currentTrust(trustState).body, 'draw')
   return labels.map((label) => {
     const member = listed.find((drawer) => drawer.label === label)
     if (member !== undefined) return member.key
@@ -200,7 +200,7 @@ function checkOnePackPerPlatform(packs: Proposal['packs'], hasSource: boolean): 
 function checkComponents(packs: Proposal['packs']): void {
   const artifacts = packs.map(({ file }) => file.artifact)
   for (const { platform } of artifacts) {
-    const { artifact, text, code } = offerFor(artifacts, platform)
+    const { artifact, text, code } = selectArtifact(artifacts, platform)
     if (artifact === null && code !== null) throw new OtaError(code, text)
   }
 }
@@ -214,8 +214,8 @@ function refusePreRelease(channel: string, label: string): void {
 }
 
 /** Returns a stored release. Throws `USAGE` if it is unknown. */
-export function heldRelease(trustState: Believed, id: Bytes): KnownRelease {
-  const any = trustState.held.get(toHex(id))?.any
+export function requireRelease(trustState: TrustState, id: Bytes): KnownRelease {
+  const any = trustState.held.get(toHex(id))?.parsed
   if (any?.tag === 'release') return any.known
-  throw new OtaError('USAGE', `no release "${toShortName(id)}" is known`)
+  throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
 }

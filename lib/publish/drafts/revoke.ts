@@ -1,14 +1,14 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
-import { toShortName } from '../../trust/names.ts'
-import { draftOf, type Draft } from '../papers/request.ts'
-import { currentTrust, headOf } from './control.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import { createDraft, type Draft } from '../papers/request.ts'
+import { currentTrust, statementHead } from './control.ts'
 
 /** Maximum slots per statement. */
 const SLOTS_MAX = 256
 
-export interface Ended {
+export interface RevokeTarget {
   /** Key of the invite. */
   readonly invite: Bytes
   /** Empty revokes the whole invite. */
@@ -19,7 +19,7 @@ export interface Ended {
  * Drafts a revocation for one enrol key to sign. Throws `USAGE` in an open network or for too many
  * slots, and `NOTHING_TO_DO` if already revoked.
  */
-export function draftRevoke(trustState: Believed, target: Ended, nowMs: number): Draft {
+export function draftRevoke(trustState: TrustState, target: RevokeTarget, nowMs: number): Draft {
   const trust = currentTrust(trustState)
   if (trust.body.membership === 'open') {
     throw new OtaError('USAGE', `${trust.body.name} is open: there are no invites to revoke`)
@@ -31,18 +31,18 @@ export function draftRevoke(trustState: Believed, target: Ended, nowMs: number):
   }
   if (isRevoked(trustState, target)) {
     const what = target.slots.length === 0 ? 'it' : `slot ${target.slots.join(', ')} of it`
-    throw new OtaError('NOTHING_TO_DO', `invite ${toShortName(target.invite)}: ${what} is revoked`)
+    throw new OtaError('NOTHING_TO_DO', `invite ${toShortZ32(target.invite)}: ${what} is revoked`)
   }
   const revoke = {
-    head: headOf(trust, nowMs),
+    head: statementHead(trust, nowMs),
     invite: target.invite,
     slots: [...new Set(target.slots)],
     ext: []
   }
-  return draftOf(trustState.network, { tag: 'revoke', revoke })
+  return createDraft(trustState.network, { tag: 'revoke', revoke })
 }
 
-function isRevoked({ revokes }: Believed, { invite, slots }: Ended): boolean {
+function isRevoked({ revokes }: TrustState, { invite, slots }: RevokeTarget): boolean {
   const own = revokes.filter(({ body }) => equal(body.invite, invite))
   if (own.some(({ body }) => body.slots.length === 0)) return true
   const revoked = new Set(own.flatMap(({ body }) => [...body.slots]))

@@ -5,12 +5,12 @@ import { ROLE, type Member, type Role, type RoleName } from '../../records/autho
 import type { Trust } from '../../records/authority/trust.ts'
 import { wireVersions } from '../../records/frames/standing.ts'
 import type { Card } from '../../records/people.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawerOf, memberOf } from './found.ts'
-import { draftOf, type Draft } from '../papers/request.ts'
+import { createDraft, type Draft } from '../papers/request.ts'
 
-export interface Newcomer {
+export interface NewRoleMember {
   readonly role: RoleName
   readonly card: Card
   /** Role `build` only; null elsewhere. */
@@ -18,7 +18,7 @@ export interface Newcomer {
 }
 
 export interface Rotation {
-  readonly add: readonly Newcomer[]
+  readonly add: readonly NewRoleMember[]
   readonly drop: readonly { readonly role: RoleName; readonly label: string }[]
   readonly need: readonly { readonly role: RoleName; readonly threshold: number }[]
   /** Null keeps the current feeds. */
@@ -39,7 +39,7 @@ export interface Rotation {
  * Drafts a trust for the old and new root keys to sign. Versions are not reused (S98). Throws
  * `USAGE` for an unknown label and `SPLIT_QUORUM` like `init` (S95).
  */
-export function proposeTrust(trustState: Believed, rotation: Rotation): Draft {
+export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft {
   const before = currentTrust(trustState).body
   const roles = before.roles
     .map((role) => applyRotation(role, rotation))
@@ -58,7 +58,7 @@ export function proposeTrust(trustState: Believed, rotation: Rotation): Draft {
     ...protocolRange(before, rotation.protocol ?? null)
   }
   checkThresholds(trust, rotation.allowSplit, (role) => `--need ${role}=`)
-  return draftOf(trustState.network, { tag: 'trust', trust })
+  return createDraft(trustState.network, { tag: 'trust', trust })
 }
 
 /** Rejects a minimum this program does not support, which would lock the publisher out. */
@@ -72,7 +72,7 @@ function protocolRange(before: Trust, low: number | null): Pick<Trust, 'protoLow
   return { protoLow: low ?? before.protoLow, protoHigh: Math.max(before.protoHigh, high) }
 }
 
-function versionFor(trustState: Believed, { number, signed }: Rotation): number {
+function versionFor(trustState: TrustState, { number, signed }: Rotation): number {
   const next = Math.max(highestVersion(trustState), signed) + 1
   const least = (trustState.trust?.body.version ?? 0) + 1
   if (number === null || number >= least) return number ?? next
@@ -132,7 +132,7 @@ function newRole(name: RoleName, { add, need }: Rotation): Role {
   return { role: ROLE[name], threshold, members }
 }
 
-function asMember({ role, card, organisation }: Newcomer): Member {
+function asMember({ role, card, organisation }: NewRoleMember): Member {
   if (role === 'build') return builderOf({ card, organisation: organisation ?? '' })
   return role === 'draw' ? drawerOf(card) : memberOf(card)
 }
@@ -145,16 +145,16 @@ function nameOfRole(role: number): RoleName | null {
   return null
 }
 
-function highestVersion({ trusts, held, trust }: Believed): number {
+function highestVersion({ trusts, held, trust }: TrustState): number {
   const versions = trusts.map(({ body }) => body.version)
-  for (const { any } of held.values()) {
-    if (any.tag === 'trust') versions.push(any.known.body.version)
+  for (const { parsed } of held.values()) {
+    if (parsed.tag === 'trust') versions.push(parsed.known.body.version)
   }
   return Math.max(trust?.body.version ?? 0, ...versions)
 }
 
 /** Lists added and dropped role members. */
-export function movedKeys(before: Trust, next: Trust): { added: string[]; dropped: string[] } {
+export function diffRoleMembers(before: Trust, next: Trust): { added: string[]; dropped: string[] } {
   const [old, now] = [roleAssignments(before), roleAssignments(next)]
   return {
     added: [...now].filter(([part]) => !old.has(part)).map(([, text]) => text),

@@ -3,12 +3,12 @@ import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { cardCanonical, decodeCard, encodeCard, type Card } from '../../records/people.ts'
 import { isKey, verify } from '../../trust/keys.ts'
-import type { Desk } from '../desk.ts'
+import type { PublisherContext } from '../desk.ts'
 import type { KeyInfo } from './key-codec.ts'
 import { readLineFile } from './line.ts'
-import { refuseOtherFile } from './request.ts'
+import { checkFileKind } from './request.ts'
 
-export async function cardOf(
+export async function createCard(
   info: Omit<KeyInfo, 'isElsewhere'>,
   sign: (message: Bytes) => Promise<Bytes>
 ): Promise<Bytes> {
@@ -19,9 +19,9 @@ export async function cardOf(
 }
 
 /** Reads and verifies a card. Throws `WRONG_TYPE` for another kind of Upswell file. */
-export async function readCard(publisher: Desk, path: string): Promise<Card> {
+export async function readCard(publisher: PublisherContext, path: string): Promise<Card> {
   const bytes = await readLineFile(publisher.disk, path)
-  refuseOtherFile(bytes, 'card', path)
+  checkFileKind(bytes, 'card', path)
   const card = decodeCard(bytes)
   if (!isKey(card.key)) throw new OtaError('BAD_KEY', `${path} holds no key`)
   if (!verify(cardCanonical(card), card.signature, card.key)) {

@@ -2,17 +2,17 @@
 import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Body } from '../../records/authority/statement.ts'
-import { toName, toShortName } from '../../trust/names.ts'
-import type { Desk } from '../desk.ts'
+import { toZ32, toShortZ32 } from '../../trust/names.ts'
+import type { PublisherContext } from '../desk.ts'
 
 /** A number that a key may sign only once, such as a release sequence or trust version. */
-export interface Place {
+export interface SigningSlot {
   readonly slot: string
   /** Display text. */
   readonly text: string
 }
 
-export type Numbered =
+export type SequenceKind =
   | { readonly tag: 'release'; readonly channel: string; readonly epoch: number }
   | { readonly tag: 'draw' }
   | { readonly tag: 'trust' }
@@ -24,8 +24,8 @@ export type Numbered =
  * network. Among controls only resume uses one: a signer may pause and then abort under the same
  * number.
  */
-export function placesOf(network: Bytes, body: Body): readonly Place[] {
-  const place = (kind: Numbered, number: number, text: string): Place => {
+export function signingSlots(network: Bytes, body: Body): readonly SigningSlot[] {
+  const place = (kind: SequenceKind, number: number, text: string): SigningSlot => {
     return { slot: `${slotOf(network, kind)} ${number}`, text }
   }
   if (body.tag === 'release') {
@@ -41,7 +41,7 @@ export function placesOf(network: Bytes, body: Body): readonly Place[] {
   }
   if (body.tag === 'control' && body.control.action === 'resume') {
     const { release, resume } = body.control
-    const text = `resume ${resume} of ${toShortName(release)}`
+    const text = `resume ${resume} of ${toShortZ32(release)}`
     return [place({ tag: 'resume', release }, resume, text)]
   }
   if (body.tag === 'era') {
@@ -56,11 +56,11 @@ export function placesOf(network: Bytes, body: Body): readonly Place[] {
  * statement with the same number (S98). With concurrent writers, the first line in the file wins.
  */
 export async function journalSignature(
-  publisher: Desk,
+  publisher: PublisherContext,
   label: string,
-  { id, places }: { readonly id: Bytes; readonly places: readonly Place[] }
+  { id, places }: { readonly id: Bytes; readonly places: readonly SigningSlot[] }
 ): Promise<void> {
-  const name = toName(id)
+  const name = toZ32(id)
   const before = await readJournal(publisher, label)
   checkSlotsFree(before, label, { name, places })
   const fresh = places.filter(({ slot }) => !before.has(slot))
@@ -75,9 +75,9 @@ export async function journalSignature(
  * it.
  */
 export async function highestSigned(
-  publisher: Desk,
+  publisher: PublisherContext,
   network: Bytes,
-  kind: Numbered
+  kind: SequenceKind
 ): Promise<number | null> {
   const prefix = `${slotOf(network, kind)} `
   let highest: number | null = null
@@ -92,17 +92,17 @@ export async function highestSigned(
   return highest
 }
 
-function slotOf(network: Bytes, kind: Numbered): string {
-  const head = `${kind.tag} ${toName(network)}`
+function slotOf(network: Bytes, kind: SequenceKind): string {
+  const head = `${kind.tag} ${toZ32(network)}`
   if (kind.tag === 'release') return `${head} ${kind.channel} ${kind.epoch}`
   if (kind.tag === 'era') return `${head} ${kind.name}`
-  return kind.tag === 'resume' ? `${head} ${toName(kind.release)}` : head
+  return kind.tag === 'resume' ? `${head} ${toZ32(kind.release)}` : head
 }
 
 function checkSlotsFree(
   signed: ReadonlyMap<string, string>,
   label: string,
-  { name, places }: { readonly name: string; readonly places: readonly Place[] }
+  { name, places }: { readonly name: string; readonly places: readonly SigningSlot[] }
 ): void {
   for (const { slot, text } of places) {
     const other = signed.get(slot)
@@ -118,7 +118,7 @@ function checkSlotsFree(
  * Maps each slot to the first id that used it. A partial last line is safe to drop, because signing
  * follows the write.
  */
-async function readJournal(publisher: Desk, label: string): Promise<ReadonlyMap<string, string>> {
+async function readJournal(publisher: PublisherContext, label: string): Promise<ReadonlyMap<string, string>> {
   const path = pathOf(publisher, label)
   const signed = new Map<string, string>()
   const bytes = await publisher.disk.read(path)
@@ -135,6 +135,6 @@ async function readJournal(publisher: Desk, label: string): Promise<ReadonlyMap<
   return signed
 }
 
-function pathOf(publisher: Desk, label: string): string {
+function pathOf(publisher: PublisherContext, label: string): string {
   return `${publisher.places.keys}/${label}.journal`
 }

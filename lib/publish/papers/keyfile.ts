@@ -11,8 +11,8 @@ import {
   sealSecret,
   wipe
 } from '../../trust/secretbox.ts'
-import type { Desk } from '../desk.ts'
-import { cardOf } from './card.ts'
+import type { PublisherContext } from '../desk.ts'
+import { createCard } from './card.ts'
 import { checkLabel, decodeKeyFile, encodePublic, type KeyFile, type KeyInfo } from './key-codec.ts'
 import { fromLine, readLineFile, toLine } from './line.ts'
 
@@ -33,12 +33,12 @@ export interface UnlockedKey extends SigningKey {
 }
 
 /** Returns a raw signature made by an externally held key. */
-export type Elsewhere = (message: Bytes) => Promise<Bytes>
+export type ExternalSigner = (message: Bytes) => Promise<Bytes>
 
 /** `seed` is null for an external key. */
 interface KeySource {
   readonly key: Bytes
-  readonly sign: Elsewhere
+  readonly sign: ExternalSigner
   readonly seed: Bytes | null
 }
 
@@ -50,7 +50,7 @@ export interface NewKey {
   /** The hypercore key of a feed's public key. */
   readonly feedKeyOf: (publicKey: Bytes) => Bytes
   /** An external key to use; null generates one. */
-  readonly elsewhere: { readonly key: Bytes; readonly sign: Elsewhere } | null
+  readonly elsewhere: { readonly key: Bytes; readonly sign: ExternalSigner } | null
 }
 
 /**
@@ -59,7 +59,7 @@ export interface NewKey {
  * either file exists.
  */
 export async function createKey(
-  publisher: Desk,
+  publisher: PublisherContext,
   { label, passphrase, memory, feedKeyOf, elsewhere }: NewKey
 ): Promise<{ info: KeyInfo; card: Bytes }> {
   checkLabel(label)
@@ -68,7 +68,7 @@ export async function createKey(
   const random = (): Bytes => {
     const bytes = alloc(32)
     secrets.push(bytes)
-    return publisher.dice.fill(bytes)
+    return publisher.random.fill(bytes)
   }
   const pairOf = (seed: Bytes): KeyPair => {
     const made = keyPairFromSeed(seed)
@@ -91,7 +91,7 @@ export async function createKey(
     const feed = feedKeyOf(pairOf(feedSeed).key)
     const drawRoot = buildAnchor(key, drawSecret).root
     const info = { label, key, feed, drawRoot, isElsewhere: seed === null }
-    const card = await cardOf(info, verified(info, signing))
+    const card = await createCard(info, verified(info, signing))
     const secret = concat(seed === null ? [drawSecret] : [seed, drawSecret])
     secrets.push(secret)
     const file = await seal(publisher, info, {
@@ -111,7 +111,7 @@ export async function createKey(
   }
 }
 
-export async function listKeys(publisher: Desk): Promise<readonly KeyInfo[]> {
+export async function listKeys(publisher: PublisherContext): Promise<readonly KeyInfo[]> {
   const names = await publisher.disk.list(publisher.places.keys)
   const labels = names.filter((name) => name.endsWith('.key')).map((name) => name.slice(0, -4))
   const found: KeyInfo[] = []
@@ -124,7 +124,7 @@ export async function listKeys(publisher: Desk): Promise<readonly KeyInfo[]> {
  * modified file.
  */
 export async function unlockKey(
-  publisher: Desk,
+  publisher: PublisherContext,
   label: string,
   passphrase: Bytes
 ): Promise<UnlockedKey> {
@@ -152,10 +152,10 @@ export async function unlockKey(
  * Opens a key that signs through another program. `passphrase` is needed only for the draw secret.
  * Signatures are verified (`BAD_SIGNATURE`). Otherwise throws like `unlockKey`.
  */
-export async function keyElsewhere(
-  publisher: Desk,
+export async function openExternalKey(
+  publisher: PublisherContext,
   label: string,
-  options: { readonly sign: Elsewhere; readonly passphrase: Bytes | null }
+  options: { readonly sign: ExternalSigner; readonly passphrase: Bytes | null }
 ): Promise<SigningKey> {
   const file = await readKeyFile(publisher, label)
   const info = publicHalf(file)
@@ -176,7 +176,7 @@ export function wipeKey(key: Pick<SigningKey, 'drawSecret'> & { readonly pair?: 
 }
 
 /** Loads the key pairs of local feeds. The caller must wipe them. */
-export async function feedPairs(publisher: Desk): Promise<readonly KeyPair[]> {
+export async function feedPairs(publisher: PublisherContext): Promise<readonly KeyPair[]> {
   const pairs: KeyPair[] = []
   try {
     for (const name of await publisher.disk.list(publisher.places.feeds)) {
@@ -193,12 +193,12 @@ export async function feedPairs(publisher: Desk): Promise<readonly KeyPair[]> {
 }
 
 /** Returns the encrypted key file. */
-export async function exportKey(publisher: Desk, label: string): Promise<Bytes> {
+export async function exportKey(publisher: PublisherContext, label: string): Promise<Bytes> {
   return (await readKeyFile(publisher, label)).bytes
 }
 
 /** Imports a file from `exportKey`. The feed seed is not transferred. */
-export async function importKey(publisher: Desk, line: Bytes, fileName: string): Promise<KeyInfo> {
+export async function importKey(publisher: PublisherContext, line: Bytes, fileName: string): Promise<KeyInfo> {
   const file = decodeKeyFile(fromLine(line, fileName), fileName)
   await checkLabelFree(publisher, file.label)
   await publisher.disk.makeFolder(publisher.places.keys, 0o700)
@@ -211,7 +211,7 @@ function publicHalf({ label, key, feed, drawRoot, isElsewhere }: KeyInfo): KeyIn
 }
 
 /** Wraps a signer to verify each signature it returns. */
-function verified({ label, key }: KeyInfo, signing: Elsewhere): Elsewhere {
+function verified({ label, key }: KeyInfo, signing: ExternalSigner): ExternalSigner {
   return async (message) => {
     const signature = await signing(message)
     if (verify(message, signature, key)) return signature
@@ -221,7 +221,7 @@ function verified({ label, key }: KeyInfo, signing: Elsewhere): Elsewhere {
   }
 }
 
-async function checkLabelFree(publisher: Desk, label: string): Promise<void> {
+async function checkLabelFree(publisher: PublisherContext, label: string): Promise<void> {
   for (const path of [keyPath(publisher, label), feedPath(publisher, label)]) {
     if ((await publisher.disk.stat(path)) !== null) {
       throw new OtaError('USAGE', `there is a key "${label}" already: ${path}`)
@@ -230,12 +230,12 @@ async function checkLabelFree(publisher: Desk, label: string): Promise<void> {
 }
 
 async function seal(
-  publisher: Desk,
+  publisher: PublisherContext,
   info: KeyInfo,
   how: { secret: Bytes; passphrase: Bytes; memory: number }
 ): Promise<Bytes> {
-  const salt = publisher.dice.fill(alloc(boxSaltBytes))
-  const nonce = publisher.dice.fill(alloc(boxNonceBytes))
+  const salt = publisher.random.fill(alloc(boxSaltBytes))
+  const nonce = publisher.random.fill(alloc(boxNonceBytes))
   const options = { salt, nonce, cost: { ...boxCost, memory: how.memory }, beside: alloc(0) }
   const beside = encodePublic(info, options)
   const box = await sealSecret(how.secret, how.passphrase, { ...options, beside })
@@ -248,7 +248,7 @@ async function openBox(file: KeyFile, passphrase: Bytes): Promise<Bytes> {
   throw new OtaError('NO_PERMISSION', `wrong pass phrase for key "${file.label}"`)
 }
 
-async function readKeyFile(publisher: Desk, label: string): Promise<KeyFile> {
+async function readKeyFile(publisher: PublisherContext, label: string): Promise<KeyFile> {
   checkLabel(label)
   const path = keyPath(publisher, label)
   const line = await publisher.disk.read(path)
@@ -260,10 +260,10 @@ async function readKeyFile(publisher: Desk, label: string): Promise<KeyFile> {
   return decodeKeyFile(fromLine(line, path), path)
 }
 
-function keyPath(publisher: Desk, label: string): string {
+function keyPath(publisher: PublisherContext, label: string): string {
   return `${publisher.places.keys}/${label}.key`
 }
 
-function feedPath(publisher: Desk, label: string): string {
+function feedPath(publisher: PublisherContext, label: string): string {
   return `${publisher.places.feeds}/${label}.feed`
 }

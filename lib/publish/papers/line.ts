@@ -2,13 +2,13 @@
 import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { fromLongName, toName } from '../../trust/names.ts'
+import { tryDecodeZ32, toZ32 } from '../../trust/names.ts'
 
 /** Fits an encoded request with a 60 KiB trust. */
 const LINE_BYTES_MAX = 128 * 1024
 
 export function toLine(bytes: Bytes): Bytes {
-  return fromText(`${toName(bytes)}\n`)
+  return fromText(`${toZ32(bytes)}\n`)
 }
 
 /** Throws `NOT_CANONICAL` for invalid text. */
@@ -16,7 +16,7 @@ export function fromLine(line: Bytes, fileName: string): Bytes {
   if (line.byteLength > LINE_BYTES_MAX) {
     throw new OtaError('OVER_LIMIT', `${fileName} is larger than ${LINE_BYTES_MAX} bytes`)
   }
-  const bytes = fromLongName(toText(line))
+  const bytes = tryDecodeZ32(toText(line))
   if (bytes !== null) return bytes
   throw new OtaError('NOT_CANONICAL', `${fileName} is not a line of z-base-32`, {
     hint: 'it was cut or changed on its way, or it is another kind of file'

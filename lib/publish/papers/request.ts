@@ -14,10 +14,10 @@ import {
 } from '../../records/authority/statement.ts'
 import { decodeAnswer, decodeRequest, encodeRequest } from '../../records/people.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import { networkOfFirst, statementId } from '../../trust/ids.ts'
+import { zeroNetworkId, statementId } from '../../trust/ids.ts'
 import { verify } from '../../trust/keys.ts'
-import { toShortName } from '../../trust/names.ts'
-import type { Desk } from '../desk.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import type { PublisherContext } from '../desk.ts'
 import type { ReleaseAnswer } from '../drafts/orphans.ts'
 import { readLineFile } from './line.ts'
 
@@ -31,9 +31,9 @@ export interface Draft {
 }
 
 /** `network` is null for the first trust. Encoding errors propagate. */
-export function draftOf(network: Bytes | null, body: KnownBody): Draft {
+export function createDraft(network: Bytes | null, body: KnownBody): Draft {
   const { type, bytes } = encodeBody(body)
-  const inside = network ?? networkOfFirst
+  const inside = network ?? zeroNetworkId
   const canonical = encodeCanonical(inside, type, bytes)
   const statement = { network: inside, type, body: bytes, canonical, entries: [] }
   const id = statementId(canonical)
@@ -41,13 +41,13 @@ export function draftOf(network: Bytes | null, body: KnownBody): Draft {
 }
 
 /** Throws `UNSUPPORTED` for a statement type this version cannot sign. */
-export function draftFrom(statement: Statement): Draft {
+export function draftFromStatement(statement: Statement): Draft {
   const body: Body = decodeBody(statement)
   const id = statementId(statement.canonical)
   if (body.tag === 'unknown') {
     throw new OtaError(
       'UNSUPPORTED',
-      `statement ${toShortName(id)} has the unknown type ${body.type}`
+      `statement ${toShortZ32(id)} has the unknown type ${body.type}`
     )
   }
   const isFirst = body.tag === 'trust' && body.trust.version === 1
@@ -55,15 +55,15 @@ export function draftFrom(statement: Statement): Draft {
 }
 
 /** A request file's bytes: the exact bytes to sign, and the entries known so far. */
-export function requestOf({ statement }: Draft): Bytes {
+export function encodeDraftRequest({ statement }: Draft): Bytes {
   return encodeRequest(statement)
 }
 
 /** The request in a file. `WRONG_TYPE` when the file is something else (S7). */
 export async function readRequest(disk: Disk, path: string): Promise<Draft> {
   const bytes = await readLineFile(disk, path)
-  refuseOtherFile(bytes, 'request', path)
-  return draftFrom(decodeRequest(bytes))
+  checkFileKind(bytes, 'request', path)
+  return draftFromStatement(decodeRequest(bytes))
 }
 
 export interface Answers {
@@ -79,7 +79,7 @@ export interface Answers {
  * signature.
  */
 export async function readAnswers(
-  publisher: Pick<Desk, 'disk'>,
+  publisher: Pick<PublisherContext, 'disk'>,
   paths: readonly string[],
   draft: Draft,
   knownReleases: readonly KnownRelease[]
@@ -88,7 +88,7 @@ export async function readAnswers(
   const releases: ReleaseAnswer[] = []
   for (const path of paths) {
     const bytes = await readLineFile(publisher.disk, path)
-    refuseOtherFile(bytes, 'answer', path)
+    checkFileKind(bytes, 'answer', path)
     const { statement, entry } = decodeAnswer(bytes)
     if (equal(statement, draft.id)) {
       own.push(entry)
@@ -104,7 +104,7 @@ export async function readAnswers(
 }
 
 function wrongStatementError(path: string, signed: Bytes, draft: Draft): OtaError {
-  const text = `${path} signs ${toShortName(signed)}, not ${toShortName(draft.id)}`
+  const text = `${path} signs ${toShortZ32(signed)}, not ${toShortZ32(draft.id)}`
   const isTrust = draft.body.tag === 'trust'
   return new OtaError('BAD_SIGNATURE', text, {
     hint: isTrust
@@ -118,7 +118,7 @@ function verifyReleaseAnswer(path: string, { id, statement }: KnownRelease, entr
   const isValid =
     signature !== null && verify(statement.canonical, signature.signature, signature.key)
   if (isValid) return
-  throw new OtaError('BAD_SIGNATURE', `${path} does not verify over release ${toShortName(id)}`)
+  throw new OtaError('BAD_SIGNATURE', `${path} does not verify over release ${toShortZ32(id)}`)
 }
 
 /** File headers, used to report when the wrong kind of file is given (S7). */
@@ -131,7 +131,7 @@ const KINDS: Readonly<Record<string, string>> = {
 }
 
 /** Throws `WRONG_TYPE` for an Upswell file of a different kind. */
-export function refuseOtherFile(bytes: Bytes, want: string, path: string): void {
+export function checkFileKind(bytes: Bytes, want: string, path: string): void {
   for (const [kind, head] of Object.entries(KINDS)) {
     const tag = fromText(head)
     if (kind === want || !equal(bytes.subarray(0, tag.byteLength), tag)) continue
@@ -140,8 +140,8 @@ export function refuseOtherFile(bytes: Bytes, want: string, path: string): void 
 }
 
 /** Returns a display name such as `trust 1` or `release cque4cxk`. */
-export function nameOf(draft: Draft): string {
-  const short = toShortName(draft.id)
+export function draftName(draft: Draft): string {
+  const short = toShortZ32(draft.id)
   switch (draft.body.tag) {
     case 'trust':
       return `trust ${draft.body.trust.version}`

@@ -4,7 +4,7 @@ import type { Disk } from '../../base/ports.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import type { TreeEntry } from '../../artifact/manifest.ts'
 import type { BaseCost } from '../../artifact/patch/core.ts'
-import type { TreeAt } from '../../artifact/patch/make.ts'
+import type { TreeOnDisk } from '../../artifact/patch/make.ts'
 import type { Lint } from '../lint.ts'
 
 /** A patch at least this percentage of the chunk download is ineffective. */
@@ -23,7 +23,7 @@ const BITS = 2 ** 27
 
 type FileEntry = Extract<TreeEntry, { tag: 'file' }>
 
-export function isUseless({ madeBytes, chunkBytes }: BaseCost): boolean {
+export function isPatchIneffective({ madeBytes, chunkBytes }: BaseCost): boolean {
   if (chunkBytes < REPORT_BYTES_MIN) return false
   return madeBytes === null || 100 * madeBytes >= INEFFECTIVE_PERCENT * chunkBytes
 }
@@ -32,7 +32,7 @@ export function isUseless({ madeBytes, chunkBytes }: BaseCost): boolean {
  * Reports the largest changed files that share under half their 8-grams with the old content, or
  * else the largest changed file.
  */
-export async function notDeltaAble(disk: Disk, from: TreeAt, to: TreeAt): Promise<readonly Lint[]> {
+export async function findUnpatchableFiles(disk: Disk, from: TreeOnDisk, to: TreeOnDisk): Promise<readonly Lint[]> {
   const changed = replacing(from, to, newFiles(from, to)).toSorted((a, b) => b.size - a.size)
   const grams = await gramsOf(disk, from.folder, newFiles(to, from))
   const dissimilar: FileEntry[] = []
@@ -49,7 +49,7 @@ export async function notDeltaAble(disk: Disk, from: TreeAt, to: TreeAt): Promis
  * Keeps files that replace an old one: same path, or same folder and extension as a removed file
  * (`app-1.bin` to `app-2.bin`).
  */
-function replacing(from: TreeAt, to: TreeAt, files: readonly FileEntry[]): FileEntry[] {
+function replacing(from: TreeOnDisk, to: TreeOnDisk, files: readonly FileEntry[]): FileEntry[] {
   const now = new Set(filesOf(to).map(({ path }) => path))
   const before = filesOf(from).map(({ path }) => path)
   const gone = new Set(before.filter((path) => !now.has(path)).map(kindOf))
@@ -65,13 +65,13 @@ function kindOf(path: string): string {
 }
 
 /** Files whose content `from` does not have. */
-function newFiles(from: TreeAt, to: TreeAt): readonly FileEntry[] {
+function newFiles(from: TreeOnDisk, to: TreeOnDisk): readonly FileEntry[] {
   const old = new Set(filesOf(from).map(({ hash }) => toHex(hash)))
   const files = new Map(filesOf(to).map((file) => [toHex(file.hash), file]))
   return [...files].filter(([hash]) => !old.has(hash)).map(([, file]) => file)
 }
 
-function filesOf({ manifest }: TreeAt): readonly FileEntry[] {
+function filesOf({ manifest }: TreeOnDisk): readonly FileEntry[] {
   return manifest.entries.filter((entry) => entry.tag === 'file')
 }
 

@@ -1,24 +1,24 @@
 /** Selects the earlier releases to make patches from. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { basesMax } from '../../artifact/patch/core.ts'
+import { maxPatchBases } from '../../artifact/patch/core.ts'
 import type { Artifact } from '../../records/authority/release.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
 import { admittedReleases } from '../../trust/belief/order.ts'
-import { toShortName } from '../../trust/names.ts'
+import { toShortZ32 } from '../../trust/names.ts'
 
 /** Patches from older releases are rarely used but just as costly to make. */
 const BASES_PER_CHANNEL = 3
 
 /** An earlier release and its tree for the platform that is packed. */
-export interface Base {
+export interface PatchBase {
   readonly release: KnownRelease
   readonly artifact: Artifact
 }
 
-export interface Earlier {
-  readonly believed: Believed
+export interface PatchBaseQuery {
+  readonly trustState: TrustState
   readonly platform: string
   /** Digest of the new tree, which is never its own base. */
   readonly treeDigest: Bytes
@@ -28,48 +28,48 @@ export interface Earlier {
  * Releases that most nodes run when the next one comes: the last three of each channel that have
  * this platform, newest first, each tree once, at most eight.
  */
-export function lastBases({
-  believed: trustState,
+export function defaultPatchBases({
+  trustState,
   platform,
   treeDigest
-}: Earlier): readonly Base[] {
+}: PatchBaseQuery): readonly PatchBase[] {
   const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
   const found = channels.flatMap((channel) =>
     onPlatform(admittedReleases(trustState, channel), platform)
       .filter(({ artifact }) => !equal(artifact.treeDigest, treeDigest))
       .slice(0, BASES_PER_CHANNEL)
   )
-  return distinct(newestFirst(found)).slice(0, basesMax)
+  return distinct(newestFirst(found)).slice(0, maxPatchBases)
 }
 
 /** Resolves explicit bases. Throws `USAGE` if one lacks the platform or there are over eight. */
-export function namedBases(query: Earlier, ids: readonly Bytes[]): readonly Base[] {
-  const { believed: trustState, platform, treeDigest } = query
+export function namedBases(query: PatchBaseQuery, ids: readonly Bytes[]): readonly PatchBase[] {
+  const { trustState, platform, treeDigest } = query
   const found = ids.map((id) => baseNamed(trustState, id, platform))
   const same = found.find(({ artifact }) => equal(artifact.treeDigest, treeDigest))
   if (same !== undefined) {
-    const name = toShortName(same.release.id)
+    const name = toShortZ32(same.release.id)
     throw new OtaError('USAGE', `--patch-from ${name}: it has the very tree that is packed`)
   }
   const bases = distinct(newestFirst(found))
-  if (bases.length <= basesMax) return bases
-  throw new OtaError('USAGE', `--patch-from names ${bases.length} releases, at most ${basesMax}`)
+  if (bases.length <= maxPatchBases) return bases
+  throw new OtaError('USAGE', `--patch-from names ${bases.length} releases, at most ${maxPatchBases}`)
 }
 
-function baseNamed(trustState: Believed, id: Bytes, platform: string): Base {
-  const any = trustState.held.get(toHex(id))?.any
+function baseNamed(trustState: TrustState, id: Bytes, platform: string): PatchBase {
+  const any = trustState.held.get(toHex(id))?.parsed
   if (any?.tag !== 'release')
-    throw new OtaError('USAGE', `no release "${toShortName(id)}" is known`)
+    throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
   const [base] = onPlatform([any.known], platform)
   if (base !== undefined) return base
   const has = any.known.body.artifacts.map((artifact) => artifact.platform).join(', ')
-  const name = toShortName(id)
+  const name = toShortZ32(id)
   throw new OtaError('USAGE', `--patch-from ${name}: it has nothing for ${platform}`, {
     hint: has === '' ? 'it is a source release' : `it has ${has}`
   })
 }
 
-function onPlatform(releases: readonly KnownRelease[], platform: string): readonly Base[] {
+function onPlatform(releases: readonly KnownRelease[], platform: string): readonly PatchBase[] {
   return releases.flatMap((release) => {
     const artifact = release.body.artifacts.find(
       (candidate) => candidate.platform === platform && candidate.component === ''
@@ -78,12 +78,12 @@ function onPlatform(releases: readonly KnownRelease[], platform: string): readon
   })
 }
 
-function newestFirst(bases: readonly Base[]): readonly Base[] {
+function newestFirst(bases: readonly PatchBase[]): readonly PatchBase[] {
   return bases.toSorted((a, b) => b.release.body.head.issuedMs - a.release.body.head.issuedMs)
 }
 
 /** Removes duplicate trees, which channels often share. */
-function distinct(bases: readonly Base[]): readonly Base[] {
+function distinct(bases: readonly PatchBase[]): readonly PatchBase[] {
   return bases.filter(
     ({ artifact }, index) =>
       bases.findIndex((candidate) => equal(candidate.artifact.treeDigest, artifact.treeDigest)) ===

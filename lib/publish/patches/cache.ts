@@ -2,20 +2,20 @@
 import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { readBlockFile, type BlockFile } from '../../artifact/block-file.ts'
-import { decodeIndex, type IndexItem } from '../../artifact/patch/core-index.ts'
+import { decodePatchIndex, type PatchIndexItem } from '../../artifact/patch/core-index.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
-import { toName } from '../../trust/names.ts'
-import type { Desk } from '../desk.ts'
+import { toZ32 } from '../../trust/names.ts'
+import type { PublisherContext } from '../desk.ts'
 
 /** Cached patch cores per platform. */
 const CORES_KEPT = 10
 
-export function patchFile({ places }: Desk, key: Bytes): string {
-  return `${places.packs}/${toName(key)}.patches`
+export function patchFile({ places }: PublisherContext, key: Bytes): string {
+  return `${places.packs}/${toZ32(key)}.patches`
 }
 
 /** Returns the cached blocks, or null if they are unavailable. */
-export async function keptPatches(publisher: Desk, core: CoreRef): Promise<BlockFile | null> {
+export async function cachedPatches(publisher: PublisherContext, core: CoreRef): Promise<BlockFile | null> {
   try {
     return await readBlockFile(publisher.disk, patchFile(publisher, core.key), core)
   } catch (error) {
@@ -25,21 +25,21 @@ export async function keptPatches(publisher: Desk, core: CoreRef): Promise<Block
 }
 
 /** Returns the cached index, or an empty list. */
-export async function knownIndex(publisher: Desk, core: CoreRef): Promise<readonly IndexItem[]> {
+export async function cachedPatchIndex(publisher: PublisherContext, core: CoreRef): Promise<readonly PatchIndexItem[]> {
   const bytes = await publisher.disk.read(indexFile(publisher, core.key))
-  return bytes === null ? [] : decodeIndex(bytes, core.blocks)
+  return bytes === null ? [] : decodePatchIndex(bytes, core.blocks)
 }
 
 /** Registers a newly written patch core and evicts all but the platform's last ten. */
-export async function rememberPatches(
-  publisher: Desk,
+export async function cachePatches(
+  publisher: PublisherContext,
   core: CoreRef,
   platform: string
 ): Promise<void> {
-  const stored = await keptPatches(publisher, core)
+  const stored = await cachedPatches(publisher, core)
   if (stored === null) return
   await publisher.disk.writeDurable(indexFile(publisher, core.key), stored.first)
-  const added = { platform, name: toName(core.key) }
+  const added = { platform, name: toZ32(core.key) }
   const before = (await readLedger(publisher)).filter(({ name }) => name !== added.name)
   const all = [...before, added]
   const old = all.filter((entry) => entry.platform === platform).slice(0, -CORES_KEPT)
@@ -51,7 +51,7 @@ export async function rememberPatches(
 }
 
 /** Removes the blocks once the store has them. The index stays. */
-export async function dropPatchFile(publisher: Desk, core: CoreRef): Promise<void> {
+export async function dropPatchFile(publisher: PublisherContext, core: CoreRef): Promise<void> {
   await publisher.disk.remove(patchFile(publisher, core.key))
 }
 
@@ -61,7 +61,7 @@ interface LedgerEntry {
 }
 
 /** Lists cached cores, oldest first. */
-async function readLedger({ disk, places }: Desk): Promise<readonly LedgerEntry[]> {
+async function readLedger({ disk, places }: PublisherContext): Promise<readonly LedgerEntry[]> {
   const bytes = await disk.read(`${places.packs}/patches`)
   const lines = bytes === null ? [] : toText(bytes).split('\n')
   return lines.flatMap((line) => {
@@ -70,16 +70,16 @@ async function readLedger({ disk, places }: Desk): Promise<readonly LedgerEntry[
   })
 }
 
-async function writeLedger({ disk, places }: Desk, lines: readonly LedgerEntry[]): Promise<void> {
+async function writeLedger({ disk, places }: PublisherContext, lines: readonly LedgerEntry[]): Promise<void> {
   const text = lines.map(({ platform, name }) => `${platform} ${name}\n`).join('')
   await disk.writeDurable(`${places.packs}/patches`, fromText(text))
 }
 
-async function removeFiles({ disk, places }: Desk, name: string): Promise<void> {
+async function removeFiles({ disk, places }: PublisherContext, name: string): Promise<void> {
   await disk.remove(`${places.packs}/${name}.patches`)
   await disk.remove(`${places.packs}/${name}.index`)
 }
 
-function indexFile({ places }: Desk, key: Bytes): string {
-  return `${places.packs}/${toName(key)}.index`
+function indexFile({ places }: PublisherContext, key: Bytes): string {
+  return `${places.packs}/${toZ32(key)}.index`
 }

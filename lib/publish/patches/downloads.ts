@@ -1,9 +1,9 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import type { Artifact } from '../../records/authority/release.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import type { Desk } from '../desk.ts'
-import { knownIndex } from './cache.ts'
+import type { PublisherContext } from '../desk.ts'
+import { cachedPatchIndex } from './cache.ts'
 
 /** Download size of an update from an earlier tree. */
 export interface Download {
@@ -23,12 +23,12 @@ export interface Downloads {
 }
 
 /** Reads an artifact's download sizes from the cached patch index. */
-export async function downloadsOf(
-  publisher: Desk,
+export async function readDownloadSizes(
+  publisher: PublisherContext,
   { patch }: Artifact,
-  trustState: Believed | null
+  trustState: TrustState | null
 ): Promise<Downloads | null> {
-  const items = patch === null ? [] : await knownIndex(publisher, patch)
+  const items = patch === null ? [] : await cachedPatchIndex(publisher, patch)
   if (items.length === 0) return null
   let solidBytes: number | null = null
   const updates: Download[] = []
@@ -46,7 +46,7 @@ export async function downloadsOf(
   return { updates, solidBytes }
 }
 
-function releaseWith(trustState: Believed | null, digest: Bytes): KnownRelease | null {
+function releaseWith(trustState: TrustState | null, digest: Bytes): KnownRelease | null {
   const found = trustState?.releases.find(({ body }) =>
     body.artifacts.some(({ treeDigest }) => equal(treeDigest, digest))
   )

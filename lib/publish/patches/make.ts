@@ -3,26 +3,26 @@ import type { PackStep } from '../../artifact/patch/core.ts'
 import { errorCode } from '../../base/errors.ts'
 import { makePatches } from '../../host/maker/make.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
-import type { Desk } from '../desk.ts'
+import type { PublisherContext } from '../desk.ts'
 import type { Lint } from '../lint.ts'
-import { isUseless, notDeltaAble } from './alike.ts'
-import type { Base } from './bases.ts'
-import { patchFile, rememberPatches } from './cache.ts'
+import { isPatchIneffective, findUnpatchableFiles } from './alike.ts'
+import type { PatchBase } from './bases.ts'
+import { patchFile, cachePatches } from './cache.ts'
 import type { Downloads } from './downloads.ts'
-import { findTrees, type MissingTree } from './trees.ts'
+import { findBaseTrees, type MissingTree } from './trees.ts'
 
-export interface PatchesMade extends Downloads {
+export interface PatchCoreResult extends Downloads {
   /** Null if no patch saves anything. */
   readonly core: CoreRef | null
   /** Files that make the patch from the newest release ineffective. */
   readonly lint: readonly Lint[]
 }
 
-export interface PatchWish {
+export interface PatchCoreRequest {
   readonly folder: string
   readonly platform: string
   readonly pack: Pack
-  readonly bases: readonly Base[]
+  readonly bases: readonly PatchBase[]
   /** `--patch-memory`; null allows up to 2 GB. */
   readonly memoryBytes: number | null
   /** False measures sizes without caching the result. */
@@ -34,7 +34,7 @@ export interface PatchWish {
 export interface MakeOptions {
   readonly signal: AbortSignal
   /** `base` null: the solid stream. */
-  readonly onStep: (step: PackStep, base: Base | null) => void
+  readonly onStep: (step: PackStep, base: PatchBase | null) => void
 }
 
 /**
@@ -42,10 +42,10 @@ export interface MakeOptions {
  * child process so that `signal` can stop it immediately.
  */
 export async function makePatchCore(
-  publisher: Desk,
-  request: PatchWish,
+  publisher: PublisherContext,
+  request: PatchCoreRequest,
   options: MakeOptions
-): Promise<PatchesMade> {
+): Promise<PatchCoreResult> {
   const { disk, places } = publisher
   const { folder, platform, pack, bases, memoryBytes } = request
   const { signal } = options
@@ -56,7 +56,7 @@ export async function makePatchCore(
   await disk.makeFolder(work, 0o700)
   await disk.makeFolder(places.packs, 0o700)
   try {
-    const { trees, missing } = await findTrees(publisher, bases, { scratch: work, signal })
+    const { trees, missing } = await findBaseTrees(publisher, bases, { scratch: work, signal })
     request.onMissing(missing)
     const job = {
       to: { folder, platform, pack: withoutBlocks(pack) },
@@ -74,7 +74,7 @@ export async function makePatchCore(
     })
     if (core !== null && request.keep) {
       await disk.rename(output, patchFile(publisher, core.key))
-      await rememberPatches(publisher, core, platform)
+      await cachePatches(publisher, core, platform)
     }
     const updates = trees.flatMap(({ base: { release } }, index) => {
       const cost = costs[index]
@@ -82,9 +82,9 @@ export async function makePatchCore(
     })
     const [newest] = costs
     const [tree] = trees
-    const useless = newest !== undefined && tree !== undefined && isUseless(newest)
+    const useless = newest !== undefined && tree !== undefined && isPatchIneffective(newest)
     const to = { folder, manifest: pack.manifest }
-    const lint = useless ? await notDeltaAble(disk, tree.tree, to) : []
+    const lint = useless ? await findUnpatchableFiles(disk, tree.tree, to) : []
     return { core, updates, solidBytes, lint }
   } finally {
     await disk.remove(work)
@@ -95,7 +95,7 @@ export async function makePatchCore(
 let jobCount = 0
 
 /** Removes work folders left by dead processes. */
-async function clearWork({ disk, places }: Desk): Promise<void> {
+async function clearWork({ disk, places }: PublisherContext): Promise<void> {
   for (const name of await disk.list(`${places.home}/work`)) {
     const pid = Number(name.split('-')[0])
     if (!isAlive(pid)) await disk.remove(`${places.home}/work/${name}`)

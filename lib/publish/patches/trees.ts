@@ -2,24 +2,24 @@ import { equal } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { encodeManifest, treeDigest } from '../../artifact/manifest.ts'
-import type { TreeAt } from '../../artifact/patch/make.ts'
+import type { TreeOnDisk } from '../../artifact/patch/make.ts'
 import { scanTree } from '../../artifact/scan.ts'
 import { noop } from '../../base/noop.ts'
-import type { Store } from '../../feed/store.ts'
+import type { ReleaseStore } from '../../feed/store.ts'
 import type { Artifact } from '../../records/authority/release.ts'
-import type { Desk } from '../desk.ts'
-import { knownFolder } from '../pack.ts'
-import type { Base } from './bases.ts'
+import type { PublisherContext } from '../desk.ts'
+import { packedFolder } from '../pack.ts'
+import type { PatchBase } from './bases.ts'
 
 export interface MissingTree {
-  readonly base: Base
+  readonly base: PatchBase
   /** `locked`: another command, such as `seed`, has the store open. */
   readonly why: 'gone' | 'locked'
 }
 
 export interface FoundTrees {
   /** In the order of the bases. */
-  readonly trees: readonly { readonly base: Base; readonly tree: TreeAt }[]
+  readonly trees: readonly { readonly base: PatchBase; readonly tree: TreeOnDisk }[]
   readonly missing: readonly MissingTree[]
 }
 
@@ -27,12 +27,12 @@ export interface FoundTrees {
  * Locates and hashes each base tree. Uses the original folder if unchanged, and otherwise extracts
  * the tree from the store into `scratch`.
  */
-export async function findTrees(
-  publisher: Desk,
-  bases: readonly Base[],
+export async function findBaseTrees(
+  publisher: PublisherContext,
+  bases: readonly PatchBase[],
   options: { readonly scratch: string; readonly signal: AbortSignal }
 ): Promise<FoundTrees> {
-  const found: { base: Base; tree: TreeAt }[] = []
+  const found: { base: PatchBase; tree: TreeOnDisk }[] = []
   const missing: MissingTree[] = []
   const store = new LazyTreeStore(publisher)
   try {
@@ -40,7 +40,7 @@ export async function findTrees(
       options.signal.throwIfAborted()
       const own = await treeIn(
         publisher.disk,
-        await knownFolder(publisher, base.artifact.treeDigest),
+        await packedFolder(publisher, base.artifact.treeDigest),
         base
       )
       const into = `${options.scratch}/base-${index}`
@@ -55,7 +55,7 @@ export async function findTrees(
 }
 
 /** Returns the folder only if it still matches the tree digest. */
-async function treeIn(disk: Disk, folder: string | null, { artifact }: Base) {
+async function treeIn(disk: Disk, folder: string | null, { artifact }: PatchBase) {
   if (folder === null || (await disk.stat(folder)) === null) return null
   try {
     const manifest = await scanTree(disk, folder)
@@ -69,11 +69,11 @@ async function treeIn(disk: Disk, folder: string | null, { artifact }: Base) {
 
 /** Opens the publisher's store on first use. */
 class LazyTreeStore {
-  readonly #publisher: Desk
-  #store: Store | null = null
+  readonly #publisher: PublisherContext
+  #store: ReleaseStore | null = null
   #isLocked = false
 
-  constructor(publisher: Desk) {
+  constructor(publisher: PublisherContext) {
     this.#publisher = publisher
   }
 
@@ -81,7 +81,7 @@ class LazyTreeStore {
     artifact: Artifact,
     into: string,
     signal: AbortSignal
-  ): Promise<TreeAt | MissingTree['why']> {
+  ): Promise<TreeOnDisk | MissingTree['why']> {
     const { disk, places } = this.#publisher
     if (this.#isLocked) return 'locked'
     if ((await disk.stat(`${places.store}/cores`)) === null) return 'gone'
@@ -96,12 +96,12 @@ class LazyTreeStore {
     await this.#store?.close()
   }
 
-  async #open(): Promise<Store | null> {
+  async #open(): Promise<ReleaseStore | null> {
     if (this.#store !== null) return this.#store
-    const { clock, dice, disk, places } = this.#publisher
+    const { clock, random, disk, places } = this.#publisher
     // Imported lazily to avoid loading hypercore unless needed.
-    const { Store: Opened } = await import('../../feed/store.ts')
-    const store = new Opened(clock, dice, noop, { disk, folder: places.store })
+    const { ReleaseStore: Opened } = await import('../../feed/store.ts')
+    const store = new Opened(clock, random, noop, { disk, folder: places.store })
     try {
       await store.ready()
     } catch (error) {

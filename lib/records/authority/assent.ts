@@ -22,7 +22,7 @@ export interface Endorser {
 }
 
 /** A decoded policy extension. An unreadable one holds the release. */
-export type Term<T> = T | 'none' | 'unreadable'
+export type ExtensionValue<T> = T | 'none' | 'unreadable'
 
 /** The maximum total voting weight of a network. */
 export const ballotWeightMax = 16_777_216
@@ -36,19 +36,19 @@ const endorser: Codec<Endorser> = refine(struct({ key, name: text(32) }), ({ nam
   if (name === '') fail('NOT_CANONICAL', 'endorser name must not be empty')
 })
 
-export function ballotOf(ext: readonly Ext[]): Term<Ballot> {
-  return readTerm(ext, policyTags.ballot, ballot)
+export function ballotOf(ext: readonly Ext[]): ExtensionValue<Ballot> {
+  return readPolicyExtension(ext, policyTags.ballot, ballot)
 }
 
-export function endorserOf(ext: readonly Ext[]): Term<Endorser> {
-  return readTerm(ext, policyTags.endorser, endorser)
+export function endorserOf(ext: readonly Ext[]): ExtensionValue<Endorser> {
+  return readPolicyExtension(ext, policyTags.endorser, endorser)
 }
 
 /**
  * Replaces the ballot and endorser extensions; null removes one. Throws `NOT_CANONICAL` or
  * `OVER_LIMIT` for values without a canonical form.
  */
-export function withAssent(
+export function withApprovalExtensions(
   ext: readonly Ext[],
   terms: { readonly ballot: Ballot | null; readonly endorser: Endorser | null }
 ): readonly Ext[] {
@@ -66,7 +66,7 @@ export function withAssent(
 }
 
 /** Decodes the extension with the given tag. */
-export function readTerm<T>(ext: readonly Ext[], tag: number, codec: Codec<T>): Term<T> {
+export function readPolicyExtension<T>(ext: readonly Ext[], tag: number, codec: Codec<T>): ExtensionValue<T> {
   const found = ext.find((extension) => extension.tag === tag)
   if (found === undefined) return 'none'
   try {

@@ -72,7 +72,7 @@ export function unknownInPolicy(ext: readonly Ext[]): readonly Ext[] {
 }
 
 /** Whether the body has an unknown critical extension or role. Relay it, but do not act (S10). */
-export function criticalExt(body: Body): boolean {
+export function hasUnknownCritical(body: Body): boolean {
   switch (body.tag) {
     case 'trust':
       return isCritical(body.trust.ext) || body.trust.roles.some(({ role }) => isUnknown(role))

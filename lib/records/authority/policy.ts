@@ -1,7 +1,7 @@
 /** The binary format of a release's rollout policy. */
 import type { Bytes } from '../../base/bytes.ts'
 import { releaseBytesMax } from '../../base/limits.ts'
-import { decodeWhole, encodeWhole, refine, remembered, struct, type Codec } from '../codec/codec.ts'
+import { decodeWhole, encodeWhole, refine, withReadCache, struct, type Codec } from '../codec/codec.ts'
 import { ext, inOrder, list, opt, times, type Ext } from '../codec/lists.ts'
 import {
   id,
@@ -295,14 +295,14 @@ const health: Codec<Policy['health']> = struct({
 
 /** The codec embedded in a release body. */
 export const policy: Codec<Policy> = struct({
-  how: remembered(how),
-  plan: remembered(plan),
-  gate: remembered(gate),
-  halt: remembered(halt),
-  others: remembered(others),
-  time: remembered(time),
-  who: remembered(who),
-  health: remembered(health),
+  how: withReadCache(how),
+  plan: withReadCache(plan),
+  gate: withReadCache(gate),
+  halt: withReadCache(halt),
+  others: withReadCache(others),
+  time: withReadCache(time),
+  who: withReadCache(who),
+  health: withReadCache(health),
   ext
 })
 

@@ -3,7 +3,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { encodeWhole, refine, type Codec } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/lists.ts'
 import { text } from '../codec/values.ts'
-import { readTerm, type Term } from './assent.ts'
+import { readPolicyExtension, type ExtensionValue } from './assent.ts'
 import { policyTags } from './body.ts'
 
 /** The maximum number of selectors. Combined with platforms, there are at most 16 strata. */
@@ -20,8 +20,8 @@ const strata: Codec<readonly string[]> = refine(
 )
 
 /** The policy's stratum selectors. A node belongs to the first one it matches. */
-export function strataOf(ext: readonly Ext[]): Term<readonly string[]> {
-  return readTerm(ext, policyTags.strata, strata)
+export function strataOf(ext: readonly Ext[]): ExtensionValue<readonly string[]> {
+  return readPolicyExtension(ext, policyTags.strata, strata)
 }
 
 /** Replaces the strata extension. An empty list removes it. */

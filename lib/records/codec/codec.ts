@@ -23,7 +23,7 @@ export function encodeWhole<T>(codec: Codec<T>, value: T, what: string): Bytes {
 
 /** Whether `value` re-encodes to `bytes`. Calls never nest, so they share one writer. */
 function encodesTo<T>(codec: Codec<T>, value: T, bytes: Bytes): boolean {
-  scratchWriter.cut(0)
+  scratchWriter.truncate(0)
   codec.write(scratchWriter, value)
   return equal(scratchWriter.since(0), bytes)
 }
@@ -99,7 +99,7 @@ export function struct<T extends object>(fields: {
  * self-delimiting, so input that starts with the cached bytes has the same value. Only canonical
  * encodings are cached (S9). Values are shared and must not be mutated.
  */
-export function remembered<T extends object>(codec: Codec<T>): Codec<T> {
+export function withReadCache<T extends object>(codec: Codec<T>): Codec<T> {
   let last: { readonly bytes: Bytes; readonly value: T } | null = null
   return {
     write(writer, value) {

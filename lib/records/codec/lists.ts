@@ -44,7 +44,7 @@ export function list<T>(
         last = part
       }
       if (isAscending) return
-      writer.cut(start)
+      writer.truncate(start)
       writeSorted(writer, { values, codec, repeated })
     },
     read(reader) {

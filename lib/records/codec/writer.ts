@@ -36,7 +36,7 @@ export class Writer {
   }
 
   /** Discards everything from the offset `start` on. */
-  cut(start: number): void {
+  truncate(start: number): void {
     this.#state.start = start
   }
 

@@ -8,7 +8,7 @@ import { blob, fixed, uint } from '../codec/values.ts'
 import { Writer } from '../codec/writer.ts'
 import { decodeEvidenceBody, encodeEvidenceBody } from './bodies.ts'
 import { EVIDENCE, type Evidence, type EvidenceDraft, type EvidenceName } from './evidence.ts'
-import { checkPlace } from './rules.ts'
+import { checkEvidenceHeader } from './rules.ts'
 
 /** Domain tag of evidence; 18 bytes, no terminator. */
 const EVIDENCE_TAG = 'upswell/evidence/1'
@@ -52,7 +52,7 @@ export function encodeEvidence(
   draft: EvidenceDraft
 ): UnsignedEvidence {
   const writer = new Writer(draft.body.tag)
-  checkPlace(draft, (code, reason) => writer.fail(code, reason))
+  checkEvidenceHeader(draft, (code, reason) => writer.fail(code, reason))
   writeHead(writer, { network, signer, type: EVIDENCE[draft.body.tag] })
   tail.write(writer, { ...draft, tsS, body: encodeEvidenceBody(draft.body) })
   return { ...draft, network, signer, tsS, canonical: writer.finish() }
@@ -134,7 +134,7 @@ function readParts(name: EvidenceName, { network, signer, rest }: Parts): Unsign
   const fields = decodeWhole(tail, rest, { what: name, bytesMax: evidenceBytesMax })
   const draft: EvidenceDraft = { ...fields, body: decodeEvidenceBody(name, fields.body) }
   const writer = new Writer(name)
-  checkPlace(draft, (code, reason) => writer.fail(code, reason))
+  checkEvidenceHeader(draft, (code, reason) => writer.fail(code, reason))
   writeHead(writer, { network, signer, type: EVIDENCE[name] })
   writer.raw(rest)
   return { ...draft, network, signer, tsS: fields.tsS, canonical: writer.finish() }

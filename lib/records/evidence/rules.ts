@@ -6,7 +6,7 @@ import type { EvidenceDraft } from './evidence.ts'
  * Checks that stage, interval, seq and subject are valid for the body's type. Unused fields must be
  * zero, or one report could be published under several ids.
  */
-export function checkPlace(draft: EvidenceDraft, fail: Fail): void {
+export function checkEvidenceHeader(draft: EvidenceDraft, fail: Fail): void {
   const { body, stage, interval, seq } = draft
   const requireZero = (name: string, value: number): void => {
     if (value !== 0) fail('NOT_CANONICAL', `${name} of ${body.tag} is 0, have ${value}`)

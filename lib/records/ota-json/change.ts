@@ -11,7 +11,7 @@ export interface StateBefore {
  * Lists the reasons why a release cannot take over the existing state. It may add kinds of data,
  * but must list removed kinds in `retired` and a different source schema in `from`.
  */
-export function stateFaults(before: StateBefore, after: StateRules): readonly string[] {
+export function stateIncompatibilities(before: StateBefore, after: StateRules): readonly string[] {
   const problems: string[] = []
   const { schema } = before
   if (after.class !== 'none' && schema !== after.schema && !after.from.includes(schema)) {

@@ -4,7 +4,7 @@ import { portVariable, readEnv, readHook, readStart } from './argv.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { parseJson } from './json.ts'
 import { readParams } from './params.ts'
-import { checkPairs } from './rules.ts'
+import { checkCrossFieldRules } from './rules.ts'
 import { readHandover, readHealth, readListen } from './serve.ts'
 import { readCheck, readMigrate, readState } from './state.ts'
 import type { OtaJson, Responsibility } from './types.ts'
@@ -71,7 +71,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     params: get('params').or(new Map(), readParams),
     parts: get('parts').or([], (field) => field.set(16, (value) => value.text(32, namePattern)))
   }
-  checkPairs(ota, get)
+  checkCrossFieldRules(ota, get)
   return ota
 }
 

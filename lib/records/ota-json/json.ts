@@ -2,8 +2,8 @@
 import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { otaJsonBytesMax } from '../../base/limits.ts'
-import { encodingOf, notUtf8, slipText, type Slip } from '../../base/typed.ts'
-import { mendJson } from './slips.ts'
+import { detectEncoding, notUtf8, formatParseError, type ParseError } from '../../base/typed.ts'
+import { diagnoseJson } from './slips.ts'
 
 /** A JSON value. Objects are maps, so keys cannot collide with prototype properties. */
 export type Json = null | boolean | number | string | readonly Json[] | ReadonlyMap<string, Json>
@@ -23,12 +23,12 @@ export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
   const reject = (reason: string, hint: string): never => {
     throw new OtaError('BAD_TREE', `${file}: ${reason}`, { hint, facts: { path: '' } })
   }
-  const rejectSyntax: Reject = (error) => reject(slipText(error), error.hint)
+  const rejectSyntax: Reject = (error) => reject(formatParseError(error), error.hint)
   const { byteLength } = bytes
   if (byteLength > otaJsonBytesMax) {
     reject(`at most ${otaJsonBytesMax} bytes, have ${byteLength}`, 'move long content to a file')
   }
-  if (encodingOf(bytes) !== 'utf-8') reject('is UTF-16', 'save the file as UTF-8')
+  if (detectEncoding(bytes) !== 'utf-8') reject('is UTF-16', 'save the file as UTF-8')
   const text = toText(bytes)
   if (text.startsWith('\ufeff')) {
     reject('begins with a byte order mark', 'save the file as UTF-8 without it, "without BOM"')
@@ -37,7 +37,7 @@ export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
 }
 
 /** Throws the caller's error for a syntax error. */
-type Reject = (error: Slip) => never
+type Reject = (error: ParseError) => never
 
 /** Parses already decoded text, for files outside a release tree. */
 export function parseJsonText(text: string, reject: Reject): Json {
@@ -122,7 +122,7 @@ class Parser {
   }
 
   #failExpected(expected: string): never {
-    const { have, hint } = mendJson(this.#text.slice(this.#offset))
+    const { have, hint } = diagnoseJson(this.#text.slice(this.#offset))
     return this.#fail(`need ${expected}, have ${have}`, hint)
   }
 

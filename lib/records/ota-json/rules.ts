@@ -5,7 +5,7 @@ type Section = 'state' | 'handover' | 'migrate' | 'check' | 'level' | 'params' |
 type GetField = (key: Section) => Field
 
 /** Checks that the sections of `ota.json` agree. Throws `BAD_TREE` at the section to change. */
-export function checkPairs(ota: OtaJson, get: GetField): void {
+export function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
   checkHandover(ota, get)
   checkState(ota, get)
   checkLevel(ota, get)

@@ -1,4 +1,4 @@
-import { mendCharacter, showCharacter } from '../../base/typed.ts'
+import { lookAlikeHint, showCharacter } from '../../base/typed.ts'
 
 /** Common JSON mistakes and their fixes. The first match applies. */
 const mistakes: readonly (readonly [is: RegExp, hint: string])[] = [
@@ -21,11 +21,11 @@ const mistakes: readonly (readonly [is: RegExp, hint: string])[] = [
 ]
 
 /** Describes the unexpected token at the start of `rest` and suggests a fix. */
-export function mendJson(rest: string): { readonly have: string; readonly hint: string } {
+export function diagnoseJson(rest: string): { readonly have: string; readonly hint: string } {
   const [token = ''] = /^(?:\p{L}[\w-]{0,30}|[\d.]{1,30}|\/\/|\/\*|```|[^])?/u.exec(rest) ?? []
   const known = mistakes.find(([pattern]) => pattern.test(rest))?.[1]
   return {
     have: token === '' ? 'the end of the file' : showCharacter(token),
-    hint: mendCharacter(token) ?? known ?? 'it is strict JSON, as other programs write it'
+    hint: lookAlikeHint(token) ?? known ?? 'it is strict JSON, as other programs write it'
   }
 }

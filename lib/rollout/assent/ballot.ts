@@ -6,25 +6,25 @@ import { votesPerSlotMax } from '../../crowd/panel/votes.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
 import { rolloutsOf } from '../../crowd/rollouts.ts'
 import type { Evidence, EvidenceDraft, Vote } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
-import { toShortName } from '../../trust/names.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
+import { toShortZ32 } from '../../trust/names.ts'
 
-export type Choice = 'yes' | 'no' | 'abstain'
+export type VoteChoice = 'yes' | 'no' | 'abstain'
 
 /** Kept small because the reason is gossiped to every node with the vote. */
 const reasonBytesMax = 64
 
-const wireValues: Readonly<Record<Choice, Vote['choice']>> = { yes: 1, no: -1, abstain: 0 }
+const wireValues: Readonly<Record<VoteChoice, Vote['choice']>> = { yes: 1, no: -1, abstain: 0 }
 
-export interface Ballot {
+export interface VoteRequest {
   readonly release: Bytes
-  readonly choice: Choice
+  readonly choice: VoteChoice
   readonly reason: string
 }
 
 /** The voting node's state, including the evidence it has already published. */
 export interface Voter {
-  readonly believed: Believed
+  readonly trustState: TrustState
   readonly pool: Pick<PoolView, 'seatOf' | 'votes'>
   readonly nodeKey: Bytes
   readonly said: readonly Evidence[]
@@ -37,10 +37,10 @@ export interface Voter {
  * (no vote required), `NOT_ELIGIBLE` (no voting slot), `VOTE_CLOSED`, `OVER_LIMIT` (changed too
  * often) or `USAGE` (reason too long).
  */
-export function draftVote(voter: Voter, { release, choice, reason }: Ballot): EvidenceDraft | null {
-  const { believed, pool, nodeKey, said, nowMs } = voter
-  const releaseName = `release ${toShortName(release)}`
-  const rollout = rolloutsOf(believed).get(toHex(release))
+export function draftVote(voter: Voter, { release, choice, reason }: VoteRequest): EvidenceDraft | null {
+  const { trustState, pool, nodeKey, said, nowMs } = voter
+  const releaseName = `release ${toShortZ32(release)}`
+  const rollout = rolloutsOf(trustState).get(toHex(release))
   if (rollout === undefined) {
     throw new OtaError('THRESHOLD_NOT_MET', `${releaseName} is not released: it lacks signatures`, {
       hint: 'see: ota-node why'
@@ -98,7 +98,7 @@ function checkReason(text: string): string {
 }
 
 /** Parses `yes`, `no` or `abstain`. Throws `USAGE` otherwise. */
-export function parseChoice(text: string): Choice {
+export function parseChoice(text: string): VoteChoice {
   if (text === 'yes' || text === 'no' || text === 'abstain') return text
   throw new OtaError('USAGE', `invalid vote "${text}": expected yes, no or abstain`)
 }

@@ -3,9 +3,9 @@ import type { Endorsement } from '../../crowd/acts/types.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
 import { endorserOf } from '../../records/authority/assent.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import type { Answer } from '../decide/against.ts'
+import type { CheckOutcome } from '../decide/against.ts'
 
-export interface EndorseSight {
+export interface EndorsementContext {
   readonly pool: Pick<PoolView, 'endorsement'>
   readonly nowMs: number
 }
@@ -19,7 +19,7 @@ const stateTexts: Readonly<Record<Endorsement['state'], string>> = {
 }
 
 /** In addition to the quorum, a release may require endorsement by one key outside the trust. */
-export function endorsedNow({ pool, nowMs }: EndorseSight, hex: string, { ext }: Policy): Answer {
+export function checkEndorsement({ pool, nowMs }: EndorsementContext, hex: string, { ext }: Policy): CheckOutcome {
   const endorser = endorserOf(ext)
   if (endorser === 'none') return { ok: true, text: 'no endorsement asked for' }
   if (endorser === 'unreadable') {
@@ -31,7 +31,7 @@ export function endorsedNow({ pool, nowMs }: EndorseSight, hex: string, { ext }:
 }
 
 /** When the current endorsement expires, or null. */
-export function endorsedTurnMs({ pool, nowMs }: EndorseSight, hex: string): number | null {
+export function endorsementExpiryMs({ pool, nowMs }: EndorsementContext, hex: string): number | null {
   const { state, untilMs } = pool.endorsement(hex, nowMs)
   return state === 'given' ? untilMs : null
 }

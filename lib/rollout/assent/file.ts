@@ -5,32 +5,32 @@ import {
   ballotOf,
   ballotWeightMax,
   endorserOf,
-  withAssent,
+  withApprovalExtensions,
   type Ballot,
   type Endorser
 } from '../../records/authority/assent.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import { fromName } from '../../trust/names.ts'
+import { fromZ32 } from '../../trust/names.ts'
 import {
   readCount,
   readDuration,
   readShare,
   readText,
-  refuse,
+  rejectField,
   type Section
 } from '../plan/values.ts'
 
 type Shares = Pick<Policy['others'], 'votesNeedPpm' | 'votesAgainstPpm' | 'votesWithinMs'>
 
 /** The operator vote and external endorsement that a release requires. */
-export interface Assent {
+export interface ApprovalTerms {
   readonly votes: Shares
   readonly ballot: Ballot | null
   readonly endorser: Endorser | null
 }
 
 /** Reads `votes` and `endorse`. The total voting weight, `votes.of`, defaults to `nodes`. */
-export function readAssent(file: Section, others: Policy['others'], nodes: number): Assent {
+export function readApprovalTerms(file: Section, others: Policy['others'], nodes: number): ApprovalTerms {
   const section = file.section('votes')
   const votes = {
     votesNeedPpm: section.get('need', others.votesNeedPpm, readShare),
@@ -41,10 +41,10 @@ export function readAssent(file: Section, others: Policy['others'], nodes: numbe
   const weight = section.get('of', Math.max(1, nodes), readCount)
   section.end()
   if (weight < 1 || weight > ballotWeightMax) {
-    refuse('votes.of', `must be between 1 and ${ballotWeightMax}`)
+    rejectField('votes.of', `must be between 1 and ${ballotWeightMax}`)
   }
   const isRequired = votes.votesNeedPpm > 0
-  if (!isRequired && turnoutPpm > 0) refuse('votes.turnout', 'requires votes.need')
+  if (!isRequired && turnoutPpm > 0) rejectField('votes.turnout', 'requires votes.need')
   return {
     votes,
     ballot: isRequired ? { turnoutPpm, weight } : null,
@@ -53,13 +53,13 @@ export function readAssent(file: Section, others: Policy['others'], nodes: numbe
 }
 
 /** Returns the policy with the terms written into its fields and extensions. */
-export function withAssentOf(policy: Policy, { votes, ballot, endorser }: Assent): Policy {
-  const ext = withAssent(policy.ext, { ballot, endorser })
+export function withApprovalTerms(policy: Policy, { votes, ballot, endorser }: ApprovalTerms): Policy {
+  const ext = withApprovalExtensions(policy.ext, { ballot, endorser })
   return { ...policy, others: { ...policy.others, ...votes }, ext }
 }
 
 /** Returns the path and reason of the first invalid term, or null. */
-export function assentFault({ others, ext }: Policy): readonly [string, string] | null {
+export function findApprovalError({ others, ext }: Policy): readonly [string, string] | null {
   if (ballotOf(ext) === 'unreadable') return ['votes', 'the terms cannot be read']
   if (endorserOf(ext) === 'unreadable') return ['endorse', 'the key cannot be read']
   const { votesNeedPpm, votesWithinMs } = others
@@ -71,20 +71,20 @@ export function assentFault({ others, ext }: Policy): readonly [string, string] 
 /** Reads `{ "key": z32, "name": text }`. */
 function readEndorser(value: unknown, path: string): Endorser | null {
   if (value === null) return null
-  if (typeof value !== 'object') return refuse(path, 'must be { "key": KEY, "name": TEXT }')
+  if (typeof value !== 'object') return rejectField(path, 'must be { "key": KEY, "name": TEXT }')
   const { key, name, ...rest } = value as Readonly<Record<string, unknown>>
   const [extra] = Object.keys(rest)
-  if (extra !== undefined) refuse(`${path}.${extra}`, 'is not a field of a policy')
+  if (extra !== undefined) rejectField(`${path}.${extra}`, 'is not a field of a policy')
   const text = readText(name, `${path}.name`)
-  if (!/^[^\p{Cc}]{1,32}$/u.test(text)) refuse(`${path}.name`, 'must be 1 to 32 letters')
+  if (!/^[^\p{Cc}]{1,32}$/u.test(text)) rejectField(`${path}.name`, 'must be 1 to 32 letters')
   return { key: readKey(key, `${path}.key`), name: text }
 }
 
 function readKey(value: unknown, path: string): Endorser['key'] {
   try {
-    return fromName(readText(value, path))
+    return fromZ32(readText(value, path))
   } catch (error) {
     if (!isOtaError(error) || error.code === 'POLICY_INVALID') throw error
-    return refuse(path, 'must be an Ed25519 key in z-base-32, 52 letters')
+    return rejectField(path, 'must be an Ed25519 key in z-base-32, 52 letters')
   }
 }

@@ -1,13 +1,13 @@
 /** Evaluates the operator vote that a release policy may require. */
 import { unreachable } from '../../base/assert.ts'
 import { DAY, HOUR, MINUTE, PPM } from '../../base/units.ts'
-import type { Votes } from '../../crowd/panel/votes.ts'
+import type { VoteTally } from '../../crowd/panel/votes.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
 import { ballotOf } from '../../records/authority/assent.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import type { Answer } from '../decide/against.ts'
+import type { CheckOutcome } from '../decide/against.ts'
 
-export interface VoteSight {
+export interface VoteContext {
   readonly pool: Pick<PoolView, 'votes' | 'verdicts' | 'isOpen'>
   readonly nowMs: number
 }
@@ -26,7 +26,7 @@ interface VoteThresholds {
  * A vote is decided as soon as the missing votes cannot change the result, or else when it closes.
  * No votes that reach `againstPpm` of the total weight are a veto.
  */
-export function resultOf(votes: Votes, thresholds: VoteThresholds, nowMs: number): VoteState {
+export function voteResult(votes: VoteTally, thresholds: VoteThresholds, nowMs: number): VoteState {
   const { yes, no, abstain, of, endMs } = votes
   const { needPpm, againstPpm, turnoutPpm } = thresholds
   const cast = yes + no + abstain
@@ -48,7 +48,7 @@ export function resultOf(votes: Votes, thresholds: VoteThresholds, nowMs: number
  * In an open network anyone can create keys, so a vote can only delay a release, until at most
  * `openHold` after it closes (S60, S61).
  */
-export function votesNow({ pool, nowMs }: VoteSight, hex: string, policy: Policy): Answer {
+export function checkVotes({ pool, nowMs }: VoteContext, hex: string, policy: Policy): CheckOutcome {
   const { others, gate } = policy
   if (others.votesNeedPpm === 0) return { ok: true, text: 'no vote asked for' }
   // Do not recount after completion: the voters' slots may no longer exist.
@@ -56,7 +56,7 @@ export function votesNow({ pool, nowMs }: VoteSight, hex: string, policy: Policy
     return { ok: true, text: 'the fleet has completed it' }
   const votes = pool.votes(hex)
   if (votes === null) return unmet('no vote is counted here')
-  const state = resultOf(votes, sharesOf(policy), nowMs)
+  const state = voteResult(votes, voteThresholds(policy), nowMs)
   const text = `${countText(votes)}: ${stateText(state, votes, nowMs)}`
   if (!pool.isOpen) return state === 'accepted' ? { ok: true, text } : unmet(text)
   const untilMs = votes.endMs + (state === 'refused' ? gate.openHoldMs : 0)
@@ -65,15 +65,15 @@ export function votesNow({ pool, nowMs }: VoteSight, hex: string, policy: Policy
 }
 
 /** A lost vote ends the rollout, so that it does not block the next release. */
-export function isVotedDown(context: VoteSight, hex: string, policy: Policy): boolean {
+export function isVotedDown(context: VoteContext, hex: string, policy: Policy): boolean {
   const votes = policy.others.votesNeedPpm === 0 ? null : context.pool.votes(hex)
   if (votes === null || context.pool.isOpen || context.nowMs <= votes.endMs) return false
-  return !votesNow(context, hex, policy).ok
+  return !checkVotes(context, hex, policy).ok
 }
 
 /** The next time the result can change without new votes, or null. */
-export function votesTurnMs(
-  { pool, nowMs }: VoteSight,
+export function nextVoteChangeMs(
+  { pool, nowMs }: VoteContext,
   hex: string,
   policy: Policy
 ): number | null {
@@ -83,7 +83,7 @@ export function votesTurnMs(
   return deadlines.find((atMs) => atMs > nowMs) ?? null
 }
 
-export function sharesOf({ others, ext }: Policy): VoteThresholds {
+export function voteThresholds({ others, ext }: Policy): VoteThresholds {
   const ballot = ballotOf(ext)
   return {
     needPpm: others.votesNeedPpm,
@@ -92,12 +92,12 @@ export function sharesOf({ others, ext }: Policy): VoteThresholds {
   }
 }
 
-function countText({ yes, no, abstain, of }: Votes): string {
+function countText({ yes, no, abstain, of }: VoteTally): string {
   const abstentions = abstain === 0 ? '' : `, ${abstain} abstain`
   return `${yes} yes, ${no} no${abstentions} of ${of}`
 }
 
-function stateText(state: VoteState, { reasons, endMs }: Votes, nowMs: number): string {
+function stateText(state: VoteState, { reasons, endMs }: VoteTally, nowMs: number): string {
   const reasonList = reasons.length === 0 ? '' : ` (${reasons.map((reason) => `"${reason}"`).join(', ')})`
   switch (state) {
     case 'accepted':
@@ -113,7 +113,7 @@ function stateText(state: VoteState, { reasons, endMs }: Votes, nowMs: number): 
   }
 }
 
-function unmet(text: string): Answer {
+function unmet(text: string): CheckOutcome {
   return { ok: false, text, code: 'VOTE_NOT_MET' }
 }
 

@@ -4,16 +4,16 @@ import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
 import { ROLE } from '../../records/authority/roles.ts'
 import { wireVersions } from '../../records/frames/standing.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
-import { expired } from '../../trust/belief/settle.ts'
-import { toShortName } from '../../trust/names.ts'
-import { endorsedNow } from '../assent/endorsed.ts'
-import { votesNow } from '../assent/votes.ts'
-import type { Judged } from './facts.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
+import { isTrustExpired } from '../../trust/belief/settle.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import { checkEndorsement } from '../assent/endorsed.ts'
+import { checkVotes } from '../assent/votes.ts'
+import type { ReleaseAuthorization } from './facts.ts'
 
 /** The inputs of the checks at one point in time. */
-export interface Moment {
-  readonly believed: Believed
+export interface AuthorityCheckInput {
+  readonly trustState: TrustState
   readonly pool: Pick<
     PoolView,
     | 'brakes'
@@ -35,7 +35,7 @@ export interface Moment {
 }
 
 /** The result of one check. A failed check carries an error code. */
-export interface Answer {
+export interface CheckOutcome {
   readonly ok: boolean
   readonly text: string
   readonly have?: number
@@ -43,7 +43,7 @@ export interface Answer {
   readonly code?: Code
 }
 
-export type AgainstId =
+export type AuthorityCheckId =
   | 'trust'
   | 'signatures'
   | 'equal'
@@ -55,7 +55,7 @@ export type AgainstId =
   | 'votes'
   | 'endorsement'
 
-export interface Nearness {
+export interface AuthorityCheckOptions {
   /** Nothing is installed yet. A stale network allows a first install; a frozen one does not. */
   readonly first: boolean
   /** The fleet is known to have halted the release. */
@@ -67,15 +67,15 @@ export interface Nearness {
  * the same checks each time means that an upgrade is never blocked for a reason the decision cannot
  * see.
  */
-export function standings(
-  input: Moment,
-  release: Judged,
-  { first, halted }: Nearness
-): Readonly<Record<AgainstId, Answer>> {
+export function runAuthorityChecks(
+  input: AuthorityCheckInput,
+  release: ReleaseAuthorization,
+  { first, halted }: AuthorityCheckOptions
+): Readonly<Record<AuthorityCheckId, CheckOutcome>> {
   const { equals, aborted, floor, paused, hex, known } = release
   const { policy } = known.body
   return {
-    trust: trustNow(input, first),
+    trust: checkTrustState(input, first),
     signatures: checkSignatures(input, release),
     equal:
       equals === 0
@@ -89,17 +89,17 @@ export function standings(
     floor:
       floor === null
         ? met('below no floor')
-        : unmet('ROLLBACK_REFUSED', `below the floor ${toShortName(floor)}`),
+        : unmet('ROLLBACK_REFUSED', `below the floor ${toShortZ32(floor)}`),
     pause: paused ? unmet('PAUSED', 'paused by the signers') : met('not paused'),
-    brake: brakeNow(input, release),
-    attestations: attestedNow(input, release),
-    votes: votesNow(input, hex, policy),
-    endorsement: endorsedNow(input, hex, policy)
+    brake: checkBrake(input, release),
+    attestations: checkAttestations(input, release),
+    votes: checkVotes(input, hex, policy),
+    endorsement: checkEndorsement(input, hex, policy)
   }
 }
 
 /** The order in which `why` lists the checks. */
-const checkOrder: readonly AgainstId[] = [
+const checkOrder: readonly AuthorityCheckId[] = [
   'trust',
   'signatures',
   'equal',
@@ -112,14 +112,14 @@ const checkOrder: readonly AgainstId[] = [
   'endorsement'
 ]
 
-export function firstAgainst(results: Readonly<Record<AgainstId, Answer>>): Answer | null {
+export function firstFailedCheck(results: Readonly<Record<AuthorityCheckId, CheckOutcome>>): CheckOutcome | null {
   const id = checkOrder.find((checkId) => !results[checkId].ok)
   return id === undefined ? null : results[id]
 }
 
 /** Whether all checks pass except `trust`, which affects every release alike. */
-export function isUnopposed(input: Moment, release: Judged): boolean {
-  const results = standings(input, release, { first: true, halted: false })
+export function passesReleaseChecks(input: AuthorityCheckInput, release: ReleaseAuthorization): boolean {
+  const results = runAuthorityChecks(input, release, { first: true, halted: false })
   return checkOrder.every((id) => id === 'trust' || results[id].ok)
 }
 
@@ -129,9 +129,9 @@ export function isUnopposed(input: Moment, release: Judged): boolean {
  * upgrades. A freeze, or statements that most beacons show to be withheld, also blocks first
  * installs.
  */
-export function trustNow(input: Moment, first: boolean): Answer {
-  const { believed, nowMs, clockSkewMs, pool } = input
-  const { trust, fork } = believed
+export function checkTrustState(input: AuthorityCheckInput, first: boolean): CheckOutcome {
+  const { trustState, nowMs, clockSkewMs, pool } = input
+  const { trust, fork } = trustState
   if (trust === null) return unmet('TRUST_UNSETTLED', 'no trust is here yet')
   if (fork.length > 0) return unmet('TRUST_FORK', 'two trusts stand against each other')
   const { version, protoLow } = trust.body
@@ -140,7 +140,7 @@ export function trustNow(input: Moment, first: boolean): Answer {
     const supported = `this program speaks up to ${wireVersions.high}`
     return unmet('PROTOCOL_RANGE', `${required}, ${supported}: update it`)
   }
-  if (expired(believed, nowMs)) return unmet('TRUST_EXPIRED', `trust ${version} has expired`)
+  if (isTrustExpired(trustState, nowMs)) return unmet('TRUST_EXPIRED', `trust ${version} has expired`)
   if (isClockOff(clockSkewMs)) {
     return unmet('CLOCK_SKEW', 'this clock is more than an hour off the median of its peers')
   }
@@ -163,9 +163,9 @@ export function isClockOff(skewMs: number | null): boolean {
   return skewMs !== null && Math.abs(skewMs) > HOUR
 }
 
-function checkSignatures({ believed }: Moment, { permission, admitted }: Judged): Answer {
+function checkSignatures({ trustState }: AuthorityCheckInput, { permission, admitted }: ReleaseAuthorization): CheckOutcome {
   const { have, need, signers } = permission
-  const under = believed.trust === null ? '' : ` under trust ${believed.trust.body.version}`
+  const under = trustState.trust === null ? '' : ` under trust ${trustState.trust.body.version}`
   const text = `${have} of ${need} signatures (${signers.join(', ')})${under}`
   // A release with enough signatures is still not admitted if it has the wrong epoch, lacks a draw
   // value or reuses a number.
@@ -175,13 +175,13 @@ function checkSignatures({ believed }: Moment, { permission, admitted }: Judged)
 }
 
 /** A brake pauses a rollout for at most a day (S104). */
-export function brakeNow({ pool, nowMs }: Moment, { hex }: Judged): Answer {
+export function checkBrake({ pool, nowMs }: AuthorityCheckInput, { hex }: ReleaseAuthorization): CheckOutcome {
   const { live, acts, untilMs } = pool.brakes(hex, nowMs)
   if (live.length === 0) return met('no brake')
   const labels = [...new Set(live.map(({ label }) => label))].join(', ')
   if (!acts) return met(`braked by ${labels}, which is too few keys`)
   const reasons = [...new Set(live.map(({ reason }) => reason))].join(', ')
-  const left = untilMs === null ? '' : `, ${forText(Math.max(0, untilMs - nowMs))} left`
+  const left = untilMs === null ? '' : `, ${formatTimeSpan(Math.max(0, untilMs - nowMs))} left`
   return unmet('PAUSED', `braked by ${labels} (${reasons})${left}`)
 }
 
@@ -190,10 +190,10 @@ export function brakeNow({ pool, nowMs }: Moment, { hex }: Judged): Answer {
  * trust, policy and operator requirements applies (S54). A listed builder that got a different tree
  * blocks the release until a resume lifts the dispute (S55).
  */
-export function attestedNow(input: Moment, { known, hex }: Judged): Answer {
+export function checkAttestations(input: AuthorityCheckInput, { known, hex }: ReleaseAuthorization): CheckOutcome {
   const { artifacts, policy } = known.body
   const need = Math.max(
-    input.believed.trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0,
+    input.trustState.trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0,
     policy.others.attest,
     input.attest
   )
@@ -215,20 +215,20 @@ export function attestedNow(input: Moment, { known, hex }: Judged): Answer {
   return { ...(have >= need ? met(text) : unmet('ATTEST_QUORUM_NOT_MET', text)), have, need }
 }
 
-function met(text: string): Answer {
+function met(text: string): CheckOutcome {
   return { ok: true, text }
 }
 
-function unmet(code: Code, text: string): Answer {
+function unmet(code: Code, text: string): CheckOutcome {
   return { ok: false, text, code }
 }
 
 function ageText(ageMs: number | null): string {
-  return ageMs === null ? 'no beacon was ever heard' : `no beacon for ${forText(ageMs)}`
+  return ageMs === null ? 'no beacon was ever heard' : `no beacon for ${formatTimeSpan(ageMs)}`
 }
 
 /** Formats a duration with at most its two largest units. */
-export function forText(ms: number): string {
+export function formatTimeSpan(ms: number): string {
   if (ms < MINUTE) return `${Math.ceil(ms / SECOND)} s`
   if (ms < HOUR) return `${Math.floor(ms / MINUTE)} min`
   if (ms < DAY) return `${Math.floor(ms / HOUR)} h ${Math.floor((ms % HOUR) / MINUTE)} min`

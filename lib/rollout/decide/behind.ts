@@ -1,18 +1,18 @@
 import { toHex } from '../../base/bytes.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import { toShortName } from '../../trust/names.ts'
-import { leastMs } from '../plan/policy.ts'
-import { forText } from './against.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import { minPlanDurationMs } from '../plan/policy.ts'
+import { formatTimeSpan } from './against.ts'
 import type { RolloutMemory, Run } from './memory.ts'
 
 /** Describes the rollout that a newer release is queued behind, and the minimum wait (S69). */
-export function behindText({ id, body }: KnownRelease, { runs }: RolloutMemory, nowMs: number) {
-  const name = body.label || toShortName(id)
+export function describeQueueWait({ id, body }: KnownRelease, { runs }: RolloutMemory, nowMs: number) {
+  const name = body.label || toShortZ32(id)
   const run = runs[toHex(id)]
   if (run === undefined) return `waits behind ${name}`
   if (run.phase === 'stalled') return `waits behind ${name}, which has stalled and waits for people`
   const leftMs = minRemainingMs(body.policy, run, nowMs)
-  return `waits behind ${name}${leftMs > 0 ? `, for ${forText(leftMs)} at least` : ''}`
+  return `waits behind ${name}${leftMs > 0 ? `, for ${formatTimeSpan(leftMs)} at least` : ''}`
 }
 
 /** The minimum remaining time of a rollout: its bake times, excluding the time to fill stages. */
@@ -24,7 +24,7 @@ function minRemainingMs(policy: KnownRelease['body']['policy'], run: Run, nowMs:
 
 function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
   const { plan } = policy
-  if (plan.small) return Math.max(0, run.startMs + leastMs(policy) - nowMs)
+  if (plan.small) return Math.max(0, run.startMs + minPlanDurationMs(policy) - nowMs)
   const sinceMs = run.bakeMs ?? nowMs
   const bakes = plan.stages.slice(Math.max(0, run.stage - 1)).map(({ bakeMs }) => bakeMs)
   const [first = 0, ...later] = bakes

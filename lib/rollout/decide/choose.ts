@@ -1,24 +1,24 @@
 import { equal } from '../../base/bytes.ts'
-import { jitterMs, undoMs } from '../../crowd/draws.ts'
-import { momentOf, undoes, type Scene } from '../stages/scene.ts'
+import { jitterMs, rollbackDelayMs } from '../../crowd/draws.ts'
+import { authorityCheckInput, haltRollsBack, type RolloutContext } from '../stages/scene.ts'
 import type { Turn } from '../stages/turn.ts'
-import { isUnopposed } from './against.ts'
-import { behindText } from './behind.ts'
-import { answersOf, conditionsOf, mayReturnTo } from './conditions.ts'
-import type { Act } from './decision.ts'
-import { deedFor, type Choice, type Chosen } from './deed.ts'
+import { passesReleaseChecks } from './against.ts'
+import { describeQueueWait } from './behind.ts'
+import { evaluateConditions, listConditions, mayRollBackTo } from './conditions.ts'
+import type { RolloutAction } from './decision.ts'
+import { actionForRelease, type DecisionState, type ChosenAction } from './deed.ts'
 import type { ReleaseFacts } from './facts.ts'
-import { takeTurn } from './live.ts'
+import { chooseLiveAction } from './live.ts'
 import type { Run } from './memory.ts'
 import { once } from './once.ts'
-import { isOpenTo } from './operator.ts'
-import { isNewer, isPast, statusOf } from './queue.ts'
+import { isCandidateRelease } from './operator.ts'
+import { isNewer, runsNewerRelease, rolloutStatus } from './queue.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
  * release, the live rollout, catching up with a completed release.
  */
-export function choose(state: Choice): Chosen {
+export function chooseAction(state: DecisionState): ChosenAction {
   const { draft, releases, live, alarm } = state
   const undo = chooseRollback(state)
   if (undo !== null) return { act: undo, about: null, conditions: () => [] }
@@ -26,17 +26,17 @@ export function choose(state: Choice): Chosen {
   if (input.node.running === null) return chooseFirstInstall(state)
   const manual = chooseManual(state)
   if (manual !== null && manual.act.tag !== 'wait') return manual
-  const liveAction = live === null || isPast(input, live) ? null : takeTurn(state, live)
+  const liveAction = live === null || runsNewerRelease(input, live) ? null : chooseLiveAction(state, live)
   if (liveAction !== null && liveAction.act.tag !== 'wait') return liveAction
   const completed = releases.filter(
-    (facts) => statusOf(input, facts) === 'completed' && isNewer(input, facts)
+    (facts) => rolloutStatus(input, facts) === 'completed' && isNewer(input, facts)
   )
   // Install a pending barrier first, and pass over releases excluded by a pin or skip (S50).
-  const late = completed.findLast((facts) => isOpenTo(input, facts)) ?? completed.at(-1)
+  const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
   if (late !== undefined && late !== live) {
-    const run = draft.runOf(late.hex)
+    const run = draft.getRun(late.hex)
     const turn = lateTurn({ input, facts: late, alarm }, run)
-    const catchUp = deedFor(state, late, { way: 'catch-up', turn })
+    const catchUp = actionForRelease(state, late, { way: 'catch-up', turn })
     if (catchUp.act.tag !== 'wait' || (liveAction === null && manual === null)) return catchUp
   }
   return manual ?? liveAction ?? waitOnNewest(state)
@@ -47,7 +47,7 @@ export function choose(state: Choice): Chosen {
  * that imports releases from files never learns that a rollout ended, and would otherwise stay
  * queued behind the first one.
  */
-function chooseManual(state: Choice): Chosen | null {
+function chooseManual(state: DecisionState): ChosenAction | null {
   const { draft, releases, live } = state
   const { input } = draft
   const facts = releases.findLast(
@@ -55,29 +55,29 @@ function chooseManual(state: Choice): Chosen | null {
       candidate !== live &&
       (input.self.appliedNow ?? []).some((id) => equal(id, candidate.id)) &&
       isNewer(input, candidate) &&
-      !['halted', 'ended'].includes(statusOf(input, candidate))
+      !['halted', 'ended'].includes(rolloutStatus(input, candidate))
   )
-  return facts === undefined ? null : deedFor(state, facts, { way: 'by-hand', turn: null })
+  return facts === undefined ? null : actionForRelease(state, facts, { way: 'by-hand', turn: null })
 }
 
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
-function chooseRollback({ draft, releases, alarm }: Choice): Act | null {
+function chooseRollback({ draft, releases, alarm }: DecisionState): RolloutAction | null {
   const { input } = draft
   const { running, previous } = input.node
-  if (running === null || previous === null || !mayReturnTo({ input }, previous)) return null
+  if (running === null || previous === null || !mayRollBackTo({ input }, previous)) return null
   const facts = releases.find(({ id }) => equal(id, running))
   if (facts === undefined) return null
   const { policy } = facts.rollout
-  const run = draft.runOf(facts.hex)
+  const run = draft.getRun(facts.hex)
   const abortedMs = input.memory.aborted[facts.hex]
   const context = { input, facts, alarm }
   const isHalt =
     run?.phase === 'halted' &&
     run.resume === facts.rollout.resume &&
-    undoes(context, run.haltStage ?? 1)
+    haltRollsBack(context, run.haltStage ?? 1)
   const learnedMs = abortedMs ?? (isHalt ? run.learnedMs : null)
   if (learnedMs === null) return null
-  const delay = undoMs(facts.id, input.self.nodeKey, policy.halt.undoSpreadMs)
+  const delay = rollbackDelayMs(facts.id, input.self.nodeKey, policy.halt.undoSpreadMs)
   const atMs = learnedMs + delay
   alarm.reached(atMs)
   const why = abortedMs === undefined ? 'halted' : 'aborted'
@@ -88,7 +88,7 @@ function chooseRollback({ draft, releases, alarm }: Choice): Act | null {
  * Picks the newest completed release, or else the newest that is not halted, using local checks
  * only. A braked, paused, disputed or below-floor release is skipped if there is another (S46).
  */
-function chooseFirstInstall(state: Choice): Chosen {
+function chooseFirstInstall(state: DecisionState): ChosenAction {
   const { draft, releases } = state
   const { input } = draft
   const candidates = releases.filter(
@@ -96,22 +96,22 @@ function chooseFirstInstall(state: Choice): Chosen {
       facts.equals === 0 &&
       !input.node.quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
   )
-  const checkInput = momentOf(input)
-  const completed = candidates.filter((facts) => statusOf(input, facts) === 'completed')
+  const checkInput = authorityCheckInput(input)
+  const completed = candidates.filter((facts) => rolloutStatus(input, facts) === 'completed')
   const others = candidates.filter((facts) => {
-    const status = statusOf(input, facts)
+    const status = rolloutStatus(input, facts)
     return status !== 'halted' && status !== 'ended'
   })
-  const isAllowed = (facts: ReleaseFacts) => isUnopposed(checkInput, facts) && isOpenTo(input, facts)
+  const isAllowed = (facts: ReleaseFacts) => passesReleaseChecks(checkInput, facts) && isCandidateRelease(input, facts)
   const facts =
     completed.findLast(isAllowed) ?? others.findLast(isAllowed) ?? completed.at(-1) ?? others.at(-1)
   return facts === undefined
     ? waitOnNewest(state)
-    : deedFor(state, facts, { way: 'first', turn: null })
+    : actionForRelease(state, facts, { way: 'first', turn: null })
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
-function lateTurn({ facts, input, alarm }: Scene, run: Run | null): Turn {
+function lateTurn({ facts, input, alarm }: RolloutContext, run: Run | null): Turn {
   const { lottery, policy, bands } = facts.rollout
   const last = bands.list[bands.list.length - 1]
   const windowMs = ((last?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
@@ -131,16 +131,16 @@ function lateTurn({ facts, input, alarm }: Scene, run: Run | null): Turn {
 }
 
 /** Waits, and explains why with the conditions of the newest release. */
-function waitOnNewest({ draft, releases, live, alarm }: Choice): Chosen {
+function waitOnNewest({ draft, releases, live, alarm }: DecisionState): ChosenAction {
   const facts = releases[releases.length - 1]
-  const act: Act = { tag: 'wait', untilMs: null }
+  const act: RolloutAction = { tag: 'wait', untilMs: null }
   if (facts === undefined) return { act, about: null, conditions: () => [] }
   const { memory, nowMs } = draft.input
-  const behind = live !== null && live !== facts ? behindText(live.known, memory, nowMs) : null
-  const run = draft.runOf(facts.hex)
+  const behind = live !== null && live !== facts ? describeQueueWait(live.known, memory, nowMs) : null
+  const run = draft.getRun(facts.hex)
   const context = { input: draft.input, facts, alarm }
   const conditions = once(() =>
-    conditionsOf(answersOf(context, { way: 'live', run, turn: null, behind }))
+    listConditions(evaluateConditions(context, { way: 'live', run, turn: null, behind }))
   )
   return { act, about: facts.id, conditions }
 }

@@ -1,13 +1,13 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
 import { admittedReleases } from '../../trust/belief/order.ts'
-import { leastMs } from '../plan/policy.ts'
+import { minPlanDurationMs } from '../plan/policy.ts'
 
-export interface Seen {
-  readonly believed: Believed
+export interface CompletionInput {
+  readonly trustState: TrustState
   readonly pool: Pick<PoolView, 'verdicts' | 'isOpen'>
   readonly nowMs: number
 }
@@ -16,11 +16,11 @@ export interface Seen {
  * The channel's newest release that the fleet has completed, based on published verdicts. A node on
  * an older release is behind; one waiting for its turn in a rollout is not.
  */
-export function newestCompleted(input: Seen, channel: string): CompletedRelease | null {
-  const { believed, pool, nowMs } = input
+export function newestCompleted(input: CompletionInput, channel: string): CompletedRelease | null {
+  const { trustState, pool, nowMs } = input
   const isCompleted = (known: KnownRelease): boolean =>
-    pool.verdicts(toHex(known.id)).tag === 'completed' || (pool.isOpen && isOld(known, nowMs))
-  const found = admittedReleases(believed, channel).find(isCompleted)
+    pool.verdicts(toHex(known.id)).tag === 'completed' || (pool.isOpen && isPresumedCompleted(known, nowMs))
+  const found = admittedReleases(trustState, channel).find(isCompleted)
   return found === undefined
     ? null
     : { release: found.id, epoch: found.body.epoch, seq: found.body.seq }
@@ -33,6 +33,6 @@ export interface CompletedRelease {
 }
 
 /** Open networks have no verdicts: assume completion a week after the earliest end (S46). */
-export function isOld({ body }: KnownRelease, nowMs: number): boolean {
-  return nowMs >= body.head.issuedMs + leastMs(body.policy) + 7 * DAY
+export function isPresumedCompleted({ body }: KnownRelease, nowMs: number): boolean {
+  return nowMs >= body.head.issuedMs + minPlanDurationMs(body.policy) + 7 * DAY
 }

@@ -4,25 +4,25 @@ import { isAtLeast } from '../../base/parse.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { wireVersions } from '../../records/frames/standing.ts'
 import { refusals } from '../../trust/views/permission.ts'
-import { standings } from './against.ts'
-import { offerFor } from './offer.ts'
-import { isChosen, isOwnDelayOver, operatorAnswers, unfitText } from './operator.ts'
-import { statusOf, isNewer } from './queue.ts'
+import { runAuthorityChecks } from './against.ts'
+import { selectArtifact } from './offer.ts'
+import { matchesSelector, isOwnDelayOver, evaluateOperatorConditions, unmetRequirement } from './operator.ts'
+import { rolloutStatus, isNewer } from './queue.ts'
 import { evidenceToHold } from '../stages/reasons.ts'
-import { momentOf, stageByWeight, standstill, type Scene } from '../stages/scene.ts'
+import { authorityCheckInput, stageByWeight, suspensionReason, type RolloutContext } from '../stages/scene.ts'
 import { shadowText } from '../stages/shadow.ts'
 import type { Turn } from '../stages/turn.ts'
 import type { ReleaseFacts } from './facts.ts'
 import { conditionOrder, type Condition, type ConditionId } from './decision.ts'
 import type { Quarantined } from './input.ts'
 import type { Run } from './memory.ts'
-import { reachesSchema, waypoints } from './waypoints.ts'
+import { canMigrateSchema, checkUpgradePath } from './waypoints.ts'
 
 /** How the release would be installed: in its rollout, as a first install, late, or manually. */
-export type Way = 'live' | 'first' | 'catch-up' | 'by-hand'
+export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand'
 
-export interface Asked {
-  readonly way: Way
+export interface ConditionQuery {
+  readonly way: InstallMode
   readonly run: Run | null
   readonly turn: Turn | null
   /** Describes the rollout that the release is queued behind. */
@@ -30,18 +30,18 @@ export interface Asked {
 }
 
 /** The evaluated conditions, by id. */
-export type Answers = Partial<Record<ConditionId, Omit<Condition, 'id'>>>
+export type ConditionResults = Partial<Record<ConditionId, Omit<Condition, 'id'>>>
 
 /** Lists all conditions in display order. Those not evaluated have `ok: null`. */
-export function conditionsOf(results: Answers): readonly Condition[] {
+export function listConditions(results: ConditionResults): readonly Condition[] {
   return conditionOrder.map((id) => ({ id, ...(results[id] ?? notReached) }))
 }
 
-export function answersOf(context: Scene, query: Asked): Answers {
+export function evaluateConditions(context: RolloutContext, query: ConditionQuery): ConditionResults {
   return {
     ...authorityConditions(context, query),
     ...eligibilityConditions(context),
-    ...operatorAnswers(context, query.way === 'first'),
+    ...evaluateOperatorConditions(context, query.way === 'first'),
     weight: weightCondition(context, query),
     tier: result(true, `tier ${context.input.self.tier}`),
     ...fleetConditions(context, query)
@@ -49,7 +49,7 @@ export function answersOf(context: Scene, query: Asked): Answers {
 }
 
 /** Whether all conditions are met, ignoring `except` and those checked at install time. */
-export function isMet(results: Answers, except: readonly ConditionId[]): boolean {
+export function areConditionsMet(results: ConditionResults, except: readonly ConditionId[]): boolean {
   return conditionOrder.every(
     (id) => results[id]?.ok === true || checkedAtInstall.has(id) || except.includes(id)
   )
@@ -60,12 +60,12 @@ const checkedAtInstall: ReadonlySet<ConditionId> = new Set(['space'])
 
 const notReached = { ok: null, text: 'not reached yet' }
 
-function authorityConditions(context: Scene, query: Asked): Answers {
+function authorityConditions(context: RolloutContext, query: ConditionQuery): ConditionResults {
   const { input, facts } = context
   const { network, node } = input
   const { drawers } = facts.known.body
   const first = query.way === 'first'
-  const checks = standings(momentOf(input), facts, { first, halted: isHalted(context) })
+  const checks = runAuthorityChecks(authorityCheckInput(input), facts, { first, halted: isHalted(context) })
   const isSettled = !first || network.trustSettled
   const blocking = node.quarantine.find((entry) => isBlocking(entry, context, query))
   return {
@@ -85,7 +85,7 @@ function authorityConditions(context: Scene, query: Asked): Answers {
 }
 
 /** The release must be the running one or newer. */
-function orderCondition({ input, facts }: Scene): Omit<Condition, 'id'> {
+function orderCondition({ input, facts }: RolloutContext): Omit<Condition, 'id'> {
   const { running } = input.node
   if (running !== null && equal(running, facts.id)) return result(true, 'the installed release')
   return either(isNewer(input, facts), [
@@ -100,15 +100,15 @@ const unsettled = {
   code: 'TRUST_UNSETTLED'
 } as const
 
-function isHalted({ input, facts }: Scene): boolean {
-  return statusOf(input, facts) === 'halted'
+function isHalted({ input, facts }: RolloutContext): boolean {
+  return rolloutStatus(input, facts) === 'halted'
 }
 
 /** A `fleet` quarantine ends with a resume. An `own` one blocks unless the plan grants a retry. */
 function isBlocking(
-  entry: Scene['input']['node']['quarantine'][number],
-  { input, facts, alarm }: Scene,
-  { run }: Asked
+  entry: RolloutContext['input']['node']['quarantine'][number],
+  { input, facts, alarm }: RolloutContext,
+  { run }: ConditionQuery
 ): boolean {
   if (!equal(entry.release, facts.id)) return false
   if (entry.why === 'fleet') return facts.rollout.resume === 0 || facts.aborted
@@ -135,7 +135,7 @@ export function awaitsRetry(run: Run): boolean {
 }
 
 /** Heavy nodes may have to wait, so that a small stage never exposes much of the fleet's weight. */
-function weightCondition(context: Scene, { way, run }: Asked): Omit<Condition, 'id'> {
+function weightCondition(context: RolloutContext, { way, run }: ConditionQuery): Omit<Condition, 'id'> {
   const weight = context.input.pool.seatOf(context.input.self.nodeKey)?.weight ?? 1
   const from = way === 'live' && run !== null ? stageByWeight(context) : 0
   const isOk = run === null || run.stage >= from
@@ -143,27 +143,27 @@ function weightCondition(context: Scene, { way, run }: Asked): Omit<Condition, '
   return result(isOk, isOk ? `weight ${weight}` : `weight ${weight}: it waits for ${until}`)
 }
 
-function eligibilityConditions(context: Scene): Answers {
+function eligibilityConditions(context: RolloutContext): ConditionResults {
   const { input, facts } = context
   const { policy } = facts.rollout
   const { self } = input
   const { artifacts, channel } = facts.known.body
-  const offer = offerFor(artifacts, self.platform)
+  const offer = selectArtifact(artifacts, self.platform)
   const hasTree = result(offer.artifact !== null, offer.text)
   const { requires, selector } = policy.who
   const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon ?? '', requires.daemon)
   const supportsProtocol = requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
   const schema = input.node.schema ?? null
-  const unfit = unfitText(context) ?? (reachesSchema(policy, schema) ? null : schemaMismatchText(policy, schema))
+  const unfit = unmetRequirement(context) ?? (canMigrateSchema(policy, schema) ? null : schemaMismatchText(policy, schema))
   return {
     platform: offer.code === null ? hasTree : { ...hasTree, code: offer.code },
     channel: result(channel === self.channel, `channel ${channel}`),
-    selector: result(isChosen(input, facts), selector === '' ? 'no selector' : `for ${selector}`),
+    selector: result(matchesSelector(input, facts), selector === '' ? 'no selector' : `for ${selector}`),
     requirements: result(
       isNewEnough && supportsProtocol && unfit === null,
       unfit ?? requiredText(policy, supportsProtocol)
     ),
-    ...waypoints({ believed: input.believed, running: input.node.running }, policy),
+    ...checkUpgradePath({ trustState: input.trustState, running: input.node.running }, policy),
     policy: result(facts.invalid === null, facts.invalid ?? 'policy is in range'),
     era: eraCondition(context)
   }
@@ -185,7 +185,7 @@ function requiredText({ who }: Policy, supportsProtocol: boolean): string {
  * A release waits until the eras it requires are active. A trial must not span the start of an era,
  * because a failure could then be caused by either (S82).
  */
-function eraCondition({ input, facts, alarm }: Scene): Omit<Condition, 'id'> {
+function eraCondition({ input, facts, alarm }: RolloutContext): Omit<Condition, 'id'> {
   const { who, time } = facts.rollout.policy
   const active = input.self.eras?.active ?? []
   const nextMs = input.self.eras?.nextMs ?? null
@@ -196,7 +196,7 @@ function eraCondition({ input, facts, alarm }: Scene): Omit<Condition, 'id'> {
   return result(true, active.length === 0 ? 'no era' : `era ${active.at(-1) ?? ''}`)
 }
 
-function fleetConditions(context: Scene, { way, run, turn }: Asked): Answers {
+function fleetConditions(context: RolloutContext, { way, run, turn }: ConditionQuery): ConditionResults {
   const { input, facts } = context
   // The tree is also present if the release is being installed or is running.
   const { staged, busy, running } = input.node
@@ -233,13 +233,13 @@ function fleetConditions(context: Scene, { way, run, turn }: Asked): Answers {
   }
 }
 
-function delayCondition(context: Scene, run: Run | null, turn: Turn): Omit<Condition, 'id'> {
+function delayCondition(context: RolloutContext, run: Run | null, turn: Turn): Omit<Condition, 'id'> {
   const isOver = isOwnDelayOver(context, run)
   return result(turn.jitter && isOver, isOver ? (turn.delay ?? 'drawn delay') : 'own drawn delay')
 }
 
-function suspensionReasons(context: Scene): readonly string[] {
-  const reason = standstill(context)
+function suspensionReasons(context: RolloutContext): readonly string[] {
+  const reason = suspensionReason(context)
   return reason === null ? [] : [reason]
 }
 
@@ -257,6 +257,6 @@ function includesId(id: Uint8Array, list: readonly Uint8Array[]): boolean {
 }
 
 /** Whether a rollback to `previous` is allowed: it must not be below a floor. */
-export function mayReturnTo({ input }: Pick<Scene, 'input'>, previous: Uint8Array): boolean {
-  return refusals(input.believed, previous).floor === null
+export function mayRollBackTo({ input }: Pick<RolloutContext, 'input'>, previous: Uint8Array): boolean {
+  return refusals(input.trustState, previous).floor === null
 }

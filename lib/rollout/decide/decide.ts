@@ -1,21 +1,21 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { rolloutsOf } from '../../crowd/rollouts.ts'
-import { takeCensus, takeEraWord } from '../say/census.ts'
-import { adopt, advance } from '../stages/advance.ts'
-import { goOnAfterAbsence } from '../stages/overlay.ts'
+import { takeCensus, takeEraCensus } from '../say/census.ts'
+import { adoptMajorityVerdict, advanceRun } from '../stages/advance.ts'
+import { discountAbsence } from '../stages/overlay.ts'
 import { isClockOff } from './against.ts'
-import { choose } from './choose.ts'
-import { Draft } from './draft.ts'
-import { releasesOf, type ReleaseFacts } from './facts.ts'
-import { report, verdict } from '../say/own.ts'
-import { sayShadow } from '../stages/shadow.ts'
+import { chooseAction } from './choose.ts'
+import { DecisionBuilder } from './draft.ts'
+import { channelReleases, type ReleaseFacts } from './facts.ts'
+import { reportOutcomes, reportVerdict } from '../say/own.ts'
+import { reportShadow } from '../stages/shadow.ts'
 import { once } from './once.ts'
-import { isNewer, liveOf, queuedBehind, statusOf } from './queue.ts'
-import { Alarm, haltStageOf, newRun, undoes, type Scene } from '../stages/scene.ts'
+import { isNewer, findLiveRelease, queuedBehind, rolloutStatus } from './queue.ts'
+import { NextWakeup, haltStageOf, newRun, haltRollsBack, type RolloutContext } from '../stages/scene.ts'
 import type { Decision } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
-import { viewOf } from './view.ts'
+import { buildRolloutView } from './view.ts'
 
 /**
  * Decides what this node should do and publish now. The function is pure, so `why` can show the
@@ -23,34 +23,34 @@ import { viewOf } from './view.ts'
  * waiting. The caller must persist `memory` before acting or publishing.
  */
 export function decide(input: DecideInput): Decision {
-  const alarm = new Alarm(input.nowMs)
-  const releases = releasesOf(input.believed, input.self.channel)
-  const builder = new Draft(input)
-  const rollouts = rolloutsOf(input.believed)
+  const alarm = new NextWakeup(input.nowMs)
+  const releases = channelReleases(input.trustState, input.self.channel)
+  const builder = new DecisionBuilder(input)
+  const rollouts = rolloutsOf(input.trustState)
   // A release can briefly lose its quorum between a trust rotation and its new signatures. Keep its
   // run, or a treated node would forget to report (S91).
-  builder.prune((hex) => rollouts.has(hex) || input.believed.held.has(hex))
-  builder.noteAborts(releases)
-  const live = liveOf(builder.input, releases)
+  builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
+  builder.recordAborts(releases)
+  const live = findLiveRelease(builder.input, releases)
   const context = live === null ? null : { input: builder.input, facts: live, alarm }
   if (context !== null) stepLive(context, builder)
   recordCompletions(builder, releases)
-  const open = live !== null && statusOf(builder.input, live) === 'open' ? live : null
+  const open = live !== null && rolloutStatus(builder.input, live) === 'open' ? live : null
   // Publish nothing with a skewed clock: peers would reject it and its ages are wrong (S47).
   if (!isClockOff(input.network.clockSkewMs)) {
     for (const facts of releases) queueEvidence({ input: builder.input, facts, alarm }, builder)
     const newest = releases[releases.length - 1] ?? null
     const census = takeCensus(builder.input, open, { alarm, newest })
     builder.setCensus(census.memory)
-    builder.say(census.say)
-    const eraSignal = takeEraWord(builder.input, { alarm, newest })
-    builder.setEraWord(eraSignal.memory)
-    builder.say(eraSignal.say)
+    builder.addEvidence(census.say)
+    const eraSignal = takeEraCensus(builder.input, { alarm, newest })
+    builder.setEraSignal(eraSignal.memory)
+    builder.addEvidence(eraSignal.say)
   }
-  const chosen = choose({ draft: builder, releases, live: open, alarm })
-  const statuses = releases.map((facts) => statusOf(builder.input, facts))
+  const chosen = chooseAction({ draft: builder, releases, live: open, alarm })
+  const statuses = releases.map((facts) => rolloutStatus(builder.input, facts))
   const queued = queuedBehind(builder.input, releases, open)
-  const view = once(() => viewOf(builder.input, live ?? lastWithRun(builder, releases), { alarm, queued }))
+  const view = once(() => buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), { alarm, queued }))
   return {
     memory: builder.memory,
     act: chosen.act.tag === 'wait' ? { tag: 'wait', untilMs: alarm.untilMs } : chosen.act,
@@ -58,7 +58,7 @@ export function decide(input: DecideInput): Decision {
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
     completed: idsOf(releases.filter((_, i) => statuses[i] === 'completed')),
-    say: builder.said,
+    say: builder.evidence,
     about: chosen.about,
     // Computed lazily, because they are only needed for display.
     get conditions() {
@@ -75,19 +75,19 @@ function idsOf(releases: readonly ReleaseFacts[]): readonly Bytes[] {
 }
 
 /** The newest release with a run, used to show how the last rollout ended. */
-function lastWithRun(builder: Draft, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
-  return releases.findLast(({ hex }) => builder.runOf(hex) !== null) ?? null
+function lastWithRun(builder: DecisionBuilder, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
+  return releases.findLast(({ hex }) => builder.getRun(hex) !== null) ?? null
 }
 
 /** Advances the live rollout as far as currently possible. */
-function stepLive(context: Scene, builder: Draft): void {
+function stepLive(context: RolloutContext, builder: DecisionBuilder): void {
   const { facts, input } = context
   const { resume } = facts.rollout
-  const stored = builder.runOf(facts.hex)
+  const stored = builder.getRun(facts.hex)
   const before =
-    stored === null ? newRun(resume, input.nowMs) : applyResume(context, goOnAfterAbsence(context, stored))
-  const adopted = adopt(context, before)
-  let run = adopted === before ? advance(context, before) : adopted
+    stored === null ? newRun(resume, input.nowMs) : applyResume(context, discountAbsence(context, stored))
+  const adopted = adoptMajorityVerdict(context, before)
+  let run = adopted === before ? advanceRun(context, before) : adopted
   if ((run.phase === 'halted' || run.phase === 'completed') && run.learnedMs === null) {
     const haltStage = run.haltStage ?? haltStageOf(context)
     run = { ...run, learnedMs: input.nowMs, haltStage }
@@ -99,21 +99,21 @@ function stepLive(context: Scene, builder: Draft): void {
  * A resume resets the reporters and the evidence. The rollout restarts if it was rolled back, and
  * otherwise continues at its current stage.
  */
-function applyResume(context: Scene, run: Run): Run {
+function applyResume(context: RolloutContext, run: Run): Run {
   const { facts, input } = context
   const { resume } = facts.rollout
   if (run.resume === resume) return run
   const fresh = newRun(resume, input.nowMs)
-  const stage = run.phase === 'halted' && undoes(context, run.haltStage ?? 1) ? 1 : run.stage
+  const stage = run.phase === 'halted' && haltRollsBack(context, run.haltStage ?? 1) ? 1 : run.stage
   if (facts.rollout.bands.small || stage <= 1) return fresh
   return { ...fresh, phase: 'filling', stage, saidStage: stage }
 }
 
 /** Records when a completion was learned from verdicts. A late joiner's delay starts then. */
-function recordCompletions(builder: Draft, releases: readonly ReleaseFacts[]): void {
+function recordCompletions(builder: DecisionBuilder, releases: readonly ReleaseFacts[]): void {
   for (const facts of releases) {
-    if (facts.first || builder.runOf(facts.hex) !== null) continue
-    if (statusOf(builder.input, facts) !== 'completed' || !isNewer(builder.input, facts)) continue
+    if (facts.first || builder.getRun(facts.hex) !== null) continue
+    if (rolloutStatus(builder.input, facts) !== 'completed' || !isNewer(builder.input, facts)) continue
     const { nowMs } = builder.input
     const run = newRun(facts.rollout.resume, nowMs)
     builder.setRun(facts.hex, { ...run, phase: 'completed', away: true, learnedMs: nowMs })
@@ -121,13 +121,13 @@ function recordCompletions(builder: Draft, releases: readonly ReleaseFacts[]): v
 }
 
 /** Queues this node's due shadow result, outcomes and verdict for one release. */
-function queueEvidence(context: Scene, builder: Draft): void {
-  const stored = builder.runOf(context.facts.hex)
+function queueEvidence(context: RolloutContext, builder: DecisionBuilder): void {
+  const stored = builder.getRun(context.facts.hex)
   if (stored === null || stored.resume !== context.facts.rollout.resume) return
-  const shadowed = sayShadow(context, stored)
-  builder.say(shadowed.say)
-  const outcomes = report(context, shadowed.run)
-  const verdicts = verdict(context, outcomes.run)
-  builder.say([...outcomes.say, ...verdicts.say])
+  const shadowed = reportShadow(context, stored)
+  builder.addEvidence(shadowed.say)
+  const outcomes = reportOutcomes(context, shadowed.run)
+  const verdicts = reportVerdict(context, outcomes.run)
+  builder.addEvidence([...outcomes.say, ...verdicts.say])
   builder.setRun(context.facts.hex, verdicts.run)
 }

@@ -1,12 +1,12 @@
 /** The result types of `decide`. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
-import type { Reading } from '../../crowd/sets/verdicts.ts'
+import type { MajorityVerdict } from '../../crowd/sets/verdicts.ts'
 import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 
 /** The node's next action. */
-export type Act =
+export type RolloutAction =
   | { readonly tag: 'wait'; readonly untilMs: number | null }
   | { readonly tag: 'fetch'; readonly release: Bytes }
   /** Run the release in a shadow and report the result, without a cutover. */
@@ -94,7 +94,7 @@ export interface RolloutView {
   readonly members: number
   /** E-value for "worse than tolerated": 1 is no evidence, 100 halts by default. */
   readonly e: number
-  readonly reading: Reading
+  readonly reading: MajorityVerdict
   readonly reasons: readonly string[]
   /** Releases queued behind this one. */
   readonly queued: readonly Bytes[]
@@ -102,7 +102,7 @@ export interface RolloutView {
 
 export interface Decision {
   readonly memory: RolloutMemory
-  readonly act: Act
+  readonly act: RolloutAction
   /** The latest time to decide again, for any action. Null: only after an event. */
   readonly untilMs: number | null
   /** Releases that must not be started: halted by the fleet or aborted. */

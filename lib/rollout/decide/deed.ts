@@ -1,63 +1,63 @@
 /** Determines the next step towards installing one release. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { prefetchMs } from '../../crowd/draws.ts'
-import type { Alarm, Scene } from '../stages/scene.ts'
+import type { NextWakeup, RolloutContext } from '../stages/scene.ts'
 import type { Turn } from '../stages/turn.ts'
 import {
-  answersOf,
+  evaluateConditions,
   awaitsRetry,
-  conditionsOf,
-  isMet,
-  type Answers,
-  type Way
+  listConditions,
+  areConditionsMet,
+  type ConditionResults,
+  type InstallMode
 } from './conditions.ts'
-import type { Act, Condition } from './decision.ts'
-import type { Draft } from './draft.ts'
-import { releasesOf, type ReleaseFacts } from './facts.ts'
+import type { RolloutAction, Condition } from './decision.ts'
+import type { DecisionBuilder } from './draft.ts'
+import { channelReleases, type ReleaseFacts } from './facts.ts'
 import type { Run } from './memory.ts'
 import { once } from './once.ts'
-import { isOpenTo } from './operator.ts'
-import { isNewer, statusOf } from './queue.ts'
+import { isCandidateRelease } from './operator.ts'
+import { isNewer, rolloutStatus } from './queue.ts'
 
 /** The decision so far and the channel's releases. */
-export interface Choice {
-  readonly draft: Draft
+export interface DecisionState {
+  readonly draft: DecisionBuilder
   readonly releases: readonly ReleaseFacts[]
   readonly live: ReleaseFacts | null
-  readonly alarm: Alarm
+  readonly alarm: NextWakeup
 }
 
-export interface Chosen {
-  readonly act: Act
+export interface ChosenAction {
+  readonly act: RolloutAction
   readonly about: Bytes | null
   /** Lazy, because most decisions are to wait and are never displayed. */
   readonly conditions: () => readonly Condition[]
 }
 
 /** An action together with the condition results it is based on. */
-export interface Deed extends Chosen {
-  readonly answers: () => Answers
+export interface ReleaseAction extends ChosenAction {
+  readonly answers: () => ConditionResults
 }
 
 /** Returns the next action for a release: fetch, shadow, upgrade or wait. */
-export function deedFor(
-  { draft, alarm }: Choice,
+export function actionForRelease(
+  { draft, alarm }: DecisionState,
   facts: ReleaseFacts,
   options: {
-    readonly way: Way
+    readonly way: InstallMode
     readonly turn: Turn | null
     /** It is this node's turn to run a shadow, before any node cuts over. */
     readonly shadows?: boolean
   }
-): Deed {
+): ReleaseAction {
   const { way, turn, shadows = false } = options
   const { input } = draft
-  const run = draft.runOf(facts.hex)
+  const run = draft.getRun(facts.hex)
   const context = { input, facts, alarm }
-  const answers = once(() => answersOf(context, { way, run, turn, behind: null }))
-  const conditions = once(() => conditionsOf(answers()))
-  const act: Act = { tag: 'wait', untilMs: null }
-  const wait: Deed = { about: facts.id, answers, conditions, act }
+  const answers = once(() => evaluateConditions(context, { way, run, turn, behind: null }))
+  const conditions = once(() => listConditions(answers()))
+  const act: RolloutAction = { tag: 'wait', untilMs: null }
+  const wait: ReleaseAction = { about: facts.id, answers, conditions, act }
   const { busy, staged } = input.node
   const isTurn = shadows || turn === null || (turn.place && turn.shadow && turn.jitter)
   if (busy !== null) return wait
@@ -67,14 +67,14 @@ export function deedFor(
     const isNotify = input.self.level === 'notify' || facts.rollout.policy.how.level === 'notify'
     if (isNotify || !(isTurn || shouldPrefetch(context, run))) return wait
     // A hold still allows the download; a skip or a pin to another release does not.
-    const mayFetch = isOpenTo(input, facts) && isMet(answers(), ignoredForFetch)
+    const mayFetch = isCandidateRelease(input, facts) && areConditionsMet(answers(), ignoredForFetch)
     return mayFetch ? { ...wait, act: { tag: 'fetch', release: facts.id } } : wait
   }
   if (shadows) {
-    const mayShadow = isMet(answers(), ignoredForShadow) && !hasShadowed(context)
+    const mayShadow = areConditionsMet(answers(), ignoredForShadow) && !hasShadowed(context)
     return mayShadow ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
   }
-  if (!isTurn || !isMet(answers(), [])) return wait
+  if (!isTurn || !areConditionsMet(answers(), [])) return wait
   const { treatment } = input.node
   const hasFailed =
     treatment !== null &&
@@ -89,7 +89,7 @@ export function deedFor(
 /** Conditions that do not apply to a shadow, since it involves no cutover. */
 const ignoredForShadow = ['weight', 'place', 'shadow', 'gate', 'jitter'] as const
 
-function hasShadowed({ input, facts }: Scene): boolean {
+function hasShadowed({ input, facts }: RolloutContext): boolean {
   const { shadowed = null } = input.node
   if (shadowed === null || shadowed.resume !== facts.rollout.resume) return false
   return equal(shadowed.release, facts.id)
@@ -111,13 +111,13 @@ const ignoredForFetch = [
   'window'
 ] as const
 
-function shouldPrefetch({ input, facts, alarm }: Scene, run: Run | null): boolean {
+function shouldPrefetch({ input, facts, alarm }: RolloutContext, run: Run | null): boolean {
   // Only one tree is staged at a time. If it is a completed release still waiting out its delay, a
   // prefetch would make the two releases evict each other repeatedly.
-  const staged = releasesOf(input.believed, input.self.channel).find(
+  const staged = channelReleases(input.trustState, input.self.channel).find(
     ({ id }) => input.node.staged !== null && equal(id, input.node.staged)
   )
-  const isLate = staged !== undefined && statusOf(input, staged) === 'completed'
+  const isLate = staged !== undefined && rolloutStatus(input, staged) === 'completed'
   if (isLate && staged !== facts && isNewer(input, staged)) return false
   if (run === null) return true
   const { plan } = facts.rollout.policy

@@ -1,10 +1,10 @@
 import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { ReleaseFacts } from './facts.ts'
 import type { DecideInput } from './input.ts'
-import type { EraWordMemory, RolloutMemory, Run } from './memory.ts'
+import type { EraSignalMemory, RolloutMemory, Run } from './memory.ts'
 
 /** Collects a decision's evidence and memory updates. Unchanged memory keeps its identity. */
-export class Draft {
+export class DecisionBuilder {
   #input: DecideInput
   readonly #evidence: EvidenceDraft[] = []
 
@@ -20,15 +20,15 @@ export class Draft {
     return this.#input.memory
   }
 
-  get said(): readonly EvidenceDraft[] {
+  get evidence(): readonly EvidenceDraft[] {
     return this.#evidence
   }
 
-  say(drafts: readonly EvidenceDraft[]): void {
+  addEvidence(drafts: readonly EvidenceDraft[]): void {
     this.#evidence.push(...drafts)
   }
 
-  runOf(hex: string): Run | null {
+  getRun(hex: string): Run | null {
     return this.memory.runs[hex] ?? null
   }
 
@@ -41,12 +41,12 @@ export class Draft {
     if (census !== this.memory.census) this.#replace({ census })
   }
 
-  setEraWord(eraWord: EraWordMemory | null): void {
+  setEraSignal(eraWord: EraSignalMemory | null): void {
     if (eraWord !== (this.memory.eraWord ?? null)) this.#replace({ eraWord })
   }
 
   /** Records when each abort was first seen, and forgets lifted aborts. */
-  noteAborts(releases: readonly ReleaseFacts[]): void {
+  recordAborts(releases: readonly ReleaseFacts[]): void {
     for (const { hex, aborted } of releases) {
       const abortedMs = this.memory.aborted[hex]
       if (aborted === (abortedMs !== undefined)) continue

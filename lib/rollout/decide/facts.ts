@@ -3,14 +3,14 @@ import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { PPM } from '../../base/units.ts'
 import { rolloutsOf, type Rollout } from '../../crowd/rollouts.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
-import { admittedReleases, compareOrder, equalNumbers } from '../../trust/belief/order.ts'
+import { admittedReleases, compareOrder, conflictingReleases } from '../../trust/belief/order.ts'
 import { permission, refusals, widenedTo, type Permission } from '../../trust/views/permission.ts'
 import { checkPolicy } from '../plan/policy.ts'
 
 /** A release's signatures and controls, whether or not it has a quorum. */
-export interface Judged {
+export interface ReleaseAuthorization {
   readonly hex: string
   readonly id: Bytes
   readonly known: KnownRelease
@@ -24,7 +24,7 @@ export interface Judged {
 }
 
 /** Facts about an admitted release. They are the same on every node of the channel. */
-export interface ReleaseFacts extends Judged {
+export interface ReleaseFacts extends ReleaseAuthorization {
   readonly rollout: Rollout
   /** The stage that a quorum widened to, or 0 (S66). */
   readonly widenTo: number
@@ -37,7 +37,7 @@ export interface ReleaseFacts extends Judged {
 }
 
 /** The channel's admitted releases, oldest first. Cached per trust state. */
-export function releasesOf(believed: Believed, channel: string): readonly ReleaseFacts[] {
+export function channelReleases(believed: TrustState, channel: string): readonly ReleaseFacts[] {
   const byChannel = cache.get(believed) ?? new Map<string, readonly ReleaseFacts[]>()
   cache.set(believed, byChannel)
   const cached = byChannel.get(channel)
@@ -50,10 +50,10 @@ export function releasesOf(believed: Believed, channel: string): readonly Releas
   return releases
 }
 
-const cache = new WeakMap<Believed, Map<string, readonly ReleaseFacts[]>>()
+const cache = new WeakMap<TrustState, Map<string, readonly ReleaseFacts[]>>()
 
 function buildFacts(
-  believed: Believed,
+  believed: TrustState,
   known: KnownRelease,
   all: readonly KnownRelease[]
 ): ReleaseFacts {
@@ -78,7 +78,7 @@ function buildFacts(
 }
 
 /** The current authorization of a release, even one that is no longer admitted (S6, S19). */
-export function judgedOf(believed: Believed, known: KnownRelease): Judged {
+export function releaseAuthorization(believed: TrustState, known: KnownRelease): ReleaseAuthorization {
   const admitted = admittedReleases(believed, known.body.channel)
   return buildAuthorization(
     believed,
@@ -87,7 +87,7 @@ export function judgedOf(believed: Believed, known: KnownRelease): Judged {
   )
 }
 
-function buildAuthorization(believed: Believed, known: KnownRelease, admitted: boolean): Judged {
+function buildAuthorization(believed: TrustState, known: KnownRelease, admitted: boolean): ReleaseAuthorization {
   const { aborted, paused, floor } = refusals(believed, known.id)
   return {
     hex: toHex(known.id),
@@ -98,7 +98,7 @@ function buildAuthorization(believed: Believed, known: KnownRelease, admitted: b
     aborted: aborted.length > 0,
     paused: paused.length > 0,
     floor: floor?.release ?? null,
-    equals: equalNumbers(believed, known).length
+    equals: conflictingReleases(believed, known).length
   }
 }
 

@@ -2,16 +2,16 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
 import type { Cause } from '../../records/evidence/evidence.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { Labels } from '../plan/selector.ts'
 import type { RolloutMemory } from './memory.ts'
-import type { Wishes } from './operator.ts'
+import type { OperatorPolicy } from './operator.ts'
 
 /** The complete input of a decision. Nothing else is read, so decisions are reproducible. */
 export interface DecideInput {
   /** Unix ms, read once per step. Never earlier than the newest quorum-signed date. */
   readonly nowMs: number
-  readonly believed: Believed
+  readonly trustState: TrustState
   readonly pool: PoolView
   readonly self: SelfFacts
   readonly node: NodeFacts
@@ -45,7 +45,7 @@ export interface SelfFacts {
   readonly daemon?: string
   /** The operator's minimum number of attesting organisations. Defaults to 0. */
   readonly attest?: number
-  readonly wishes?: Wishes
+  readonly wishes?: OperatorPolicy
   /** Hours since the last census at which the node was online. Defaults to 0. */
   readonly absentFor?: number
   /** Absent if no era is known. */
@@ -76,17 +76,17 @@ export interface NodeFacts {
   readonly busy: Bytes | null
   readonly treatment: Treatment | null
   /** The result of the last finished shadow, if any. */
-  readonly shadowed?: Shadowed | null
+  readonly shadowed?: ShadowRunResult | null
   /** The last control restart, if any. */
-  readonly restarted?: Restarted | null
+  readonly restarted?: ControlRestart | null
   /** Health of the running version. Null during a handover or trial, whose result applies. */
   readonly health?: Health | null
   /** Local values of the policy's metrics, in policy order. */
-  readonly metrics?: Measured | null
+  readonly metrics?: MetricMeasurements | null
 }
 
 /** A restart of the running version, which gives a control the same disruption as an upgrade. */
-export interface Restarted {
+export interface ControlRestart {
   /** When the restart succeeded, failed or was abandoned, in unix ms. */
   readonly atMs: number
   /** `kept`: the old process kept running, for a reason unrelated to the release. */
@@ -103,7 +103,7 @@ export interface Health {
 }
 
 /** The result of a shadow run that was not part of an upgrade. */
-export interface Shadowed {
+export interface ShadowRunResult {
   readonly release: Bytes
   readonly resume: number
   /** `unable`: this host cannot run shadows. It does not count as a pass. */
@@ -112,7 +112,7 @@ export interface Shadowed {
 }
 
 /** This node's measurements for the metrics of a policy. */
-export interface Measured {
+export interface MetricMeasurements {
   /** Bit j is set if metric j has enough baseline readings. */
   readonly before: number
   /**

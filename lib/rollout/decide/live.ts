@@ -1,43 +1,43 @@
 import { equal } from '../../base/bytes.ts'
 import { jitterMs } from '../../crowd/draws.ts'
 import { enrol } from '../say/own.ts'
-import { isJustBack, openedMs } from '../stages/back.ts'
-import { isInNoArm, mayRestartNow } from '../stages/restart.ts'
-import { standingOf, type Scene, type Standing } from '../stages/scene.ts'
-import { isMyShadow } from '../stages/shadow.ts'
-import { turnOf } from '../stages/turn.ts'
+import { isInQuietPeriod, effectiveStartMs } from '../stages/back.ts'
+import { isExcludedFromArms, mayRestartNow } from '../stages/restart.ts'
+import { rolloutPosition, type RolloutContext, type RolloutPosition } from '../stages/scene.ts'
+import { isShadowTurn } from '../stages/shadow.ts'
+import { evaluateTurn } from '../stages/turn.ts'
 import { isClockOff } from './against.ts'
 import type { ConditionId } from './decision.ts'
-import { deedFor, type Choice, type Chosen } from './deed.ts'
-import type { Draft } from './draft.ts'
+import { actionForRelease, type DecisionState, type ChosenAction } from './deed.ts'
+import type { DecisionBuilder } from './draft.ts'
 import type { ReleaseFacts } from './facts.ts'
-import type { Mine, Run } from './memory.ts'
+import type { OwnEnrolment, Run } from './memory.ts'
 
 /** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
-export function takeTurn(state: Choice, facts: ReleaseFacts): Chosen | null {
+export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
   const { draft, alarm } = state
   const context = { input: draft.input, facts, alarm }
-  const run = draft.runOf(facts.hex)
+  const run = draft.getRun(facts.hex)
   const { running } = draft.input.node
   if (run === null) return null
-  const standing = standingOf(context)
+  const standing = rolloutPosition(context)
   if (running !== null && equal(running, facts.id)) {
     enrolRunning(context, draft, { run, standing })
     return null
   }
-  const turn = turnOf(context, run, standing)
-  if (isMyShadow(context, run, standing)) {
-    return deedFor(state, facts, { way: 'live', turn, shadows: true })
+  const turn = evaluateTurn(context, run, standing)
+  if (isShadowTurn(context, run, standing)) {
+    return actionForRelease(state, facts, { way: 'live', turn, shadows: true })
   }
-  const chosen = deedFor(state, facts, { way: 'live', turn })
+  const chosen = actionForRelease(state, facts, { way: 'live', turn })
   if (chosen.act.tag === 'upgrade') {
     const stage = standing.stage ?? run.stage
-    const counted = turn.counted && !isTreated(run) && !isInNoArm(context)
+    const counted = turn.counted && !isTreated(run) && !isExcludedFromArms(context)
     const enrolled = counted
       ? enrol(context, run, { arm: 'treated', stage, standing })
       : { run: isTreated(run) ? run : enrolSilently(run, stage, draft.input.nowMs), say: [] }
     draft.setRun(facts.hex, enrolled.run)
-    draft.say(enrolled.say)
+    draft.addEvidence(enrolled.say)
     return chosen
   }
   // A node that is ineligible for treatment must not be a control either.
@@ -51,7 +51,7 @@ export function takeTurn(state: Choice, facts: ReleaseFacts): Chosen | null {
     const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, standing })
     updated = enrolled.run
     draft.setRun(facts.hex, updated)
-    draft.say(enrolled.say)
+    draft.addEvidence(enrolled.say)
   }
   // The host runs one operation at a time, and a pending download goes first.
   const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
@@ -60,22 +60,22 @@ export function takeTurn(state: Choice, facts: ReleaseFacts): Chosen | null {
 
 /** After a resume without rollback, nodes already on the release enrol as treated. */
 function enrolRunning(
-  context: Scene,
-  draft: Draft,
-  { run, standing }: { readonly run: Run; readonly standing: Standing }
+  context: RolloutContext,
+  draft: DecisionBuilder,
+  { run, standing }: { readonly run: Run; readonly standing: RolloutPosition }
 ): void {
   const { facts, input } = context
   const { treatment } = input.node
   const isResumed = treatment !== null && treatment.resume < run.resume
   if (!isResumed || !equal(treatment.release, facts.id) || isTreated(run)) return
   // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
-  if (treatment.state !== 'running' || isInNoArm(context)) return
+  if (treatment.state !== 'running' || isExcludedFromArms(context)) return
   if (run.phase !== 'filling' || run.stage < 1) return
   const stage = facts.rollout.bands.small ? 1 : standing.stage
-  if (stage === null || isJustBack(context, run)) return
+  if (stage === null || isInQuietPeriod(context, run)) return
   const enrolled = enrol(context, run, { arm: 'treated', stage, standing })
   draft.setRun(facts.hex, enrolled.run)
-  draft.say(enrolled.say)
+  draft.addEvidence(enrolled.say)
 }
 
 function isTreated(run: Run): boolean {
@@ -84,7 +84,7 @@ function isTreated(run: Run): boolean {
 
 /** Records a late or out-of-turn upgrade locally, without publishing it. */
 function enrolSilently(run: Run, stage: number, nowMs: number): Run {
-  const enrolment: Mine = {
+  const enrolment: OwnEnrolment = {
     arm: 'treated',
     stage,
     stratum: 0,
@@ -97,9 +97,9 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 }
 
 /** Controls enrol after the same kind of jitter delay as treated nodes. */
-function isControlDue(context: Scene, run: Run, stage: number | null): boolean {
+function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, input, alarm } = context
-  if (facts.rollout.bands.small || run.away || run.solo || isInNoArm(context)) return false
+  if (facts.rollout.bands.small || run.away || run.solo || isExcludedFromArms(context)) return false
   if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false
   if (run.mine.some((enrolment) => enrolment.stage === run.stage)) return false
@@ -108,7 +108,7 @@ function isControlDue(context: Scene, run: Run, stage: number | null): boolean {
   const { lottery, policy } = facts.rollout
   const windowMs = (band.bakeMs * policy.plan.jitter) / 1_000
   const delay = jitterMs({ lottery, stage: run.stage, nodeKey: input.self.nodeKey }, windowMs)
-  return alarm.reached(openedMs(context, run) + delay)
+  return alarm.reached(effectiveStartMs(context, run) + delay)
 }
 
 /** Conditions that make a node ineligible for the release regardless of its turn. */

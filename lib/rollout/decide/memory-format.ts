@@ -2,7 +2,7 @@
 import type { Metric } from '../../records/evidence/evidence.ts'
 import * as json from '../../records/json-format.ts'
 import type { Treatment } from './input.ts'
-import type { CensusMemory, EraWordMemory, Mine, RolloutMemory, Run, Stood } from './memory.ts'
+import type { CensusMemory, EraSignalMemory, OwnEnrolment, RolloutMemory, Run, Suspension } from './memory.ts'
 
 export const causeFormat = json.oneOf(
   'none',
@@ -33,12 +33,12 @@ const metric = json.object<Metric>({
   bucket: ['bucket', json.number]
 })
 
-const failure = json.object<NonNullable<Mine['failed']>>({
+const failure = json.object<NonNullable<OwnEnrolment['failed']>>({
   cause: ['cause', causeFormat],
   tries: ['tries', json.number]
 })
 
-const enrolment = json.object<Mine>({
+const enrolment = json.object<OwnEnrolment>({
   arm: ['arm', json.oneOf('treated', 'control')],
   stage: ['stage', json.number],
   stratum: ['stratum', json.number],
@@ -54,7 +54,7 @@ const enrolment = json.object<Mine>({
   failed: ['failed', json.optional(failure)]
 })
 
-const suspension = json.object<Stood>({
+const suspension = json.object<Suspension>({
   sinceMs: ['sinceMs', json.number],
   byPeople: ['byPeople', json.boolean]
 })
@@ -116,7 +116,7 @@ const census = json.object<CensusMemory>({
   seen: ['seen', json.optional(json.number)]
 })
 
-const eraSignal = json.object<EraWordMemory>({
+const eraSignal = json.object<EraSignalMemory>({
   anchor: ['anchor', json.string],
   interval: ['interval', json.number],
   dueMs: ['dueMs', json.number],

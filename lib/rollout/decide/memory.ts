@@ -1,7 +1,7 @@
 /** The rollout state that a node persists between decisions. */
 import type { Arm } from '../../crowd/bands.ts'
 import type { Cause, Metric } from '../../records/evidence/evidence.ts'
-import type { Quiet } from '../say/absence.ts'
+import type { AbsenceState } from '../say/absence.ts'
 
 /** The phase of a rollout as seen by this node. */
 export type Phase =
@@ -17,7 +17,7 @@ export type Phase =
   | 'ended'
 
 /** One enrolment of this node, published or not. */
-export interface Mine {
+export interface OwnEnrolment {
   readonly arm: Arm
   readonly stage: number
   readonly stratum: number
@@ -41,7 +41,7 @@ export interface Mine {
 }
 
 /** A period in which the rollout's stages do not advance. */
-export interface Stood {
+export interface Suspension {
   readonly sinceMs: number
   /** Caused by a brake or pause. The bake then restarts instead of continuing. */
   readonly byPeople: boolean
@@ -63,7 +63,7 @@ export interface Run {
   readonly held: boolean
   readonly heldSinceMs: number | null
   /** Set while the rollout is suspended, such as by a brake, a pause or stale beacons. */
-  readonly stood?: Stood | null
+  readonly stood?: Suspension | null
   /** End of the last brake or pause in this stage. The bake restarts from there. */
   readonly lapsedMs?: number | null
   /** Open membership: when evidence first held the release. The hold ends after `openHold`. */
@@ -80,7 +80,7 @@ export interface Run {
   readonly haltStage: number | null
   /** When the end of the rollout was learned. The rollback delay counts from it. */
   readonly learnedMs: number | null
-  readonly mine: readonly Mine[]
+  readonly mine: readonly OwnEnrolment[]
   /** The highest stage that this node gave a verdict for. */
   readonly saidStage: number
   readonly saidWord: 'none' | 'widen-to' | 'halted' | 'completed'
@@ -106,10 +106,10 @@ export interface RolloutMemory {
   /** When each abort was learned, keyed by hex release id. */
   readonly aborted: Readonly<Record<string, number>>
   /** State of the era census. Null or absent if no era is upcoming. */
-  readonly eraWord?: EraWordMemory | null
+  readonly eraWord?: EraSignalMemory | null
 }
 
-export interface EraWordMemory {
+export interface EraSignalMemory {
   /** The anchor in hex. `interval` numbers the ten-minute period. */
   readonly anchor: string
   readonly interval: number
@@ -118,7 +118,7 @@ export interface EraWordMemory {
   readonly told: readonly string[]
 }
 
-export interface CensusMemory extends Quiet {
+export interface CensusMemory extends AbsenceState {
   /** The anchor in hex. `interval` numbers the hour. */
   readonly anchor: string
   readonly interval: number

@@ -1,7 +1,7 @@
 import type { Code } from '../../base/codes.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 
-export interface Offer {
+export interface ArtifactSelection {
   /** Null if the release has nothing this node can install. */
   readonly artifact: Artifact | null
   readonly text: string
@@ -12,7 +12,7 @@ export interface Offer {
  * Selects a release's artifact for a platform. If there is none, the text lists the available
  * platforms (S49). If one component is missing for the platform, none is used (S51).
  */
-export function offerFor(artifacts: readonly Artifact[], platform: string): Offer {
+export function selectArtifact(artifacts: readonly Artifact[], platform: string): ArtifactSelection {
   if (artifacts.length === 0) {
     // There is no signed tree to verify a build against (S52).
     const reason = `${platform}, offered: a source alone, of which no tree is signed`

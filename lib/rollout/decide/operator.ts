@@ -3,11 +3,11 @@ import { equal, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { jitterMs } from '../../crowd/draws.ts'
 import type { Window } from '../../records/authority/policy.ts'
-import { toShortName } from '../../trust/names.ts'
-import { readSelector } from '../plan/selector.ts'
-import { Alarm, labelsOf, standingOf, type Scene } from '../stages/scene.ts'
-import { releasesOf, type ReleaseFacts } from './facts.ts'
-import { liveOf } from './queue.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import { parseSelector } from '../plan/selector.ts'
+import { NextWakeup, nodeLabels, rolloutPosition, type RolloutContext } from '../stages/scene.ts'
+import { channelReleases, type ReleaseFacts } from './facts.ts'
+import { findLiveRelease } from './queue.ts'
 import type { Condition, ConditionId } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
@@ -15,7 +15,7 @@ import { windowsAt, type WindowState, type ZoneOffset } from './windows.ts'
 import { missedBarrier } from './waypoints.ts'
 
 /** Operator settings other than level, hold and pin. */
-export interface Wishes {
+export interface OperatorPolicy {
   readonly windows: readonly Window[]
   readonly zone: ZoneOffset
   /** Windows also apply to urgent and critical releases. */
@@ -31,7 +31,7 @@ export interface Wishes {
   readonly unfit: readonly { readonly release: Bytes; readonly text: string }[]
 }
 
-const defaultOperatorPolicy: Wishes = {
+const defaultOperatorPolicy: OperatorPolicy = {
   windows: [],
   zone: () => 0,
   urgentWaits: false,
@@ -49,7 +49,7 @@ const levels = ['notify', 'stage', 'auto'] as const
 const consents = ['none', 'notify', 'ask'] as const
 
 /** Evaluates the conditions. The stricter of the release and operator settings applies. */
-export function operatorAnswers(context: Scene, first: boolean): Results {
+export function evaluateOperatorConditions(context: RolloutContext, first: boolean): Results {
   const { input, facts } = context
   const { self } = input
   const { how } = facts.rollout.policy
@@ -62,7 +62,7 @@ export function operatorAnswers(context: Scene, first: boolean): Results {
   const isSkipped = includesId(facts.id, self.skipped)
   const held = operator.holdText === '' ? 'held here' : `held here: ${operator.holdText}`
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
-  const pinned = self.pinned === null ? 'no pin' : `pinned to ${toShortName(self.pinned)}`
+  const pinned = self.pinned === null ? 'no pin' : `pinned to ${toShortZ32(self.pinned)}`
   return {
     level: result(
       level === 'auto' || (level === 'stage' && isApplied),
@@ -81,13 +81,13 @@ export function operatorAnswers(context: Scene, first: boolean): Results {
 }
 
 /** Whether the current stage, or the node's own earlier stage, needs operator approval. */
-function isManual(context: Scene): boolean {
+function isManual(context: RolloutContext): boolean {
   const { input, facts } = context
   const { list } = facts.rollout.bands
   if (list.every(({ approve }) => approve !== 2)) return false
   const run = input.memory.runs[facts.hex]
   const now = run?.phase === 'completed' ? list.length : (run?.stage ?? 0)
-  const own = standingOf(context).stage ?? list.length
+  const own = rolloutPosition(context).stage ?? list.length
   return [now, Math.min(now, own)].some((stage) => list[stage - 1]?.approve === 2)
 }
 
@@ -98,15 +98,15 @@ const displayOrder = ['level', 'hold', 'pin', 'window', 'consent'] as const
  * The first unmet operator condition for a release, or null. Checked again just before cutover,
  * because a window may have closed during the rehearsal.
  */
-export function wishAgainst(input: DecideInput, release: Bytes): Condition | null {
-  const facts = releasesOf(input.believed, input.self.channel).find(({ id }) => equal(id, release))
+export function findOperatorBlock(input: DecideInput, release: Bytes): Condition | null {
+  const facts = channelReleases(input.trustState, input.self.channel).find(({ id }) => equal(id, release))
   if (facts === undefined) return null
-  return firstWish({ input, facts, alarm: new Alarm(input.nowMs) })
+  return firstOperatorBlock({ input, facts, alarm: new NextWakeup(input.nowMs) })
 }
 
 /** Like `findOperatorBlock`, for a release that is already resolved. */
-export function firstWish(context: Scene): Condition | null {
-  const results = operatorAnswers(context, context.input.node.running === null)
+export function firstOperatorBlock(context: RolloutContext): Condition | null {
+  const results = evaluateOperatorConditions(context, context.input.node.running === null)
   for (const id of displayOrder) {
     const condition = results[id]
     if (condition?.ok === false) return { id, ...condition }
@@ -118,12 +118,12 @@ export function firstWish(context: Scene): Condition | null {
  * Whether an allowed upgrade may cause more downtime than its `ota.json` permits. It may in a
  * maintenance window, after an operator's `apply`, or if the release is urgent.
  */
-export function mayPause(input: DecideInput, release: Bytes): boolean {
+export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
   const { self, node } = input
-  const releases = releasesOf(input.believed, self.channel)
+  const releases = channelReleases(input.trustState, self.channel)
   const isRestart = node.running !== null && equal(node.running, release)
   // A control restart follows the rules of the rollout that requested it.
-  const facts = isRestart ? liveOf(input, releases) : releases.find(({ id }) => equal(id, release))
+  const facts = isRestart ? findLiveRelease(input, releases) : releases.find(({ id }) => equal(id, release))
   if (!facts) return false
   const { how, time } = facts.rollout.policy
   const { windows } = self.wishes ?? defaultOperatorPolicy
@@ -132,7 +132,7 @@ export function mayPause(input: DecideInput, release: Bytes): boolean {
 }
 
 /** False if a pin, skip, requirement, selector or barrier rules the release out for this node. */
-export function isOpenTo(input: DecideInput, facts: ReleaseFacts): boolean {
+export function isCandidateRelease(input: DecideInput, facts: ReleaseFacts): boolean {
   const { self } = input
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
   const { unfit } = self.wishes ?? defaultOperatorPolicy
@@ -140,24 +140,24 @@ export function isOpenTo(input: DecideInput, facts: ReleaseFacts): boolean {
     !isPinned &&
     !includesId(facts.id, self.skipped) &&
     !unfit.some(({ release }) => equal(release, facts.id)) &&
-    isChosen(input, facts) &&
+    matchesSelector(input, facts) &&
     missedBarrier(
-      { believed: input.believed, running: input.node.running },
+      { trustState: input.trustState, running: input.node.running },
       facts.rollout.policy
     ) === null
   )
 }
 
 /** Whether the release's selector matches this node's labels. */
-export function isChosen(input: DecideInput, { rollout }: ReleaseFacts): boolean {
+export function matchesSelector(input: DecideInput, { rollout }: ReleaseFacts): boolean {
   const { selector } = rollout.policy.who
   if (selector === '') return true
-  const matches = readSelector(selector)
-  return matches?.(labelsOf(input)) === true
+  const matches = parseSelector(selector)
+  return matches?.(nodeLabels(input)) === true
 }
 
 /** The unmet requirement found when the release was unpacked, or null. */
-export function unfitText({ input, facts }: Scene): string | null {
+export function unmetRequirement({ input, facts }: RolloutContext): string | null {
   const { unfit } = input.self.wishes ?? defaultOperatorPolicy
   return unfit.find(({ release }) => equal(release, facts.id))?.text ?? null
 }
@@ -166,7 +166,7 @@ export function unfitText({ input, facts }: Scene): string | null {
  * Whether the operator-configured delay has passed. It is derived from the node key, so it survives
  * restarts, and counts from when the stage (or else the release) was first seen.
  */
-export function isOwnDelayOver(context: Scene, run: Run | null): boolean {
+export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolean {
   const { input, facts, alarm } = context
   const { self } = input
   const operator = self.wishes ?? defaultOperatorPolicy
@@ -180,12 +180,12 @@ export function isOwnDelayOver(context: Scene, run: Run | null): boolean {
 }
 
 /** The release's and the operator's windows must both be open. An empty list is always open. */
-function checkWindows(context: Scene, operator: Wishes, first: boolean): Result {
+function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: boolean): Result {
   const { input, facts, alarm } = context
   const { how, time } = facts.rollout.policy
   const isSkipped = includesId(facts.id, operator.skipWindow)
   // Operators can always skip their own windows, but the release's only if its policy allows.
-  const isCanary = labelsOf(input)['canary'] === 'yes'
+  const isCanary = nodeLabels(input)['canary'] === 'yes'
   const releaseWindows = isCanary || (isSkipped && (how.bypass & 1) !== 0) ? [] : time.windows
   const operatorWindows = isSkipped ? [] : operator.windows
   if (time.windows.length + operator.windows.length === 0) return result(true, 'no window')
@@ -201,7 +201,7 @@ function checkWindows(context: Scene, operator: Wishes, first: boolean): Result 
 }
 
 /** Urgent and critical releases skip windows and the local delay, unless the operator opts out. */
-function isExpedited({ rollout }: ReleaseFacts, { urgentWaits }: Wishes): boolean {
+function isExpedited({ rollout }: ReleaseFacts, { urgentWaits }: OperatorPolicy): boolean {
   const { urgent, critical, bypass } = rollout.policy.how
   return !urgentWaits && (urgent || (critical && (bypass & 2) !== 0))
 }

@@ -2,17 +2,17 @@
 import { unreachable } from '../../base/assert.ts'
 import { equal } from '../../base/bytes.ts'
 import { compareOrder } from '../../trust/belief/order.ts'
-import { releaseOf } from '../../trust/belief/settle.ts'
+import { findHeldRelease } from '../../trust/belief/settle.ts'
 import { isVotedDown } from '../assent/votes.ts'
-import { isOld } from './completed.ts'
+import { isPresumedCompleted } from './completed.ts'
 import type { ReleaseFacts } from './facts.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 
-export type Status = 'new' | 'open' | 'resumed' | 'completed' | 'halted' | 'ended'
+export type RolloutStatus = 'new' | 'open' | 'resumed' | 'completed' | 'halted' | 'ended'
 
 /** An abort or supersession takes precedence, then local evidence, then the majority verdict. */
-export function statusOf(input: DecideInput, facts: ReleaseFacts): Status {
+export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutStatus {
   if (facts.aborted || facts.superseded) return 'ended'
   const run = input.memory.runs[facts.hex]
   if (run !== undefined) {
@@ -27,10 +27,10 @@ export function statusOf(input: DecideInput, facts: ReleaseFacts): Status {
   const reading = input.pool.verdicts(facts.hex)
   if (reading.tag === 'completed') return 'completed'
   if (reading.tag === 'halted') return 'halted'
-  return input.pool.isOpen && isOld(facts.known, input.nowMs) ? 'completed' : 'new'
+  return input.pool.isOpen && isPresumedCompleted(facts.known, input.nowMs) ? 'completed' : 'new'
 }
 
-function statusOfRun(run: Run, resume: number): Status {
+function statusOfRun(run: Run, resume: number): RolloutStatus {
   if (resume > run.resume && run.phase !== 'completed') return 'resumed'
   switch (run.phase) {
     case 'completed':
@@ -56,13 +56,13 @@ function statusOfRun(run: Run, resume: number): Status {
  * The channel's single live rollout, or null. Newer releases wait until it ends. The newest of them
  * then starts and the others are skipped permanently (S69).
  */
-export function liveOf(input: DecideInput, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
+export function findLiveRelease(input: DecideInput, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
   const lastStarted = releases.findLast(({ hex }) => input.memory.runs[hex] !== undefined)
-  const status = lastStarted === undefined ? 'new' : statusOf(input, lastStarted)
+  const status = lastStarted === undefined ? 'new' : rolloutStatus(input, lastStarted)
   const current = status === 'open' || status === 'resumed' ? lastStarted : undefined
   if (current !== undefined && !isIdle(input, current)) return current
   const candidates = releases.filter(
-    (facts) => facts.equals === 0 && isAbove(input, facts, lastStarted) && statusOf(input, facts) === 'new'
+    (facts) => facts.equals === 0 && isAbove(input, facts, lastStarted) && rolloutStatus(input, facts) === 'new'
   )
   // A node that was offline joins the rollout the fleet has started, even if it is not the newest.
   const begun = candidates.find(
@@ -88,14 +88,14 @@ export function queuedBehind(
   if (live === null) return []
   return releases.filter(
     (facts) =>
-      compareOrder(facts.known.body, live.known.body) > 0 && statusOf(input, facts) === 'new'
+      compareOrder(facts.known.body, live.known.body) > 0 && rolloutStatus(input, facts) === 'new'
   )
 }
 
 function isAbove(input: DecideInput, facts: ReleaseFacts, lastStarted: ReleaseFacts | undefined): boolean {
   if (lastStarted !== undefined) return compareOrder(facts.known.body, lastStarted.known.body) > 0
   const { running } = input.node
-  const known = running === null ? null : releaseOf(input.believed, running)
+  const known = running === null ? null : findHeldRelease(input.trustState, running)
   return known === null || compareOrder(facts.known.body, known.body) >= 0
 }
 
@@ -103,7 +103,7 @@ function isAbove(input: DecideInput, facts: ReleaseFacts, lastStarted: ReleaseFa
 export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
   const { running } = input.node
   if (running === null) return true
-  const known = releaseOf(input.believed, running)
+  const known = findHeldRelease(input.trustState, running)
   return known === null || compareOrder(facts.known.body, known.body) > 0
 }
 
@@ -111,7 +111,7 @@ export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
  * Whether the node already runs a newer release, applied manually before this rollout ended. Such a
  * node belongs to neither arm.
  */
-export function isPast({ node, believed }: DecideInput, { known }: ReleaseFacts): boolean {
-  const running = node.running === null ? null : releaseOf(believed, node.running)
+export function runsNewerRelease({ node, trustState }: DecideInput, { known }: ReleaseFacts): boolean {
+  const running = node.running === null ? null : findHeldRelease(trustState, node.running)
   return running !== null && compareOrder(running.body, known.body) > 0
 }

@@ -1,21 +1,21 @@
 import { PPM } from '../../base/units.ts'
 import { toE } from '../../crowd/kernel.ts'
-import { judge } from '../gate/judge.ts'
+import { evaluateGate } from '../gate/judge.ts'
 import type { ReleaseFacts } from './facts.ts'
-import type { Alarm } from '../stages/scene.ts'
-import { isGood, lookSmall, smallReasons } from '../stages/small.ts'
+import type { NextWakeup } from '../stages/scene.ts'
+import { hasSucceeded, smallPlanProgress, smallReasons } from '../stages/small.ts'
 import { reasonsToHold, reasonsToWait } from '../stages/reasons.ts'
 import type { RolloutView } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 
 interface ViewOptions {
-  readonly alarm: Alarm
+  readonly alarm: NextWakeup
   readonly queued: readonly ReleaseFacts[]
 }
 
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
-export function viewOf(
+export function buildRolloutView(
   input: DecideInput,
   live: ReleaseFacts | null,
   { alarm, queued }: ViewOptions
@@ -41,9 +41,9 @@ export function viewOf(
     controls: fold.controlsEnrolled,
     failures: fold.failed,
     controlsFailed: fold.blocks.reduce((sum, { y }) => sum + y, 0),
-    good: small ? input.pool.reporters(live.hex).filter(isGood).length : fold.done - fold.failed,
+    good: small ? input.pool.reporters(live.hex).filter(hasSucceeded).length : fold.done - fold.failed,
     members,
-    e: toE(judge(fold, rollout).crashLg),
+    e: toE(evaluateGate(fold, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
     reasons: blockingReasons(input, live, { run, alarm }),
     queued: queued.map(({ id }) => id)
@@ -53,10 +53,10 @@ export function viewOf(
 function blockingReasons(
   input: DecideInput,
   facts: ReleaseFacts,
-  { run, alarm }: { readonly run: Run; readonly alarm: Alarm }
+  { run, alarm }: { readonly run: Run; readonly alarm: NextWakeup }
 ): readonly string[] {
   const context = { input, facts, alarm }
-  if (facts.rollout.bands.small) return smallReasons(context, lookSmall(context, run))
+  if (facts.rollout.bands.small) return smallReasons(context, smallPlanProgress(context, run))
   const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
   return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard

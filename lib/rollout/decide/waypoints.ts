@@ -1,23 +1,23 @@
 /** Checks a policy's constraints on the release and schema that a node upgrades from. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import type { Policy, Waypoint } from '../../records/authority/policy.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import { compareOrder } from '../../trust/belief/order.ts'
-import { releaseOf } from '../../trust/belief/settle.ts'
-import { toShortName } from '../../trust/names.ts'
-import type { Answer } from './against.ts'
+import { findHeldRelease } from '../../trust/belief/settle.ts'
+import { toShortZ32 } from '../../trust/names.ts'
+import type { CheckOutcome } from './against.ts'
 
-export interface Here {
-  readonly believed: Believed
+export interface UpgradeOrigin {
+  readonly trustState: TrustState
   readonly running: Bytes | null
 }
 
 /** The barrier release that must be installed first, or null (S50). */
-export function missedBarrier({ believed, running }: Here, { who }: Policy): Waypoint | null {
-  const current = running === null ? null : releaseOf(believed, running)
+export function missedBarrier({ trustState, running }: UpgradeOrigin, { who }: Policy): Waypoint | null {
+  const current = running === null ? null : findHeldRelease(trustState, running)
   if (current === null) return null
   const missed = who.barriers.find(({ release }) => {
-    const barrier = releaseOf(believed, release)
+    const barrier = findHeldRelease(trustState, release)
     return barrier === null || compareOrder(current.body, barrier.body) < 0
   })
   return missed ?? null
@@ -27,17 +27,17 @@ export function missedBarrier({ believed, running }: Here, { who }: Policy): Way
  * Whether state of the `current` schema may be migratable, going by the policy alone. The policy
  * lists only source schemas, so a higher one may be the release's own.
  */
-export function reachesSchema({ who }: Policy, current: number | null): boolean {
+export function canMigrateSchema({ who }: Policy, current: number | null): boolean {
   const { schemas } = who.requires
   if (current === null || schemas.length === 0) return true
   return schemas.includes(current) || current > Math.max(...schemas)
 }
 
 /** Checks barriers, dead ends and the `from` range against the running release. */
-export function waypoints(origin: Here, policy: Policy): Record<'barrier' | 'dead-end', Answer> {
+export function checkUpgradePath(origin: UpgradeOrigin, policy: Policy): Record<'barrier' | 'dead-end', CheckOutcome> {
   const { deadends, from } = policy.who
-  const { believed, running } = origin
-  const current = running === null ? null : releaseOf(believed, running)
+  const { trustState, running } = origin
+  const current = running === null ? null : findHeldRelease(trustState, running)
   const deadEnd = deadends.find(({ release }) => running !== null && equal(release, running))
   const missed = missedBarrier(origin, policy)
   const isInRange =
@@ -47,7 +47,7 @@ export function waypoints(origin: Here, policy: Policy): Record<'barrier' | 'dea
       compareOrder(current.body, from.max) <= 0)
   const text =
     missed !== null
-      ? `${toShortName(missed.release)} comes first${reasonSuffix(missed.reason)}`
+      ? `${toShortZ32(missed.release)} comes first${reasonSuffix(missed.reason)}`
       : isInRange
         ? 'no barrier'
         : 'the running release is outside the allowed `from` range'

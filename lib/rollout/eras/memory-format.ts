@@ -1,6 +1,6 @@
 /** The on-disk JSON format of `EraMemory`. */
 import * as json from '../../records/json-format.ts'
-import type { EraMemory, KeptEra } from './step.ts'
+import type { EraMemory, StoredEra } from './step.ts'
 import type { EraDate, EraPlan } from './table.ts'
 
 const date = json.variant<EraDate, 'source'>('source', {
@@ -28,7 +28,7 @@ export const eraPlanFormat = json.object<EraPlan>({
   onShort: ['onShort', json.oneOf('postpone', 'force', 'fail')]
 })
 
-const era = json.object<KeptEra>({
+const era = json.object<StoredEra>({
   plan: ['plan', eraPlanFormat],
   begunMs: ['begunMs', json.nullable(json.number)],
   backs: ['backs', json.withDefault(json.boolean, false)],

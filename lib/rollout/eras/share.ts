@@ -1,11 +1,11 @@
 /** Estimates from censuses how much of the fleet supports an era. */
 import { PPM } from '../../base/units.ts'
 import type { Pool } from '../../crowd/pool.ts'
-import type { Member } from '../../crowd/sets/census.ts'
+import type { CensusMember } from '../../crowd/sets/census.ts'
 import type { EraPlan } from './table.ts'
 
 /** One node's report of the eras its release supports. */
-export interface Voice {
+export interface EraReport {
   /** Bit `n` belongs to the era with that number. */
   readonly bits: number
   /** The node's weight: 1 unless its invite sets another. */
@@ -13,7 +13,7 @@ export interface Voice {
 }
 
 /** How much of the fleet supports an era. */
-export interface Share {
+export interface EraShare {
   /** Number of reporting nodes. */
   readonly voices: number
   /** Weighted share in ppm; 0 without reports. */
@@ -23,26 +23,26 @@ export interface Share {
 }
 
 /** Era reports from the current and past censuses. */
-export interface Heard {
+export interface EraReports {
   /** The latest report of each node. */
-  readonly now: readonly Voice[]
+  readonly now: readonly EraReport[]
   /** Completed hourly censuses, newest first. */
-  readonly hours: readonly (readonly Voice[])[]
+  readonly hours: readonly (readonly EraReport[])[]
   /** Estimated fleet size. A census with fewer reports is treated as a sample. */
   readonly nodes: number
 }
 
 export interface Readiness {
   readonly ready: boolean
-  readonly share: Share
+  readonly share: EraShare
   /** Consecutive censuses that reach the threshold, including the current one. */
   readonly inRow: number
 }
 
 /** Collects the pool's era reports and attaches each node's weight. */
-export function heardFrom(pool: Pick<Pool, 'eraHeard' | 'seatOf'>, nowMs: number): Heard {
+export function collectEraReports(pool: Pick<Pool, 'eraHeard' | 'seatOf'>, nowMs: number): EraReports {
   const { now, hours, nodes } = pool.eraHeard(nowMs)
-  const reports = (members: readonly Member[]): readonly Voice[] =>
+  const reports = (members: readonly CensusMember[]): readonly EraReport[] =>
     members.map(({ key, eraBits }) => ({ bits: eraBits, weight: pool.seatOf(key)?.weight ?? 1 }))
   return { now: reports(now), hours: hours.map(reports), nodes }
 }
@@ -51,7 +51,7 @@ export function heardFrom(pool: Pick<Pool, 'eraHeard' | 'seatOf'>, nowMs: number
 const zScore = 2.326
 
 /** The weighted share of reports with `bit` set, in a fleet of `nodes`. */
-export function shareOf(reports: readonly Voice[], bit: number, nodes: number): Share {
+export function eraShare(reports: readonly EraReport[], bit: number, nodes: number): EraShare {
   let totalWeight = 0
   let supportingWeight = 0
   for (const { bits, weight } of reports) {
@@ -68,13 +68,13 @@ export function shareOf(reports: readonly Voice[], bit: number, nodes: number): 
  * An era may be dated once support has reached its threshold in the required number of consecutive
  * censuses, up to the current one.
  */
-export function readinessOf(
+export function eraReadiness(
   { bit, thresholdPpm, censuses }: Pick<EraPlan, 'bit' | 'thresholdPpm' | 'censuses'>,
-  { now, hours, nodes }: Heard
+  { now, hours, nodes }: EraReports
 ): Readiness {
-  const shares = [now, ...hours].map((reports) => shareOf(reports, bit, nodes))
+  const shares = [now, ...hours].map((reports) => eraShare(reports, bit, nodes))
   const firstBelow = shares.findIndex((sample) => sample.voices === 0 || sample.leastPpm < thresholdPpm)
   const inRow = firstBelow < 0 ? shares.length : firstBelow
-  const [share = shareOf([], bit, nodes)] = shares
+  const [share = eraShare([], bit, nodes)] = shares
   return { ready: inRow >= Math.max(1, censuses), share, inRow }
 }

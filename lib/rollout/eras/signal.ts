@@ -11,7 +11,7 @@ const convergenceMs = DAY
 const minVisiblePpm = 900_000
 
 /** A node's lock-in state for one date. Neither flag is ever cleared. */
-export interface Signal {
+export interface LockInState {
   /** This node signals lock-in in its census. */
   readonly backs: boolean
   /** A majority signalled lock-in, so the era begins at its date. */
@@ -20,7 +20,7 @@ export interface Signal {
   readonly most?: number
 }
 
-export const noSignal: Signal = { backs: false, locked: false }
+export const initialLockIn: LockInState = { backs: false, locked: false }
 
 /** The fleet's support as observed by one node. */
 export interface Backing {
@@ -33,15 +33,15 @@ export interface Backing {
 }
 
 /** Used before the first sync, when a node knows only its own report. */
-export const unheard: Backing = { ready: false, backedPpm: 0, nodes: 0 }
+export const noBacking: Backing = { ready: false, backedPpm: 0, nodes: 0 }
 
 /** Whether the fleet must confirm the date. A forced date applies regardless of support. */
-export function isSignalled({ stand, onShort }: Pick<EraPlan, 'stand' | 'onShort'>): boolean {
+export function needsLockIn({ stand, onShort }: Pick<EraPlan, 'stand' | 'onShort'>): boolean {
   return stand === 'dated' && onShort !== 'force'
 }
 
 /** The deadline for reaching the threshold, in unix ms. Null for counter-based dates. */
-export function lockByMs({ date }: Pick<EraPlan, 'date'>): number | null {
+export function lockInDeadlineMs({ date }: Pick<EraPlan, 'date'>): number | null {
   return date?.source === 'time' ? date.atMs - convergenceMs : null
 }
 
@@ -50,12 +50,12 @@ export function lockByMs({ date }: Pick<EraPlan, 'date'>): number | null {
  * only makes a node signal. Lock-in needs a majority of signals, which has a day to form. A node
  * that was offline follows the majority, even after the date.
  */
-export function signalAfter(
-  before: Signal,
+export function updateLockIn(
+  before: LockInState,
   plan: EraPlan,
   { backing, nowMs }: { readonly backing: Backing; readonly nowMs: number }
-): Signal {
-  const deadlineMs = lockByMs(plan)
+): LockInState {
+  const deadlineMs = lockInDeadlineMs(plan)
   const isOpen = deadlineMs === null || nowMs < deadlineMs
   const { most: maxNodes = 0 } = before
   // A node in a partition must not mistake it for the whole fleet.

@@ -1,18 +1,18 @@
 /** Computes each era's phase from the signed plans, the clock and the app's counters. */
 import {
-  noSignal,
-  isSignalled,
-  lockByMs,
-  signalAfter,
+  initialLockIn,
+  needsLockIn,
+  lockInDeadlineMs,
+  updateLockIn,
   type Backing,
-  type Signal
+  type LockInState
 } from './signal.ts'
-import { byBeginning, type EraDate, type EraPlan } from './table.ts'
+import { compareEraStart, type EraDate, type EraPlan } from './table.ts'
 import { stringify } from '../../records/json-format.ts'
 import { eraPlanFormat } from './memory-format.ts'
 
 /** Persisted so that an era never begins twice and never ends. */
-export interface KeptEra extends Signal {
+export interface StoredEra extends LockInState {
   readonly plan: EraPlan
   /** When the era began on this node, in unix ms, or null. */
   readonly begunMs: number | null
@@ -20,7 +20,7 @@ export interface KeptEra extends Signal {
 
 export interface EraMemory {
   readonly v: 1
-  readonly eras: readonly KeptEra[]
+  readonly eras: readonly StoredEra[]
 }
 
 export const noEras: EraMemory = { v: 1, eras: [] }
@@ -86,10 +86,10 @@ export function stepEras(input: EraInput): EraStep {
     ...memory.eras.map(({ plan }) => plan.name)
   ])
   const results = [...names].map((name) => evaluateEra(name, input))
-  const stored = results.map((era) => era.kept).toSorted(byBeginning)
+  const stored = results.map((era) => era.kept).toSorted(compareEraStart)
   const isSame =
     stored.length === memory.eras.length && stored.every((era, index) => era === memory.eras[index])
-  const eras = results.map((era) => era.state).toSorted(byBeginning)
+  const eras = results.map((era) => era.state).toSorted(compareEraStart)
   const open = eras.filter(({ phase }) => pendingPhases.has(phase))
   const times = open.flatMap(({ plan }) => transitionTimes(plan)).filter((ms) => ms > input.nowMs)
   return {
@@ -103,7 +103,7 @@ export function stepEras(input: EraInput): EraStep {
 /** Phases from which an era may still begin. */
 const pendingPhases: ReadonlySet<EraPhase> = new Set(['dated', 'signalling', 'locked-in', 'postponed'])
 
-function evaluateEra(name: string, input: EraInput): { kept: KeptEra; state: EraState } {
+function evaluateEra(name: string, input: EraInput): { kept: StoredEra; state: EraState } {
   const previous = input.memory.eras.find(({ plan }) => plan.name === name) ?? null
   if (previous !== null && previous.begunMs !== null) return withPhase(previous, 'active')
   const signed = input.plans?.find((plan) => plan.name === name) ?? null
@@ -113,17 +113,17 @@ function evaluateEra(name: string, input: EraInput): { kept: KeptEra; state: Era
     return withPhase(previous, 'lapsed')
   }
   const isNew = previous === null || !isSamePlan(previous.plan, plan)
-  const stored: KeptEra = isNew ? { plan, begunMs: null, ...noSignal } : previous
+  const stored: StoredEra = isNew ? { plan, begunMs: null, ...initialLockIn } : previous
   if (plan.date === null) return withPhase(stored, plan.stand === 'dated' ? 'void' : plan.stand)
   return evaluateDated(stored, plan.date, input)
 }
 
-function evaluateDated(stored: KeptEra, date: EraDate, input: EraInput): { kept: KeptEra; state: EraState } {
+function evaluateDated(stored: StoredEra, date: EraDate, input: EraInput): { kept: StoredEra; state: EraState } {
   const { plan } = stored
-  const signals = isSignalled(plan)
+  const signals = needsLockIn(plan)
   const { nowMs } = input
   const signal = signals
-    ? signalAfter(stored, plan, { backing: input.backing(plan), nowMs })
+    ? updateLockIn(stored, plan, { backing: input.backing(plan), nowMs })
     : { backs: false, locked: true }
   const isSame = (['backs', 'locked', 'most'] as const).every((name) => signal[name] === stored[name])
   const updated = isSame ? stored : { ...stored, ...signal }
@@ -144,10 +144,10 @@ function isDateReached(date: EraDate, { nowMs, counters }: EraInput): boolean {
 }
 
 function withPhase(
-  stored: KeptEra,
+  stored: StoredEra,
   phase: EraPhase,
   waitsForClock = false
-): { kept: KeptEra; state: EraState } {
+): { kept: StoredEra; state: EraState } {
   const { plan, begunMs } = stored
   return { kept: stored, state: { plan, phase, begunMs, waitsForClock } }
 }
@@ -160,6 +160,6 @@ function isSamePlan(a: EraPlan, b: EraPlan): boolean {
 /** The times at which the phase can change: the lock-in deadline and the date. */
 function transitionTimes(plan: EraPlan): readonly number[] {
   if (plan.date?.source !== 'time') return []
-  const byMs = isSignalled(plan) ? lockByMs(plan) : null
+  const byMs = needsLockIn(plan) ? lockInDeadlineMs(plan) : null
   return byMs === null ? [plan.date.atMs] : [byMs, plan.date.atMs]
 }

@@ -1,7 +1,7 @@
 /** Derives the ordered list of era plans from signed era statements. */
 import { toHex } from '../../base/bytes.ts'
 import type { Era } from '../../records/authority/era.ts'
-import type { Believed } from '../../trust/belief/believed.ts'
+import type { TrustState } from '../../trust/belief/believed.ts'
 import type { KnownEra } from '../../trust/belief/known.ts'
 
 /** When an era begins: unix ms, or a value of a counter that the app supplies. */
@@ -35,7 +35,7 @@ export interface EraPlan {
  * All signed eras in start order, with ties broken by name. Only the newest statement per name
  * matters, so every node gets the same list regardless of arrival order (S81).
  */
-export function erasOf({ eras }: Pick<Believed, 'eras'>): readonly EraPlan[] {
+export function eraPlans({ eras }: Pick<TrustState, 'eras'>): readonly EraPlan[] {
   const byName = new Map<string, KnownEra[]>()
   for (const era of eras) {
     const newestSoFar = byName.get(era.body.name) ?? []
@@ -45,7 +45,7 @@ export function erasOf({ eras }: Pick<Believed, 'eras'>): readonly EraPlan[] {
   }
   const plans = [...byName.values()].flatMap((newest) => planOf(newest))
   return plans.toSorted((a, b) =>
-    byBeginning({ plan: a, begunMs: null }, { plan: b, begunMs: null })
+    compareEraStart({ plan: a, begunMs: null }, { plan: b, begunMs: null })
   )
 }
 
@@ -79,19 +79,19 @@ function dateOf({ source, counter, at }: Era): EraDate {
  * Orders eras: time-based first, then counter-based, then undated. A counter-based era that has
  * begun is placed by the time its date was signed.
  */
-export function byBeginning(a: Begins, b: Begins): number {
+export function compareEraStart(a: EraStart, b: EraStart): number {
   const [x, y] = [sortKey(a), sortKey(b)]
   const at = x.findIndex((part, index) => part !== y[index])
   return at < 0 ? 0 : (x[at] ?? 0) < (y[at] ?? 0) ? -1 : 1
 }
 
-export interface Begins {
+export interface EraStart {
   readonly plan: EraPlan
   /** Unix ms, or null if it has not begun. */
   readonly begunMs: number | null
 }
 
-function sortKey({ plan, begunMs }: Begins): readonly (string | number)[] {
+function sortKey({ plan, begunMs }: EraStart): readonly (string | number)[] {
   const { date, name, issuedMs } = plan
   if (date === null) return [2, 0, '', name]
   if (date.source === 'time') return [0, date.atMs, '', name]

@@ -1,7 +1,7 @@
 /** Reads and writes the era bits of a census. */
 import { DAY } from '../../base/units.ts'
 import type { Pool } from '../../crowd/pool.ts'
-import { heardFrom, readinessOf, shareOf } from './share.ts'
+import { collectEraReports, eraReadiness, eraShare } from './share.ts'
 import { lockBit, type Backing } from './signal.ts'
 import type { EraMemory, EraState } from './step.ts'
 import type { EraPlan } from './table.ts'
@@ -10,15 +10,15 @@ import type { EraPlan } from './table.ts'
 const signalAfterStartMs = 7 * DAY
 
 /** The fleet's support for an era's date, according to the local pool. */
-export function backingOf(
+export function eraBacking(
   pool: Pick<Pool, 'eraHeard' | 'seatOf'>,
   plan: EraPlan,
   nowMs: number
 ): Backing {
-  const reports = heardFrom(pool, nowMs)
-  const backed = plan.bit < lockBit ? shareOf(reports.now, plan.bit + lockBit, reports.nodes).ppm : 0
+  const reports = collectEraReports(pool, nowMs)
+  const backed = plan.bit < lockBit ? eraShare(reports.now, plan.bit + lockBit, reports.nodes).ppm : 0
   const nodes = Math.max(reports.nodes, reports.now.length)
-  return { ready: readinessOf(plan, reports).ready, backedPpm: backed, nodes }
+  return { ready: eraReadiness(plan, reports).ready, backedPpm: backed, nodes }
 }
 
 /** This node's census bits: the eras it supports and those it signals as locked in. */

@@ -10,7 +10,7 @@ export interface Weighted {
 /** Weight of crashes when the policy has no other metrics, in thousandths. */
 export const crashWeight = 900n
 /** Weight of crashes when it has. The metrics share the remainder. */
-export const crashWeightBeside = 500n
+export const crashWeightWithMetrics = 500n
 export const silenceWeight = 100n
 
 /** The weighted mean Ē. The divisor is fixed at 1000, so omitting a metric can only lower it. */
@@ -23,6 +23,6 @@ export function combine(parts: readonly Weighted[]): Lg {
 }
 
 /** The smaller e-value: harm must exceed both the relative margin and the absolute tolerance. */
-export function both(relative: Lg, absolute: Lg): Lg {
+export function minEvidence(relative: Lg, absolute: Lg): Lg {
   return relative < absolute ? relative : absolute
 }

@@ -94,7 +94,7 @@ export function relative(blocks: readonly Block[], margin: Ratio, discounted = 0
 
 /** Absolute e-process per ρ: x of n treated nodes failed, against a tolerance ε per node. */
 export function absoluteLgs(x: number, n: number, tolerance: Ratio): readonly Lg[] {
-  return oddsOf(tolerance).map(({ failed, well }) => BigInt(x) * failed + BigInt(n - x) * well)
+  return oddsOf(tolerance).map(({ failed, healthy }) => BigInt(x) * failed + BigInt(n - x) * healthy)
 }
 
 /** The contribution of one failed or healthy node per ρ. Cached per tolerance. */
@@ -107,7 +107,7 @@ function oddsOf(tolerance: Ratio): readonly Odds[] {
     // p₁ = min(19/20, ρε)
     const capped = 20n * rho.p * e > 19n * rho.q * g
     const { p: s, q: t } = capped ? { p: 19n, q: 20n } : ratio(rho.p * e, rho.q * g)
-    return { failed: log2q(s * g, t * e), well: log2q((t - s) * g, t * (g - e)) }
+    return { failed: log2q(s * g, t * e), healthy: log2q((t - s) * g, t * (g - e)) }
   })
   // Tolerances come from external policies, so the cache must be bounded.
   if (oddsCache.size >= 64) oddsCache.clear()
@@ -117,7 +117,7 @@ function oddsOf(tolerance: Ratio): readonly Odds[] {
 
 interface Odds {
   readonly failed: Lg
-  readonly well: Lg
+  readonly healthy: Lg
 }
 
 const oddsCache = new Map<string, readonly Odds[]>()

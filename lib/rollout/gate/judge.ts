@@ -3,23 +3,23 @@ import type { Policy } from '../../records/authority/policy.ts'
 import { metricsOf } from '../plan/extras.ts'
 import { log2q, mixq, thresholdq, type Lg } from '../../crowd/kernel.ts'
 import type { Rollout } from '../../crowd/rollouts.ts'
-import type { Fold, Silence } from '../../crowd/sets/fold.ts'
+import type { Aggregate, OverdueCounts } from '../../crowd/sets/fold.ts'
 import {
-  both,
+  minEvidence,
   combine,
   crashWeight,
-  crashWeightBeside,
+  crashWeightWithMetrics,
   silenceWeight,
   type Weighted
 } from './combine.ts'
 import { absolute, liarBudget, relative, share, type Block } from './evidence.ts'
-import { ladderLg } from './ladder.ts'
+import { metricEvidenceLg } from './ladder.ts'
 import { isSafe, riskPpb } from './safe.ts'
 
 type Gate = Policy['gate']
 
 /** The gate's e-values. Nodes with the same evidence get the same result. */
-export interface Judgement {
+export interface GateEvaluation {
   /** Logarithm of Ē without silent nodes. Silence cannot be proven, so it never halts (S62). */
   readonly haltLg: Lg
   readonly crashLg: Lg
@@ -34,13 +34,13 @@ export interface Thresholds {
   readonly halt: Lg
   readonly hold: Lg
   /** A hold ends below this value, a third of `hold`. */
-  readonly holdLeft: Lg
+  readonly holdExit: Lg
   readonly safe: Lg
   readonly ceiling: Lg
 }
 
 /** Evaluates aggregated reports. They are immutable, so the result is cached. */
-export function judge(fold: Fold, rollout: Rollout): Judgement {
+export function evaluateGate(fold: Aggregate, rollout: Rollout): GateEvaluation {
   const cached = evaluationCache.get(fold)
   if (cached !== undefined) return cached
   const { gate } = rollout.policy
@@ -59,7 +59,7 @@ export function judge(fold: Fold, rollout: Rollout): Judgement {
  * Evidence that treated nodes fail too often. Half the weight goes to the whole fleet and half to
  * the individual strata, so that a crash on one platform is not diluted by the others.
  */
-function crashEvidence(fold: Fold, gate: Gate): Lg {
+function crashEvidence(fold: Aggregate, gate: Gate): Lg {
   const overall = compareArms(fold.blocks, fold, gate)
   const large = fold.strata.filter(({ n }) => n >= stratumMin)
   if (fold.strata.length < 2 || large.length === 0) return overall
@@ -75,13 +75,13 @@ function crashEvidence(fold: Fold, gate: Gate): Lg {
 }
 
 /** Crashes weigh 900, or 500 if there are metrics, which then share 400 evenly. */
-function weighted(crashLg: Lg, fold: Fold, { policy }: Rollout): readonly Weighted[] {
+function weighted(crashLg: Lg, fold: Aggregate, { policy }: Rollout): readonly Weighted[] {
   const metrics = metricsOf(policy) ?? []
   if (metrics.length === 0) return [{ weight: crashWeight, lg: crashLg }]
-  const metricWeight = (1_000n - crashWeightBeside - silenceWeight) / BigInt(metrics.length)
+  const metricWeight = (1_000n - crashWeightWithMetrics - silenceWeight) / BigInt(metrics.length)
   return [
-    { weight: crashWeightBeside, lg: crashLg },
-    ...metrics.map(({ margin }, i) => ({ weight: metricWeight, lg: ladderLg(fold.readings(i), margin) }))
+    { weight: crashWeightWithMetrics, lg: crashLg },
+    ...metrics.map(({ margin }, i) => ({ weight: metricWeight, lg: metricEvidenceLg(fold.readings(i), margin) }))
   ]
 }
 
@@ -96,14 +96,14 @@ function compareArms(
   // Discount possibly false reports. The operator cap has already been applied (S102).
   const discounted = liarBudget(x, n, gate.liarBudgetPpm)
   const rel = relative(blocks, share(gate.rho0, 1_000), discounted)
-  return both(rel, absolute(x - discounted, n, share(gate.epsilonPpm, 1_000_000)))
+  return minEvidence(rel, absolute(x - discounted, n, share(gate.epsilonPpm, 1_000_000)))
 }
 
-const evaluationCache = new WeakMap<Fold, Judgement>()
+const evaluationCache = new WeakMap<Aggregate, GateEvaluation>()
 
 /** Ē including silent nodes. It can hold a rollout locally but never halt it. */
-export function holdLg(fold: Fold, rollout: Rollout, nowMs: number): Lg {
-  const { parts, haltLg } = judge(fold, rollout)
+export function holdLg(fold: Aggregate, rollout: Rollout, nowMs: number): Lg {
+  const { parts, haltLg } = evaluateGate(fold, rollout)
   const silent = fold.silence(nowMs)
   if (silent.treated === 0) return haltLg
   const cached = silenceCache.get(fold)
@@ -115,17 +115,17 @@ export function holdLg(fold: Fold, rollout: Rollout, nowMs: number): Lg {
   const rel = relative([block], share(gate.rho0, 1_000), discounted)
   const enrolled = Math.max(block.x, block.nT)
   const abs = absolute(block.x - discounted, enrolled, share(gate.epsilonPpm, 1_000_000))
-  const lg = combine([...parts, { weight: silenceWeight, lg: both(rel, abs) }])
+  const lg = combine([...parts, { weight: silenceWeight, lg: minEvidence(rel, abs) }])
   silenceCache.set(fold, { ...silent, lg })
   return lg
 }
 
 /** Caches the result for the latest silent counts, which rarely change. */
-const silenceCache = new WeakMap<Fold, Silence & { readonly lg: Lg }>()
+const silenceCache = new WeakMap<Aggregate, OverdueCounts & { readonly lg: Lg }>()
 
 /** Whether a step of `stepPpm` stays within the risk budget, with 95 % confidence by default. */
 export function isNextStepSafe(
-  fold: Fold,
+  fold: Aggregate,
   rollout: Rollout,
   step: { readonly stepPpm: number; readonly nowMs: number }
 ): boolean {
@@ -160,7 +160,7 @@ export function thresholds(rollout: Rollout): Thresholds {
   const result = {
     halt: thresholdq(1_000_000, gate.alphaPpm),
     hold: thresholdq(gate.holdAt, 1_000),
-    holdLeft: log2q(BigInt(gate.holdAt), 3_000n),
+    holdExit: log2q(BigInt(gate.holdAt), 3_000n),
     safe: thresholdq(1_000_000, gate.betaPpm),
     ceiling: thresholdq(10, 1)
   }

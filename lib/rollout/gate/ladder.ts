@@ -1,6 +1,6 @@
 /** Tests a metric for regression by comparing treated and control nodes at several quantiles. */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../crowd/kernel.ts'
-import type { Readings } from '../../crowd/sets/readings.ts'
+import type { MetricReadings } from '../../crowd/sets/readings.ts'
 
 /** Alternatives: treated nodes lie above a quantile of both arms ρ times as often. */
 const rhos: readonly Ratio[] = [
@@ -18,7 +18,7 @@ const gains = rhos.map(({ p, q }) => log2q(p, q))
 const quantiles = [500, 750, 900, 975] as const
 
 /** The number of treated (`x`) and control (`y`) nodes at or above a pooled quantile. */
-export interface Rung {
+export interface QuantileCounts {
   readonly threshold: number
   readonly x: number
   readonly y: number
@@ -47,7 +47,7 @@ export function lnBuckets(lg: Lg): number {
  * Counts one block at each quantile, after subtracting the margin from treated values. Thresholds
  * come from the pooled arms, so x and y depend only on the arm assignment.
  */
-export function rungsOf({ treated, controls }: Readings, margin: number): readonly Rung[] {
+export function countAtQuantiles({ treated, controls }: MetricReadings, margin: number): readonly QuantileCounts[] {
   const shifted = treated.map((bucket) => bucket - margin)
   const pooled = [...shifted, ...controls].toSorted((a, b) => a - b)
   if (pooled.length === 0) return []
@@ -69,16 +69,16 @@ export function rungsOf({ treated, controls }: Readings, margin: number): readon
  * Evidence that a metric is worse by more than its margin: the relative e-process over all blocks,
  * averaged over quantiles and ρ.
  */
-export function ladderLg(blocks: readonly Readings[], margin: number): Lg {
+export function metricEvidenceLg(blocks: readonly MetricReadings[], margin: number): Lg {
   const shift = marginBuckets(margin)
-  const blockCounts = blocks.map((block) => rungsOf(block, shift)).filter(({ length }) => length > 0)
+  const blockCounts = blocks.map((block) => countAtQuantiles(block, shift)).filter(({ length }) => length > 0)
   if (blockCounts.length === 0) return 0n
   const lgs = quantiles.flatMap((_, q) => rhos.map((rho, i) => processLg(blockCounts, { q, rho, i })))
   return meanq(lgs)
 }
 
 function processLg(
-  blockCounts: readonly (readonly Rung[])[],
+  blockCounts: readonly (readonly QuantileCounts[])[],
   { q, rho, i }: { readonly q: number; readonly rho: Ratio; readonly i: number }
 ): Lg {
   let sum = 0n

@@ -46,7 +46,7 @@ export function stopsOf({ ext }: Policy): readonly ExtraStop[] | null {
 }
 
 /** Returns the policy with its metrics and thresholds replaced. */
-export function withExtras(
+export function withGateExtensions(
   policy: Policy,
   extras: { readonly metrics: readonly MetricSpec[]; readonly stops: readonly ExtraStop[] }
 ): Policy {
@@ -148,7 +148,7 @@ const readStop: ReadEntry<ExtraStop> = (view, offset) => {
 }
 
 /** Whether a threshold is strictly exceeded. Always false below the minimum sample. */
-export function isPassed(
+export function exceedsStop(
   { sharePpm, count, minSample }: ExtraStop,
   counts: { readonly bad: number; readonly of: number }
 ): boolean {

@@ -1,22 +1,22 @@
 /** Reads the metrics, fixed thresholds and strata of a policy file. */
 import { strataMax, stratumBytesMax } from '../../records/authority/strata.ts'
 import { isMetricName, metricsMax, type ExtraStop, type MetricSpec } from './extras.ts'
-import { readSelector } from './selector.ts'
+import { parseSelector } from './selector.ts'
 import {
   oneOf,
   readCount,
   readList,
   readShare,
   readText,
-  refuse,
-  refuseNames,
+  rejectField,
+  rejectKeys,
   Section
 } from './values.ts'
 
 /** Reads `gate.metrics`: the metrics compared in addition to failures. */
 export function readMetrics(value: unknown, path: string): readonly MetricSpec[] {
   const list = readList(value, path)
-  if (list.length > metricsMax) refuse(path, `at most ${metricsMax}, have ${list.length}`)
+  if (list.length > metricsMax) rejectField(path, `at most ${metricsMax}, have ${list.length}`)
   return list.map((entry, i) => readMetric(new Section(entry, `${path}[${i}]`)))
 }
 
@@ -28,17 +28,17 @@ function readMetric(entry: Section): MetricSpec {
     bad: entry.get<MetricSpec['bad']>('bad', 'up', oneOf(['up', 'down'])),
     denMin: entry.get('denMin', 100, readCount)
   }
-  refuseNames(entry, { weight: 'crashes count for half, and metrics share the rest evenly' })
+  rejectKeys(entry, { weight: 'crashes count for half, and metrics share the rest evenly' })
   entry.end()
-  if (!isMetricName(metric.name)) refuse(entry.at('name'), 'must be lower case, like "p95"')
-  if (metric.denMin < 1) refuse(entry.at('denMin'), 'must be at least 1')
+  if (!isMetricName(metric.name)) rejectField(entry.at('name'), 'must be lower case, like "p95"')
+  if (metric.denMin < 1) rejectField(entry.at('denMin'), 'must be at least 1')
   return metric
 }
 
 /** Reads `extraStop`: fixed thresholds that hold a rollout. */
 export function readStops(value: unknown, path: string): readonly ExtraStop[] {
   const list = readList(value, path)
-  if (list.length > 8) refuse(path, `at most 8, have ${list.length}`)
+  if (list.length > 8) rejectField(path, `at most 8, have ${list.length}`)
   return list.map((entry, i) => readStop(new Section(entry, `${path}[${i}]`)))
 }
 
@@ -50,12 +50,12 @@ function readStop(entry: Section): ExtraStop {
     count: entry.get<number | null>('count', null, readCount),
     minSample: entry.get('minSample', 1, readCount)
   }
-  refuseNames(entry, { types: 'use `what`: "failed" or "silent"' })
+  rejectKeys(entry, { types: 'use `what`: "failed" or "silent"' })
   entry.end()
   if ((stop.sharePpm === null) === (stop.count === null)) {
-    refuse(entry.path, 'needs exactly one of share and count')
+    rejectField(entry.path, 'needs exactly one of share and count')
   }
-  if (stop.minSample < 1) refuse(entry.at('minSample'), 'must be at least 1')
+  if (stop.minSample < 1) rejectField(entry.at('minSample'), 'must be at least 1')
   return stop
 }
 
@@ -63,10 +63,10 @@ function readStop(entry: Section): ExtraStop {
 export function readStrata(value: unknown, path: string): readonly string[] {
   const selectors = readList(value, path).map((item, i) => {
     const text = readText(item, `${path}[${i}]`).trim()
-    const isValid = text.length <= stratumBytesMax && readSelector(text) !== null
-    return isValid ? text : refuse(`${path}[${i}]`, `"${text}" is not like "site = a"`)
+    const isValid = text.length <= stratumBytesMax && parseSelector(text) !== null
+    return isValid ? text : rejectField(`${path}[${i}]`, `"${text}" is not like "site = a"`)
   })
-  if (selectors.length > strataMax) refuse(path, `at most ${strataMax}, have ${selectors.length}`)
-  if (new Set(selectors).size < selectors.length) refuse(path, 'two are the same')
+  if (selectors.length > strataMax) rejectField(path, `at most ${strataMax}, have ${selectors.length}`)
+  if (new Set(selectors).size < selectors.length) rejectField(path, 'two are the same')
   return selectors
 }

@@ -1,14 +1,14 @@
 import { MINUTE, PPM } from '../../base/units.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import { small, withFixed, withQuotas, type StageDraft } from './presets.ts'
+import { smallPolicy, withFixStages, withQuotas, type StageDraft } from './presets.ts'
 import {
   oneOf,
   readCount,
   readDuration,
   readList,
   readShare,
-  refuse,
-  refuseNames,
+  rejectField,
+  rejectKeys,
   Section
 } from './values.ts'
 
@@ -30,8 +30,8 @@ export function readPlan(
   const listed = file.get<readonly unknown[]>('stages', [], readList)
   const custom = options.custom || listed.length > 0
   if (base.plan.small && !custom) {
-    if (bakes !== null) refuse('bake', 'plan small goes by reports: say `gate.checkpoints`')
-    return small(base.plan.members, { ...base, plan })
+    if (bakes !== null) rejectField('bake', 'plan small goes by reports: say `gate.checkpoints`')
+    return smallPolicy(base.plan.members, { ...base, plan })
   }
   const reporters = new Section(file.take('gate') ?? {}, 'gate')
   const kT = reporters.get('treated', null, readCount)
@@ -40,7 +40,7 @@ export function readPlan(
     ? listed.map((entry, i) => readStage(new Section(entry, `stages[${i}]`), options.nodes))
     : base.plan.stages
   if (drafts[0]?.approve === 1) {
-    refuse('stages[0].approve', 'signing the release approves its first stage: use `start` to delay it')
+    rejectField('stages[0].approve', 'signing the release approves its first stage: use `start` to delay it')
   }
   const counted = drafts.map((draft, i) => ({
     ...draft,
@@ -49,7 +49,7 @@ export function readPlan(
     bakeMs: (custom ? null : bakes?.[Math.min(i, bakes.length - 1)]) ?? draft.bakeMs
   }))
   const nodes = Math.max(1, options.nodes)
-  const drafted = fixes && !counted.some(({ who }) => who === 1) ? withFixed(counted) : counted
+  const drafted = fixes && !counted.some(({ who }) => who === 1) ? withFixStages(counted) : counted
   const stages = withQuotas(drafted, nodes, plan.holdBackPpm)
   return { ...base, plan: { ...plan, nodes, small: false, members: 0, stages } }
 }
@@ -58,9 +58,9 @@ export function readPlan(
 function readStage(entry: Section, nodes: number): StageDraft {
   const share = entry.get<number | null>('share', null, readShare)
   const count = entry.get<number | null>('count', null, readCount)
-  if (share !== null && count !== null) refuse(entry.path, 'needs exactly one of share and count')
+  if (share !== null && count !== null) rejectField(entry.path, 'needs exactly one of share and count')
   if (count !== null && (count < 1 || count > nodes)) {
-    refuse(entry.at('count'), `is between 1 and the ${nodes} nodes of the fleet`)
+    rejectField(entry.at('count'), `is between 1 and the ${nodes} nodes of the fleet`)
   }
   const stage = {
     who: 0,
@@ -70,7 +70,7 @@ function readStage(entry: Section, nodes: number): StageDraft {
     kC: 600,
     approve: entry.get('approve', 0, readApprove)
   }
-  refuseNames(entry, {
+  rejectKeys(entry, {
     labels: 'nodes are assigned to stages by hash: use `selector` to target the release',
     rank: 'plan `small` goes by rank',
     perMinute: 'say `rate.perMinute`, for all stages',
@@ -89,11 +89,11 @@ function readApprove(value: unknown, path: string): number {
 function readJitter(value: unknown, path: string): number {
   const match = typeof value === 'string' ? /^bake(?:\/([1-9]\d{0,2}))?$/.exec(value) : null
   if (value === 0) return 0
-  if (match === null) return refuse(path, 'must be 0 or like "bake/4"')
+  if (match === null) return rejectField(path, 'must be 0 or like "bake/4"')
   return Math.floor(1_000 / Number(match[1] ?? 1))
 }
 
 function readBakes(value: unknown, path: string): readonly number[] | null {
   const bakes = readList(value, path).map((bake, i) => readDuration(bake, `${path}[${i}]`))
-  return bakes.length === 0 ? refuse(path, 'must name at least one time') : bakes
+  return bakes.length === 0 ? rejectField(path, 'must name at least one time') : bakes
 }

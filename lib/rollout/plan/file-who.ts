@@ -1,8 +1,8 @@
 /** Reads the fields of a policy file that determine which nodes a release is for. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { OrderBound, Policy, Waypoint } from '../../records/authority/policy.ts'
-import { readSelector } from './selector.ts'
-import { readCount, readList, readText, refuse, refuseNames, Section } from './values.ts'
+import { parseSelector } from './selector.ts'
+import { readCount, readList, readText, rejectField, rejectKeys, Section } from './values.ts'
 
 /** A release that a policy file refers to by label or id. */
 export interface NamedRelease {
@@ -14,18 +14,18 @@ export interface NamedRelease {
 export type FindRelease = (reference: string) => NamedRelease
 
 /** The resolver used when no network is available. It rejects every name. */
-export const nothingKnown: FindRelease = (reference) =>
-  refuse('', `names the release "${reference}", and no network is followed here`)
+export const rejectReleaseLookup: FindRelease = (reference) =>
+  rejectField('', `names the release "${reference}", and no network is followed here`)
 
 const waypointsMax = 16
 
 /** Reads requirements, selector, `from` range, barriers and dead ends. */
-export function readWho(file: Section, base: Policy, find: FindRelease): Policy['who'] {
+export function readTargeting(file: Section, base: Policy, find: FindRelease): Policy['who'] {
   const requires = file.section('requires')
   const [protoLow, protoHigh] = requires.get('protocol', [1, 255] as const, readRange)
   const daemon = requires.get('daemon', '', readText)
   const eras = requires.get('eras', [], readEras)
-  refuseNames(requires, {
+  rejectKeys(requires, {
     schema: 'it belongs to the program: say `state.from` in ota.json',
     platform: 'a release is for the platforms of its packs'
   })
@@ -33,8 +33,8 @@ export function readWho(file: Section, base: Policy, find: FindRelease): Policy[
   return {
     selector: file.get('selector', '', (value, path) => {
       const text = readText(value, path).trim()
-      const isValid = text === '' || readSelector(text) !== null
-      return isValid ? text : refuse(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
+      const isValid = text === '' || parseSelector(text) !== null
+      return isValid ? text : rejectField(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
     }),
     from: readFrom(file, find),
     barriers: file.get('barriers', [], (value, path) => readWaypoints(value, path, find)),
@@ -57,7 +57,7 @@ function readFrom(file: Section, find: FindRelease): Policy['who']['from'] {
 
 function readWaypoints(value: unknown, path: string, find: FindRelease): readonly Waypoint[] {
   const list = readList(value, path)
-  if (list.length > waypointsMax) refuse(path, `at most ${waypointsMax}, have ${list.length}`)
+  if (list.length > waypointsMax) rejectField(path, `at most ${waypointsMax}, have ${list.length}`)
   return list.map((entry, i) => {
     const item = new Section(entry, `${path}[${i}]`)
     const reference = item.get('release', '', readText)
@@ -71,7 +71,7 @@ function readWaypoints(value: unknown, path: string, find: FindRelease): readonl
 function readEras(value: unknown, path: string): readonly string[] {
   const names = readList(value, path).map((item) => readText(item, path))
   const areNames = names.every((name) => /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name))
-  if (names.length > 16 || !areNames) refuse(path, 'must be up to 16 names of eras')
+  if (names.length > 16 || !areNames) rejectField(path, 'must be up to 16 names of eras')
   return [...new Set(names)]
 }
 
@@ -79,10 +79,10 @@ function readEras(value: unknown, path: string): readonly string[] {
 function readRange(value: unknown, path: string): readonly [number, number] {
   const [low, high, ...rest] = readList(value, path).map((item) => readCount(item, path))
   if (low === undefined || high === undefined || rest.length > 0) {
-    return refuse(path, 'must be the lowest and the highest version')
+    return rejectField(path, 'must be the lowest and the highest version')
   }
   if (low < 1 || high < low || high > 255) {
-    return refuse(path, `${low} to ${high} is no range of versions from 1 to 255`)
+    return rejectField(path, `${low} to ${high} is no range of versions from 1 to 255`)
   }
   return [low, high]
 }

@@ -1,19 +1,19 @@
 /** Converts a parsed policy file into the policy that is signed with a release. */
 import type { Policy } from '../../records/authority/policy.ts'
 import { withStrata } from '../../records/authority/strata.ts'
-import { readAssent, withAssentOf } from '../assent/file.ts'
+import { readApprovalTerms, withApprovalTerms } from '../assent/file.ts'
 import { defaultPolicy } from './defaults.ts'
-import { withExtras } from './extras.ts'
+import { withGateExtensions } from './extras.ts'
 import { readMetrics, readStops, readStrata } from './file-extras.ts'
 import { readPlan } from './file-plan.ts'
-import { readTime, type MomentOf } from './file-time.ts'
-import { nothingKnown, readWho } from './file-who.ts'
+import { readTime, type TimeParser } from './file-time.ts'
+import { rejectReleaseLookup, readTargeting } from './file-who.ts'
 import { checkPolicy } from './policy.ts'
-import { paced, readRate } from './rate.ts'
+import { withRateLimit, readRate } from './rate.ts'
 import { compilePlan, presetFor } from './presets.ts'
 import {
   oneOf,
-  only,
+  fixedValue,
   readCount,
   readDuration,
   readFactor,
@@ -22,10 +22,10 @@ import {
   readList,
   readOptional,
   readShare,
-  refuse,
+  rejectField,
   Section,
-  wrong,
-  inOta
+  rejectValue,
+  belongsInOtaJson
 } from './values.ts'
 
 /** The policy, and the release fields that a policy file can also set. */
@@ -47,13 +47,13 @@ export interface PolicyFile {
 export function readPolicyFile(
   value: unknown,
   counted: { readonly nodes: number },
-  find = nothingKnown,
-  parseTime: MomentOf = () => null
+  find = rejectReleaseLookup,
+  parseTime: TimeParser = () => null
 ): PolicyFile {
   const file = new Section(value, '')
   const size = file.get<number | null>('nodes', null, readSize)
   const census = { nodes: size ?? counted.nodes }
-  file.get('policy', 1, (version, path) => (version === 1 ? 1 : refuse(path, 'must be 1')))
+  file.get('policy', 1, (version, path) => (version === 1 ? 1 : rejectField(path, 'must be 1')))
   const head = {
     channel: file.get('channel', null, readChannel),
     kind: file.get<PolicyFile['kind']>('kind', null, readKind),
@@ -76,30 +76,30 @@ export function readPolicyFile(
     custom: preset === 'custom',
     fixes: head.fixes !== null
   })
-  const policy = paced(listed, readRate(file))
+  const policy = withRateLimit(listed, readRate(file))
   const plain: Policy = {
     ...policy,
     halt: readHalt(file, base),
     others: readOthers(file, base),
     time: readTime(file, { ...base, gate }, parseTime),
-    who: readWho(file, base, find),
+    who: readTargeting(file, base, find),
     health: readHealth(file.section('health'), base)
   }
-  const approval = readAssent(file, plain.others, plain.plan.nodes)
+  const approval = readApprovalTerms(file, plain.others, plain.plan.nodes)
   const { selector } = plain.who
   if (selector !== '' && plain.plan.small) {
-    refuse('selector', 'plan small asks every member in turn: take plan short, or give `stages`')
+    rejectField('selector', 'plan small asks every member in turn: take plan short, or give `stages`')
   }
-  if (selector !== '' && size === null) refuse('selector', 'say in `nodes` how many it chooses')
+  if (selector !== '' && size === null) rejectField('selector', 'say in `nodes` how many it chooses')
   if (plain.plan.small) {
     const reason = 'plan small has no controls: use plan short, or leave them out'
-    if (strata.length > 0) refuse('gate.strata', reason)
-    if (metrics.length > 0) refuse('gate.metrics', reason)
+    if (strata.length > 0) rejectField('gate.strata', reason)
+    if (metrics.length > 0) rejectField('gate.metrics', reason)
     if (stops.length > 0)
-      refuse('extraStop', 'plan small halts at the second failure: leave it out')
+      rejectField('extraStop', 'plan small halts at the second failure: leave it out')
   }
   const stratified = { ...plain, ext: withStrata(plain.ext, strata) }
-  const complete = withAssentOf(withExtras(stratified, { metrics, stops }), approval)
+  const complete = withApprovalTerms(withGateExtensions(stratified, { metrics, stops }), approval)
   readReserved(file)
   file.end()
   checkPolicy(complete, head.kind ?? 'code')
@@ -110,7 +110,7 @@ export function readPolicyFile(
 function readChannel(value: unknown, path: string): string | null {
   const name = readOptional(value, path)
   if (name === null || /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) return name
-  return wrong(name, path, 'small letters, digits, dots and dashes')
+  return rejectValue(name, path, 'small letters, digits, dots and dashes')
 }
 
 const readKind = oneOf<'params' | 'code' | 'stateful'>(['params', 'code', 'stateful'])
@@ -156,13 +156,13 @@ function readGate(file: Section, base: Policy): Policy['gate'] {
     windowsOpenMs: file.get(
       'windowsOpen',
       first,
-      only(first, readDuration, 'it is the first of `checkpoints`')
+      fixedValue(first, readDuration, 'it is the first of `checkpoints`')
     ),
     failFast: file.get('failFast', gate.failFast, oneOf(['auto', 'off'])),
     checkpointsMs
   }
   file.get('haltScope', 'release', oneOf(['release']))
-  file.get('history', false, (value, path) => value === false || refuse(path, unsupported))
+  file.get('history', false, (value, path) => value === false || rejectField(path, unsupported))
   readReporters(file)
   file.end()
   return result
@@ -206,12 +206,12 @@ function readHealth(file: Section, base: Policy): Policy['health'] {
   const { badForMs, crashMax, crashWithinMs, boots } = health
   const fixedReason = 'three exits within a minute are a crash loop, on every node'
   const result = {
-    badForMs: file.get('badFor', badForMs, only(badForMs, readDuration, inOta('health.badFor'))),
-    crashMax: loop.get('max', crashMax, only(crashMax, readCount, fixedReason)),
-    crashWithinMs: loop.get('within', crashWithinMs, only(crashWithinMs, readDuration, fixedReason)),
-    boots: file.get('boots', boots, only(boots, readCount, fixedReason))
+    badForMs: file.get('badFor', badForMs, fixedValue(badForMs, readDuration, belongsInOtaJson('health.badFor'))),
+    crashMax: loop.get('max', crashMax, fixedValue(crashMax, readCount, fixedReason)),
+    crashWithinMs: loop.get('within', crashWithinMs, fixedValue(crashWithinMs, readDuration, fixedReason)),
+    boots: file.get('boots', boots, fixedValue(boots, readCount, fixedReason))
   }
-  file.get('checks', [], (value, path) => readEmptyList(value, path, inOta('health.probe')))
+  file.get('checks', [], (value, path) => readEmptyList(value, path, belongsInOtaJson('health.probe')))
   loop.end()
   file.end()
   return result
@@ -225,18 +225,18 @@ function readReserved(file: Section): void {
   file.get(
     'weightCap',
     true,
-    only(true, readFlag, 'it follows from the weights of invites: give none')
+    fixedValue(true, readFlag, 'it follows from the weights of invites: give none')
   )
   file.get('lateJoiners', 'currentStage', oneOf(['currentStage']))
-  file.get('era', null, (_, path) => refuse(path, 'an era has a statement of its own'))
+  file.get('era', null, (_, path) => rejectField(path, 'an era has a statement of its own'))
 }
 
 function readEmptyList(value: unknown, path: string, hint = unsupported): readonly unknown[] {
-  return readList(value, path).length === 0 ? [] : refuse(path, hint)
+  return readList(value, path).length === 0 ? [] : rejectField(path, hint)
 }
 
 /** Reads the fleet size. With a selector, this is the number of matching nodes. */
 function readSize(value: unknown, path: string): number {
   const nodes = readCount(value, path)
-  return nodes > 0 ? nodes : refuse(path, 'is at least 1')
+  return nodes > 0 ? nodes : rejectField(path, 'is at least 1')
 }

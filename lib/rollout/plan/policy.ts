@@ -5,10 +5,10 @@ import { policyTags } from '../../records/authority/body.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import type { Release } from '../../records/authority/release.ts'
 import { strataOf } from '../../records/authority/strata.ts'
-import { assentFault } from '../assent/file.ts'
+import { findApprovalError } from '../assent/file.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 import { metricsOf, stopsOf } from './extras.ts'
-import { readSelector } from './selector.ts'
+import { parseSelector } from './selector.ts'
 
 const reportersPerStageMax = 3_200
 
@@ -44,7 +44,7 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
     checkRange(`windows[${i}].length`, lengthMs, 10 * MINUTE, 7 * DAY)
   })
   const { selector } = policy.who
-  if (selector !== '' && readSelector(selector) === null) failUnsupported('selector', selector)
+  if (selector !== '' && parseSelector(selector) === null) failUnsupported('selector', selector)
   checkExtensions(policy)
 }
 
@@ -76,9 +76,9 @@ function checkExtensions(policy: Policy): void {
   if (stopsOf(policy) === null) fail('extraStop', 'the list cannot be read')
   const strata = strataOf(policy.ext)
   if (strata === 'unreadable') fail('gate.strata', 'the list cannot be read')
-  const unread = strata === 'none' ? undefined : strata.find((test) => readSelector(test) === null)
+  const unread = strata === 'none' ? undefined : strata.find((test) => parseSelector(test) === null)
   if (unread !== undefined) failUnsupported('gate.strata', unread)
-  const error = assentFault(policy)
+  const error = findApprovalError(policy)
   if (error !== null) fail(...error)
   const names = metricsOf(policy)?.map(({ name }) => name) ?? []
   if (new Set(names).size < names.length) fail('gate.metrics', 'duplicate metric name')
@@ -167,15 +167,15 @@ function checkGate(gate: Policy['gate']): void {
 }
 
 /** The minimum duration of a plan in ms, assuming no holds. */
-export function leastMs(policy: Policy): number {
+export function minPlanDurationMs(policy: Policy): number {
   const { plan, gate } = policy
   if (!plan.small) return plan.stages.reduce((total, stage) => total + stage.bakeMs, 0)
   const step = (gate.checkpointsMs[1] ?? 15 * MINUTE) + gate.settleMs
-  return widthSteps(plan.members) * step + (gate.checkpointsMs[2] ?? 0)
+  return smallPlanSteps(plan.members) * step + (gate.checkpointsMs[2] ?? 0)
 }
 
 /** The number of steps in a small plan: three single nodes, a pair, then quarters. */
-export function widthSteps(members: number): number {
+export function smallPlanSteps(members: number): number {
   let good = 0
   let steps = 0
   while (good < members) {

@@ -36,10 +36,10 @@ const urgentBakeMs = 10 * MINUTE
 /** Expands a preset into a full policy. Nodes see only the stages, never the preset's name. */
 export function compilePlan(preset: Preset, census: PlanCensus): Policy {
   const nodes = Math.max(1, Math.floor(census.nodes))
-  if (preset === 'small') return small(nodes, defaultPolicy)
+  if (preset === 'small') return smallPolicy(nodes, defaultPolicy)
   if (preset === 'urgent') {
     const urgent = { ...defaultPolicy, how: { ...defaultPolicy.how, urgent: true } }
-    if (nodes <= smallNodesMax) return small(nodes, urgent)
+    if (nodes <= smallNodesMax) return smallPolicy(nodes, urgent)
     return stagedPolicy(urgent, nodes, shortStages(nodes, { firstMs: urgentBakeMs, laterMs: urgentBakeMs }), 25_000)
   }
   if (preset === 'short') {
@@ -66,13 +66,13 @@ export function withQuotas(
     const high = reach(draft.sharePpm, low, nodes, holdBackPpm)
     const drawn = (ppm: number) => Math.floor((nodes * Math.max(0, ppm)) / PPM)
     const treated = drawn(high - low)
-    const qT = Math.min(treated, quotaOf(draft.kT, treated))
+    const qT = Math.min(treated, treatedQuota(draft.kT, treated))
     return { ...draft, qT, qC: quota(draft.kC, drawn(PPM - high), 3) }
   })
 }
 
 /** The number of treated nodes needed to start baking a stage expected to have `drawn`. */
-export function quotaOf(reporters: number, drawn: number): number {
+export function treatedQuota(reporters: number, drawn: number): number {
   return Math.max(1, quota(reporters, drawn, 2))
 }
 
@@ -101,7 +101,7 @@ export function reach(
  * Adds the stages of a release that `fixes` another: a quarter, then all of the nodes on the broken
  * release, using the plan's later bake time. The normal stages follow (S69).
  */
-export function withFixed(drafts: readonly StageDraft[]): readonly StageDraft[] {
+export function withFixStages(drafts: readonly StageDraft[]): readonly StageDraft[] {
   const [first] = drafts
   const later = drafts[1] ?? first
   if (first === undefined || later === undefined) return drafts
@@ -123,12 +123,12 @@ export function withFixed(drafts: readonly StageDraft[]): readonly StageDraft[] 
 export function withFixes(policy: Policy): Policy {
   const { plan } = policy
   if (plan.small || plan.stages.some(({ who }) => who === 1)) return policy
-  const stages = withQuotas(withFixed(plan.stages), plan.nodes, plan.holdBackPpm)
+  const stages = withQuotas(withFixStages(plan.stages), plan.nodes, plan.holdBackPpm)
   return { ...policy, plan: { ...plan, stages } }
 }
 
 /** The standard plan: 5 % steps to 50 %, then 30 % of the remainder up to 97 %, then 100 %. */
-export function s18(): readonly number[] {
+export function standardShares(): readonly number[] {
   const shares: number[] = []
   for (let share = 50_000; share <= 500_000; share += 50_000) shares.push(share)
   for (let share = 650_000; share <= 970_000;) {
@@ -141,7 +141,7 @@ export function s18(): readonly number[] {
 function standardStages(nodes: number): readonly StageDraft[] {
   // Below 3,000 nodes, more controls compensate for fewer treated nodes.
   const controls = (i: number) => (nodes >= 3_000 ? 600 : i < 2 ? 1_800 : 400)
-  return s18().map((sharePpm, i) => ({
+  return standardShares().map((sharePpm, i) => ({
     who: 0,
     sharePpm,
     bakeMs: i === 0 ? 6 * HOUR : HOUR,
@@ -189,7 +189,7 @@ function stagedPolicy(
 }
 
 /** One entry; a step bakes until its report at checkpoint 1. Few nodes may all fetch at once. */
-export function small(nodes: number, base: Policy): Policy {
+export function smallPolicy(nodes: number, base: Policy): Policy {
   const bakeMs = base.gate.checkpointsMs[1] ?? 15 * MINUTE
   const stage = { who: 0, sharePpm: PPM, bakeMs, kT: nodes, kC: 0, qT: 0, qC: 0, approve: 0 }
   return {

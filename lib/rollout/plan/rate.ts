@@ -1,7 +1,7 @@
 /** Implements the `rate.perMinute` setting of a policy file. */
 import { DAY, MINUTE, PPM } from '../../base/units.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import { readCount, refuse, refuseNames, type Section } from './values.ts'
+import { readCount, rejectField, rejectKeys, type Section } from './values.ts'
 
 const perMinuteMax = 100_000
 const bakeMsMax = 14 * DAY
@@ -11,10 +11,10 @@ export function readRate(file: Section): number {
   const rate = file.section('rate')
   const perMinute = rate.get('perMinute', 0, (value, path) => {
     const count = readCount(value, path)
-    return count <= perMinuteMax ? count : refuse(path, `is at most ${perMinuteMax}`)
+    return count <= perMinuteMax ? count : rejectField(path, `is at most ${perMinuteMax}`)
   })
   const hint = 'stages grow by themselves: say `perMinute`'
-  refuseNames(rate, { base: hint, factor: hint, increaseOn: hint })
+  rejectKeys(rate, { base: hint, factor: hint, increaseOn: hint })
   rate.end()
   return perMinute
 }
@@ -23,17 +23,17 @@ export function readRate(file: Section): number {
  * Spreads upgrades over each stage's whole bake, extending it if needed, so that on average at most
  * `perMinute` nodes switch. The limit is part of the plan and needs no coordination.
  */
-export function paced(policy: Policy, perMinute: number): Policy {
+export function withRateLimit(policy: Policy, perMinute: number): Policy {
   const { plan } = policy
   if (perMinute === 0) return policy
-  if (plan.small) refuse('rate.perMinute', 'plan small goes node by node: leave it out')
+  if (plan.small) rejectField('rate.perMinute', 'plan small goes node by node: leave it out')
   const stages = plan.stages.map((stage, i) => {
     const previous = plan.stages[i - 1]
     const low = previous === undefined || previous.who !== stage.who ? 0 : previous.sharePpm
     const nodes = Math.ceil((plan.nodes * (stage.sharePpm - low)) / PPM)
     const bakeMs = Math.max(stage.bakeMs, Math.ceil((nodes * MINUTE) / perMinute))
     if (bakeMs > bakeMsMax) {
-      refuse('rate.perMinute', `${nodes} nodes of stage ${i + 1} would take more than 14 days`)
+      rejectField('rate.perMinute', `${nodes} nodes of stage ${i + 1} would take more than 14 days`)
     }
     return { ...stage, bakeMs }
   })

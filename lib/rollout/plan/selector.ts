@@ -3,7 +3,7 @@
 /** A node's labels by name. `platform` is set automatically. */
 export type Labels = Readonly<Record<string, string>>
 
-export type Chooses = (labels: Labels) => boolean
+export type LabelMatcher = (labels: Labels) => boolean
 
 const tokenPattern = /\s*(!=|=|\(|\)|,|[A-Za-z0-9][A-Za-z0-9._-]{0,63})/y
 
@@ -12,7 +12,7 @@ const tokenPattern = /\s*(!=|=|\(|\)|,|[A-Za-z0-9][A-Za-z0-9._-]{0,63})/y
  * `=`, `!=`, `in` and `notin`; precedence is `not`, `and`, `or`. A missing label equals no value.
  * Returns null for invalid syntax, which matches no node and is rejected by `propose`.
  */
-export function readSelector(text: string): Chooses | null {
+export function parseSelector(text: string): LabelMatcher | null {
   const tokens = tokenize(text)
   if (tokens === null || tokens.length === 0) return null
   const parser = new Parser(tokens)
@@ -21,20 +21,20 @@ export function readSelector(text: string): Chooses | null {
 }
 
 /** Index of the first selector that matches the labels, or -1. */
-export function firstFit(selectors: readonly string[], labels: Labels): number {
+export function firstMatchingSelector(selectors: readonly string[], labels: Labels): number {
   return parseAll(selectors).findIndex((matcher) => matcher?.(labels) === true)
 }
 
 /** Cached, because the same list is evaluated on every decision. */
-function parseAll(selectors: readonly string[]): readonly (Chooses | null)[] {
+function parseAll(selectors: readonly string[]): readonly (LabelMatcher | null)[] {
   const cached = cache.get(selectors)
   if (cached !== undefined) return cached
-  const parsed = selectors.map(readSelector)
+  const parsed = selectors.map(parseSelector)
   cache.set(selectors, parsed)
   return parsed
 }
 
-const cache = new WeakMap<readonly string[], readonly (Chooses | null)[]>()
+const cache = new WeakMap<readonly string[], readonly (LabelMatcher | null)[]>()
 
 function tokenize(text: string): readonly string[] | null {
   const tokens: string[] = []
@@ -65,12 +65,12 @@ class Parser {
     return this.#position === this.#tokens.length
   }
 
-  either(): Chooses | null {
+  either(): LabelMatcher | null {
     return this.#joined('or', () => this.#joined('and', () => this.#unary()))
   }
 
-  #joined(operator: 'and' | 'or', read: () => Chooses | null): Chooses | null {
-    const operands: Chooses[] = []
+  #joined(operator: 'and' | 'or', read: () => LabelMatcher | null): LabelMatcher | null {
+    const operands: LabelMatcher[] = []
     do {
       const next = read()
       if (next === null) return null
@@ -81,7 +81,7 @@ class Parser {
       : (labels) => operands.some((operand) => operand(labels))
   }
 
-  #unary(): Chooses | null {
+  #unary(): LabelMatcher | null {
     if (this.#accept('not')) {
       const other = this.#unary()
       return other === null ? null : (labels) => !other(labels)
@@ -91,7 +91,7 @@ class Parser {
     return this.#accept(')') ? inside : null
   }
 
-  #comparison(): Chooses | null {
+  #comparison(): LabelMatcher | null {
     const name = this.#name()
     if (name === null) return null
     const operator = this.#tokens[this.#position++] ?? ''

@@ -19,7 +19,7 @@ const longAbsenceHours = (7 * DAY) / HOUR
 const quietIntervals = 2
 
 /** Census intervals recorded after an absence. */
-export interface Quiet {
+export interface AbsenceState {
   /** The first interval in which the node takes part in census sampling again. */
   readonly quietUntil?: number
   /** The first interval in which it may report on a release, after more than a week offline. */
@@ -38,13 +38,13 @@ export function absentFor({ census }: RolloutMemory, nowMs: number): number {
 }
 
 /** On the first decision after more than a week offline, the absence in ms; otherwise 0. */
-export function backAfterMs({ self, network }: DecideInput): number {
+export function longAbsenceMs({ self, network }: DecideInput): number {
   const hours = self.member && !isClockOff(network.clockSkewMs) ? (self.absentFor ?? 0) : 0
   return hours > longAbsenceHours ? hours * HOUR : 0
 }
 
 /** The absence state to store with the census of `interval`. */
-export function quietIn({ memory, self, network }: DecideInput, interval: number): Quiet {
+export function absenceStateAt({ memory, self, network }: DecideInput, interval: number): AbsenceState {
   const { census } = memory
   const hours = self.absentFor ?? 0
   const quietUntil = hours > shortAbsenceHours ? interval + quietIntervals : census?.quietUntil
@@ -53,14 +53,14 @@ export function quietIn({ memory, self, network }: DecideInput, interval: number
   // confirm the clock, or correcting it would look like an absence.
   const seen = Math.max(census?.interval ?? 0, census?.seen ?? 0)
   return {
-    ...(isAhead(quietUntil, interval) ? { quietUntil } : {}),
+    ...(isFutureInterval(quietUntil, interval) ? { quietUntil } : {}),
     ...(isPlausible(reportsFrom, interval) ? { reportsFrom } : {}),
     ...(seen > interval && network.clockSkewMs === null ? { seen } : {})
   }
 }
 
 /** Whether `mark` is a plausible future interval. */
-export function isAhead(mark: number | undefined, interval: number): mark is number {
+export function isFutureInterval(mark: number | undefined, interval: number): mark is number {
   return isPlausible(mark, interval) && mark > interval
 }
 

@@ -1,18 +1,18 @@
 /** Decides when this node publishes a census entry, and builds it. */
 import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
-import { censusLine, censusSalt, censusTicket } from '../../crowd/draws.ts'
+import { censusCutoff, censusSalt, censusTicket } from '../../crowd/draws.ts'
 import { log2q } from '../../crowd/kernel.ts'
-import { censusInterval, censusMax, hourly, tenMinutes, ttlMsOf } from '../../crowd/sets/census.ts'
+import { censusInterval, censusMax, hourly, tenMinutes, censusTtlMs } from '../../crowd/sets/census.ts'
 import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import { wireVersions } from '../../records/frames/standing.ts'
 import { draw64 } from '../../trust/draw.ts'
 import type { ReleaseFacts } from '../decide/facts.ts'
-import { reachesSchema } from '../decide/waypoints.ts'
-import type { Alarm } from '../stages/scene.ts'
+import { canMigrateSchema } from '../decide/waypoints.ts'
+import type { NextWakeup } from '../stages/scene.ts'
 import type { DecideInput } from '../decide/input.ts'
-import type { CensusMemory, EraWordMemory } from '../decide/memory.ts'
-import { isAhead, quietIn } from './absence.ts'
+import type { CensusMemory, EraSignalMemory } from '../decide/memory.ts'
+import { isFutureInterval, absenceStateAt } from './absence.ts'
 
 /** A census encodes the platform as its index here plus 1, or 0 for any other. */
 export const censusPlatforms = [
@@ -37,12 +37,12 @@ const delayMsMax = MINUTE
 export function takeCensus(
   input: DecideInput,
   open: ReleaseFacts | null,
-  options: { readonly alarm: Alarm; readonly newest: ReleaseFacts | null }
+  options: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
 ): { readonly memory: CensusMemory | null; readonly say: readonly EvidenceDraft[] } {
-  const { nowMs, memory, self, believed } = input
+  const { nowMs, memory, self, trustState } = input
   if (!self.member) return { memory: memory.census, say: [] }
   const { alarm, newest } = options
-  const anchor = open?.id ?? believed.network
+  const anchor = open?.id ?? trustState.network
   const name = open?.hex ?? toHex(anchor)
   const interval = censusInterval(nowMs)
   alarm.reached((interval + 1) * HOUR)
@@ -61,13 +61,13 @@ export function takeCensus(
         dueMs: nowMs + delayMs(input, anchor, { interval, windowMs }),
         said: reported.includes(name),
         told: reported,
-        ...quietIn(input, interval)
+        ...absenceStateAt(input, interval)
       }
   // Wait until this node's membership is known; the entry would not count without it.
   const isReady = alarm.reached(due.dueMs) && input.pool.seatOf(self.nodeKey) !== null
   if (due.said || !isReady) return { memory: due, say: [] }
   // Small fleets are counted in full, including nodes that have just returned.
-  const isQuiet = isAhead(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
+  const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
   if (isQuiet) return { memory: due, say: [] }
   const sampled = isSampled(input, anchor, { interval, newest })
   const updated = { ...due, said: true, told: [...due.told, due.anchor] }
@@ -79,11 +79,11 @@ export function takeCensus(
  * the running release, which determines that support, so the node can report again right after an
  * upgrade.
  */
-export function takeEraWord(
+export function takeEraCensus(
   input: DecideInput,
-  { alarm, newest }: { readonly alarm: Alarm; readonly newest: ReleaseFacts | null }
-): { readonly memory: EraWordMemory | null; readonly say: readonly EvidenceDraft[] } {
-  const { nowMs, memory, self, believed, pool } = input
+  { alarm, newest }: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
+): { readonly memory: EraSignalMemory | null; readonly say: readonly EvidenceDraft[] } {
+  const { nowMs, memory, self, trustState, pool } = input
   const stored = memory.eraWord ?? null
   if (!self.member || self.eras?.ahead !== true) return { memory: null, say: [] }
   const seat = pool.seatOf(self.nodeKey)
@@ -100,16 +100,16 @@ export function takeEraWord(
   if (isReported || !alarm.reached(dueMs)) {
     return { memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported }, say: [] }
   }
-  const sampled = isSampled(input, believed.network, { interval, newest })
+  const sampled = isSampled(input, trustState.network, { interval, newest })
   const after = { anchor: name, interval, dueMs, told: [...reported, name] }
   return { memory: after, say: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : [] }
 }
 
 /** The running release if this node may submit evidence about it, otherwise the network id. */
-function eraAnchor({ node, pool, believed }: DecideInput, issuedMs: number): Bytes {
+function eraAnchor({ node, pool, trustState }: DecideInput, issuedMs: number): Bytes {
   const rollout = node.running === null ? null : pool.rollout(toHex(node.running))
   const isAccepted = rollout !== null && issuedMs < rollout.votersBeforeMs
-  return isAccepted ? rollout.id : believed.network
+  return isAccepted ? rollout.id : trustState.network
 }
 
 interface DelayWindow {
@@ -131,11 +131,11 @@ const levels = 20n
  * in a large one the census fills up early and pools accept no more.
  */
 function delayByTicket(
-  { believed, self }: DecideInput,
+  { trustState, self }: DecideInput,
   anchor: Bytes,
   { interval, windowMs }: DelayWindow
 ): number {
-  const ticket = censusTicket(censusSalt(believed.network, anchor, interval), self.nodeKey)
+  const ticket = censusTicket(censusSalt(trustState.network, anchor, interval), self.nodeKey)
   const below = (128n << 32n) - log2q(ticket + 1n, 1n)
   const left = (levels << 32n) - below
   return left <= 0n ? 0 : Number((BigInt(Math.floor(windowMs)) * left) / (levels << 32n))
@@ -152,14 +152,14 @@ function isSampled(
   anchor: Bytes,
   { interval, newest }: { readonly interval: number; readonly newest: ReleaseFacts | null }
 ): boolean {
-  const { pool, believed, self } = input
+  const { pool, trustState, self } = input
   const seat = pool.seatOf(self.nodeKey)
   if (seat === null) return false
-  const isFirst = equal(anchor, believed.network)
+  const isFirst = equal(anchor, trustState.network)
   const rollout = isFirst ? null : pool.rollout(toHex(anchor))
   if (rollout !== null && seat.issuedMs >= rollout.votersBeforeMs) return false
-  const ticket = censusTicket(censusSalt(believed.network, anchor, interval), self.nodeKey)
-  return ticket < censusLine(censusMax, fleetSize(input, newest))
+  const ticket = censusTicket(censusSalt(trustState.network, anchor, interval), self.nodeKey)
+  return ticket < censusCutoff(censusMax, fleetSize(input, newest))
 }
 
 function draftCensus(
@@ -180,7 +180,7 @@ function draftCensus(
     stage: 0,
     interval,
     seq,
-    ttlS: ttlMsOf(seq === 0 ? hourly : tenMinutes) / 1_000,
+    ttlS: censusTtlMs(seq === 0 ? hourly : tenMinutes) / 1_000,
     body: {
       tag: 'census',
       census: {
@@ -188,7 +188,7 @@ function draftCensus(
         protoLow: wireVersions.low,
         protoHigh: wireVersions.high,
         eraBits: self.eras?.bits ?? 0,
-        migratable: policy === undefined || reachesSchema(policy, node.schema ?? null),
+        migratable: policy === undefined || canMigrateSchema(policy, node.schema ?? null),
         platform: censusPlatforms.indexOf(self.platform) + 1,
         flags
       }

@@ -1,35 +1,35 @@
 /** Builds the evidence this node publishes about a rollout: enrolments, outcomes and verdicts. */
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
-import { armOf, whoOf, type Arm } from '../../crowd/bands.ts'
-import { reporterRank, verdictLine, verdictRank } from '../../crowd/draws.ts'
-import { lagIn } from '../../crowd/rollouts.ts'
-import { inBakeOf } from '../../crowd/sets/room.ts'
+import { armOf, populationOf, type Arm } from '../../crowd/bands.ts'
+import { reporterRank, verdictCutoff, verdictRank } from '../../crowd/draws.ts'
+import { stageLag } from '../../crowd/rollouts.ts'
+import { checkpointsInBake } from '../../crowd/sets/room.ts'
 import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/evidence.ts'
 import { metricsOf } from '../plan/extras.ts'
 import { restartsControls } from '../stages/restart.ts'
-import { checkpointMs, isCovered, isSettled, type Scene, type Standing } from '../stages/scene.ts'
-import { isPast } from '../decide/queue.ts'
+import { checkpointMs, isCovered, isSettled, type RolloutContext, type RolloutPosition } from '../stages/scene.ts'
+import { runsNewerRelease } from '../decide/queue.ts'
 import type { Treatment } from '../decide/input.ts'
-import type { Mine, Run } from '../decide/memory.ts'
+import type { OwnEnrolment, Run } from '../decide/memory.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
-export interface Spoken {
+export interface EvidenceUpdate {
   readonly run: Run
   readonly say: readonly EvidenceDraft[]
 }
 
-export interface Enrolment {
+export interface EnrolmentRequest {
   readonly arm: Arm
   readonly stage: number
-  readonly standing: Standing
+  readonly standing: RolloutPosition
 }
 
 /**
  * Enrols this node in one arm of a stage. The enrolment is always recorded, but published only if
  * the node was drawn as a reporter and the pool lacks k better-ranked reports.
  */
-export function enrol(context: Scene, run: Run, { arm, stage, standing }: Enrolment): Spoken {
+export function enrol(context: RolloutContext, run: Run, { arm, stage, standing }: EnrolmentRequest): EvidenceUpdate {
   const { input } = context
   if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, say: [] }
   const { stratum } = standing
@@ -37,7 +37,7 @@ export function enrol(context: Scene, run: Run, { arm, stage, standing }: Enrolm
   const publishes = role === 'reporter'
   const dataMask = baselineMask(context)
   const isRestarted = arm === 'control' && role !== 'none' && restartsControls(context)
-  const base: Mine = {
+  const base: OwnEnrolment = {
     ...(dataMask === 0 ? {} : { dataMask }),
     arm,
     stage,
@@ -54,7 +54,7 @@ export function enrol(context: Scene, run: Run, { arm, stage, standing }: Enrolm
 }
 
 /** Bit mask of the policy's metrics for which this node has a baseline. */
-function baselineMask({ input, facts }: Scene): number {
+function baselineMask({ input, facts }: RolloutContext): number {
   const metrics = input.node.metrics ?? null
   if (metrics === null) return 0
   const count = metricsOf(facts.rollout.policy)?.length ?? 0
@@ -62,12 +62,12 @@ function baselineMask({ input, facts }: Scene): number {
 }
 
 /** Captures the metrics once, at the last checkpoint within the bake. */
-function captureMetrics(context: Scene, enrolled: Mine, seq: number): Pick<Mine, 'metrics'> {
+function captureMetrics(context: RolloutContext, enrolled: OwnEnrolment, seq: number): Pick<OwnEnrolment, 'metrics'> {
   const { dataMask = 0, stage } = enrolled
   if (dataMask === 0) return {}
   if (enrolled.metrics !== undefined) return { metrics: enrolled.metrics }
   const { rollout } = context.facts
-  const last = inBakeOf(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)
+  const last = checkpointsInBake(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)
   if (seq < last) return {}
   const buckets = context.input.node.metrics?.buckets ?? []
   const metrics = Array.from({ length: 5 }, (_, metric) => metric)
@@ -81,18 +81,18 @@ function clamp(bucket: number): number {
   return Math.max(-32_766, Math.min(32_767, bucket))
 }
 
-function draftEnrolment(context: Scene, { arm, stage, stratum, dataMask = 0 }: Mine): EvidenceDraft {
+function draftEnrolment(context: RolloutContext, { arm, stage, stratum, dataMask = 0 }: OwnEnrolment): EvidenceDraft {
   const body: EvidenceBody = { tag: 'enrol', enrol: { arm, stratum, dataMask } }
   return draftEvidence(context, { stage, seq: 0, body })
 }
 
 /** Whether a node would report on a stage, or be in reserve for it, if it enrolled now. */
-export function isReporter(context: Scene, options: Enrolment): boolean {
+export function isReporter(context: RolloutContext, options: EnrolmentRequest): boolean {
   return reporterRole(context, options) !== 'none'
 }
 
 /** Whether the node is one of the k reporters, a reserve, or neither. */
-function reporterRole(context: Scene, options: Enrolment): 'reporter' | 'reserve' | 'none' {
+function reporterRole(context: RolloutContext, options: EnrolmentRequest): 'reporter' | 'reserve' | 'none' {
   const { arm, stage, standing } = options
   const { facts, input } = context
   const band = facts.rollout.bands.list[stage - 1]
@@ -106,7 +106,7 @@ function reporterRole(context: Scene, options: Enrolment): 'reporter' | 'reserve
   return isReserve ? 'reserve' : 'none'
 }
 
-function mayReport(context: Scene, { arm, stage, standing }: Enrolment): boolean {
+function mayReport(context: RolloutContext, { arm, stage, standing }: EnrolmentRequest): boolean {
   const { input, facts } = context
   const { rollout } = facts
   const { nodeKey, member } = input.self
@@ -115,12 +115,12 @@ function mayReport(context: Scene, { arm, stage, standing }: Enrolment): boolean
   if (rollout.excluded.has(toHex(nodeKey))) return false
   if (seat.issuedMs >= rollout.reportersBeforeMs) return false
   // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
-  return armOf(rollout.bands, stage, { u, who: whoOf(stratum), lag: lagIn(rollout, seat) }) === arm
+  return armOf(rollout.bands, stage, { u, who: populationOf(stratum), lag: stageLag(rollout, seat) }) === arm
 }
 
 /** Builds the due outcomes for all of this node's enrolments in the rollout. */
-export function report(context: Scene, run: Run): Spoken {
-  const isQuiet = ({ over, reserve, speaks: publishes }: Mine) =>
+export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdate {
+  const isQuiet = ({ over, reserve, speaks: publishes }: OwnEnrolment) =>
     over && (reserve !== true || publishes || run.calledUp !== true)
   if (run.mine.every(isQuiet)) return { run, say: [] }
   let next = run
@@ -137,7 +137,7 @@ export function report(context: Scene, run: Run): Spoken {
   return { run: next, say }
 }
 
-function nextOutcome(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate | null {
+function nextOutcome(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
   return enrolled.arm === 'treated' ? treatedOutcome(context, run, enrolled) : controlOutcome(context, enrolled)
 }
 
@@ -147,7 +147,7 @@ function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
 }
 
 /** During a hold, a reserve reporter publishes its earlier enrolment and latest outcome. */
-function callUp(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate | null {
+function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
   if (run.calledUp !== true || enrolled.reserve !== true || enrolled.speaks) return null
   const { arm, stage, stratum, seq, failed } = enrolled
   if (stage !== run.stage) return null
@@ -163,12 +163,12 @@ function callUp(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate | null 
 }
 
 interface OutcomeUpdate {
-  readonly mine: Mine
+  readonly mine: OwnEnrolment
   readonly say: readonly EvidenceDraft[]
   readonly run?: Partial<Run>
 }
 
-function treatedOutcome(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate | null {
+function treatedOutcome(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
   const { treatment } = context.input.node
   const { facts } = context
   if (treatment === null || toHex(treatment.release) !== facts.hex) return null
@@ -181,15 +181,15 @@ function treatedOutcome(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate
   return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? treatment.tries : 0 })
 }
 
-function reserveFailure({ reserve }: Mine, cause: Cause, tries: number): Pick<Mine, 'failed'> {
+function reserveFailure({ reserve }: OwnEnrolment, cause: Cause, tries: number): Pick<OwnEnrolment, 'failed'> {
   return reserve === true ? { failed: { cause, tries } } : {}
 }
 
 /** Allows one retry where a single node is decisive: small plans and first stages of up to four. */
 function failedUpgradeOutcome(
-  context: Scene,
+  context: RolloutContext,
   run: Run,
-  { mine: enrolled, treatment }: { readonly mine: Mine; readonly treatment: Treatment }
+  { mine: enrolled, treatment }: { readonly mine: OwnEnrolment; readonly treatment: Treatment }
 ): OutcomeUpdate | null {
   const { input, facts } = context
   const tries = Math.max(1, treatment.tries)
@@ -211,7 +211,7 @@ function failedUpgradeOutcome(
 }
 
 /** Whether a treated node retries its first failure before it counts. */
-function allowsRetry({ facts }: Scene): boolean {
+function allowsRetry({ facts }: RolloutContext): boolean {
   const { bands, policy } = facts.rollout
   if (bands.small) return true
   const first = bands.list[0]
@@ -219,17 +219,17 @@ function allowsRetry({ facts }: Scene): boolean {
   return Math.min(first.kT * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
 }
 
-function controlOutcome(context: Scene, enrolled: Mine): OutcomeUpdate | null {
+function controlOutcome(context: RolloutContext, enrolled: OwnEnrolment): OutcomeUpdate | null {
   const { running } = context.input.node
   const hasSwitched = running !== null && toHex(running) === context.facts.hex
-  if (hasSwitched || isPast(context.input, context.facts))
+  if (hasSwitched || runsNewerRelease(context.input, context.facts))
     return { mine: { ...enrolled, over: true }, say: [] }
   if (enrolled.restarts) return restartOutcome(context, enrolled)
   return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
 }
 
 /** A restarted control's age counts from the restart, and a failed restart is a failure. */
-function restartOutcome(context: Scene, enrolled: Mine): OutcomeUpdate | null {
+function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): OutcomeUpdate | null {
   const { restarted = null } = context.input.node
   const isOwn = restarted !== null && restarted.atMs === (enrolled.sinceMs ?? restarted.atMs)
   if (isOwn && restarted.atMs >= enrolled.enrolMs && restarted.state === 'failed') {
@@ -249,8 +249,8 @@ function restartOutcome(context: Scene, enrolled: Mine): OutcomeUpdate | null {
  * loop is reported immediately and bad health at the next checkpoint.
  */
 function checkpointOutcome(
-  context: Scene,
-  enrolled: Mine,
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
   { sinceMs, tries }: { readonly sinceMs: number; readonly tries: number }
 ): OutcomeUpdate | null {
   const { input, facts, alarm } = context
@@ -271,23 +271,23 @@ function checkpointOutcome(
 
 /** A failure is a node's final outcome in a stage. */
 function recordFailure(
-  context: Scene,
-  enrolled: Mine,
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
   { seq, cause, tries }: { readonly seq: number; readonly cause: Cause; readonly tries: number }
 ): OutcomeUpdate {
   const say = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
   return { mine: { ...enrolled, seq, over: true, ...reserveFailure(enrolled, cause, tries) }, say }
 }
 
-function checkpointsPassed(context: Scene, ageMs: number): number {
+function checkpointsPassed(context: RolloutContext, ageMs: number): number {
   let count = 0
   while (count < 5 && checkpointMs(context, count) <= ageMs) count++
   return count
 }
 
 function draftOutcome(
-  context: Scene,
-  { arm, stage, stratum, dataMask = 0, metrics = [] }: Mine,
+  context: RolloutContext,
+  { arm, stage, stratum, dataMask = 0, metrics = [] }: OwnEnrolment,
   options: {
     readonly seq: number
     readonly result: 'ok' | 'fail'
@@ -304,7 +304,7 @@ function draftOutcome(
 }
 
 function draftEvidence(
-  { facts }: Scene,
+  { facts }: RolloutContext,
   {
     stage,
     seq,
@@ -316,7 +316,7 @@ function draftEvidence(
 }
 
 /** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do (S105). */
-export function verdict(context: Scene, run: Run): Spoken {
+export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
   const due = dueVerdict(run, context)
   const unchanged = { run, say: [] }
   if (due === null || run.away) return unchanged
@@ -330,7 +330,7 @@ export function verdict(context: Scene, run: Run): Spoken {
     seat !== null &&
     seat.issuedMs < rollout.votersBeforeMs &&
     !rollout.excluded.has(toHex(nodeKey)) &&
-    verdictRank(rollout.lottery, nodeKey) < verdictLine(rollout.bands.nodes)
+    verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
   const updated: Run = { ...run, saidStage: due.stage, saidWord: due.word }
   if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
     return { run: updated, say: [] }
@@ -342,7 +342,7 @@ export function verdict(context: Scene, run: Run): Spoken {
 
 function dueVerdict(
   run: Run,
-  { facts }: Scene
+  { facts }: RolloutContext
 ): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
   const last = facts.rollout.bands.list.length
   // A node publishes at most one final verdict.

@@ -1,5 +1,5 @@
 /** Advances a rollout's state machine from local evidence or from the fleet's verdicts. */
-import { isCovered, type Scene } from './scene.ts'
+import { isCovered, type RolloutContext } from './scene.ts'
 import { stepSmall } from './small.ts'
 import { stepStaged } from './staged.ts'
 import type { Run } from '../decide/memory.ts'
@@ -8,7 +8,7 @@ import type { Run } from '../decide/memory.ts'
 const stepsMax = 256
 
 /** Steps the run until it stops changing. */
-export function advance(context: Scene, run: Run): Run {
+export function advanceRun(context: RolloutContext, run: Run): Run {
   const step = context.facts.rollout.bands.small ? stepSmall : stepStaged
   let current = run
   for (let i = 0; i < stepsMax; i++) {
@@ -23,7 +23,7 @@ export function advance(context: Scene, run: Run): Run {
  * Adopts the majority's final verdict if this node was offline or lacks evidence. A node with full
  * evidence decides for itself (S105).
  */
-export function adopt(context: Scene, run: Run): Run {
+export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const reading = input.pool.verdicts(facts.hex)
   if (reading.tag !== 'halted' && reading.tag !== 'completed') return run

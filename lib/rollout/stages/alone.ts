@@ -2,7 +2,7 @@
 import type { U64 } from '../../crowd/draws.ts'
 import type { Reporter } from '../../crowd/sets/reporter.ts'
 import type { Run } from '../decide/memory.ts'
-import { checkpointMs, type Scene } from './scene.ts'
+import { checkpointMs, type RolloutContext } from './scene.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
 const canariesMax = 2
@@ -15,7 +15,7 @@ interface SoloProgress {
   readonly nextMs: number
 }
 
-function soloProgress({ input, facts, alarm }: Scene, run: Run): SoloProgress {
+function soloProgress({ input, facts, alarm }: RolloutContext, run: Run): SoloProgress {
   const { time } = facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
   const bakeMs = checkpointMs({ input, facts, alarm }, 1)
@@ -37,7 +37,7 @@ function soloProgress({ input, facts, alarm }: Scene, run: Run): SoloProgress {
  * Opens the stage once a canary reports success at checkpoint 1. In an open network anyone can
  * create keys, so silent canaries delay the others for at most `openHold` (S61).
  */
-export function aloneOver(context: Scene, run: Run): Run {
+export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts, alarm } = context
   if (!run.solo) return run
   const { openHoldMs } = facts.rollout.policy.gate
@@ -51,7 +51,7 @@ function hasBaked({ live }: Reporter): boolean {
 }
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
-export function whyNobodyAlone(context: Scene, run: Run): string | null {
+export function soloStallReason(context: RolloutContext, run: Run): string | null {
   if (!run.solo || context.input.pool.isOpen) return null
   const { lost } = soloProgress(context, run)
   if (lost < canariesMax) return null
@@ -62,7 +62,7 @@ export function whyNobodyAlone(context: Scene, run: Run): string | null {
  * Whether this node is the next canary. The lowest position goes first: the bound doubles every
  * `settle` until a node falls below it.
  */
-export function isMyTurnAlone(context: Scene, run: Run, u: U64): boolean {
+export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   const { input, facts, alarm } = context
   if (run.mine.some(({ arm }) => arm === 'treated')) return true
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)

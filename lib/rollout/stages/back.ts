@@ -1,17 +1,17 @@
 /** Delays the reports of a node that returns after more than a week offline (S45). */
 import { PPM } from '../../base/units.ts'
-import { forText } from '../decide/against.ts'
+import { formatTimeSpan } from '../decide/against.ts'
 import type { Run } from '../decide/memory.ts'
 import { quietMs, reportsFromMs } from '../say/absence.ts'
 import { isReporter } from '../say/own.ts'
-import { armsAt, bandAt, tinyNodes, type Scene, type Standing } from './scene.ts'
+import { armsAt, bandAt, tinyNodes, type RolloutContext, type RolloutPosition } from './scene.ts'
 
 /**
  * When the node may report on the current stage, in either arm, or null for no delay. There is none
  * in small plans, which need every node, in tiny stages, which would be skipped, or with a short
  * fill deadline, which would stall.
  */
-function quietEndMs(context: Scene, run: Run): number | null {
+function quietEndMs(context: RolloutContext, run: Run): number | null {
   const fromMs = reportsFromMs(context.input)
   const band = fromMs === null ? undefined : bandAt(context, run.stage)
   if (band === undefined) return null
@@ -22,13 +22,13 @@ function quietEndMs(context: Scene, run: Run): number | null {
 }
 
 /** Whether the node is still in its quiet period and so belongs to no arm. */
-export function isJustBack(context: Scene, run: Run): boolean {
+export function isInQuietPeriod(context: RolloutContext, run: Run): boolean {
   const fromMs = quietEndMs(context, run)
   return fromMs !== null && !context.alarm.reached(fromMs)
 }
 
 /** The stage's effective start for this node: no earlier than it may report. */
-export function openedMs(context: Scene, run: Run): number {
+export function effectiveStartMs(context: RolloutContext, run: Run): number {
   return Math.max(run.startMs, quietEndMs(context, run) ?? 0)
 }
 
@@ -37,16 +37,16 @@ export function openedMs(context: Scene, run: Run): number {
  * it may report; otherwise a fleet that was entirely offline would upgrade unreported and stall.
  * Other nodes, including those leaving a broken release, do not wait.
  */
-export function isAwaited(context: Scene, run: Run, standing: Standing): boolean {
+export function isReportNeeded(context: RolloutContext, run: Run, standing: RolloutPosition): boolean {
   if (run.solo) return true
   const quota = bandAt(context, run.stage)?.qT ?? 0
   return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, standing })
 }
 
 /** Describes the quiet period for `why`, or returns null. */
-export function backText(context: Scene, run: Run): string | null {
+export function describeQuietPeriod(context: RolloutContext, run: Run): string | null {
   const { input } = context
-  if (!isJustBack(context, run)) return null
-  const left = forText((quietEndMs(context, run) ?? input.nowMs) - input.nowMs)
+  if (!isInQuietPeriod(context, run)) return null
+  const left = formatTimeSpan((quietEndMs(context, run) ?? input.nowMs) - input.nowMs)
   return `away for more than a week, it reports nothing for ${left} yet`
 }

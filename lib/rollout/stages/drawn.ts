@@ -1,7 +1,7 @@
 import { armOf } from '../../crowd/bands.ts'
-import { placeOf } from '../../crowd/draws.ts'
-import { lagIn, type Rollout } from '../../crowd/rollouts.ts'
-import { censusMax, type Member } from '../../crowd/sets/census.ts'
+import { drawPosition } from '../../crowd/draws.ts'
+import { stageLag, type Rollout } from '../../crowd/rollouts.ts'
+import { censusMax, type CensusMember } from '../../crowd/sets/census.ts'
 import type { DecideInput } from '../decide/input.ts'
 
 /**
@@ -9,7 +9,7 @@ import type { DecideInput } from '../decide/input.ts'
  * only an estimate. A stage expected to have ten nodes may get two, and would otherwise wait a week
  * for a third.
  */
-export function drawnInto(
+export function countAssignedNodes(
   { pool, nowMs }: Pick<DecideInput, 'pool' | 'nowMs'>,
   rollout: Rollout,
   stage: number
@@ -24,12 +24,12 @@ export function drawnInto(
   if (cached !== undefined) return cached
   const count = members.filter((member) => {
     const seat = pool.seatOf(member.key)
-    const lag = seat === null ? 0 : lagIn(rollout, seat)
-    const u = placeOf(rollout.lottery.seed, member.key)
+    const lag = seat === null ? 0 : stageLag(rollout, seat)
+    const u = drawPosition(rollout.lottery.seed, member.key)
     return armOf(rollout.bands, stage, { u, who: 0, lag }) === 'treated'
   }).length
   byStage.set(key, count)
   return count
 }
 
-const cache = new WeakMap<readonly Member[], Map<string, number>>()
+const cache = new WeakMap<readonly CensusMember[], Map<string, number>>()

@@ -1,12 +1,12 @@
 /** Tracks whose turn it is in a small plan, and skips nodes that do not take theirs. */
 import { toHex } from '../../base/bytes.ts'
-import type { Member } from '../../crowd/sets/census.ts'
-import { checkpointMs, type Scene } from './scene.ts'
+import type { CensusMember } from '../../crowd/sets/census.ts'
+import { checkpointMs, type RolloutContext } from './scene.ts'
 import type { Run } from '../decide/memory.ts'
 
 /** The waiting nodes in order, and how many may start now. */
 interface Queue {
-  readonly waiting: readonly Member[]
+  readonly waiting: readonly CensusMember[]
   readonly free: number
 }
 
@@ -14,7 +14,7 @@ interface Queue {
  * Records since when each node has been next, and moves those that time out to the back. A node
  * applies this to itself too, or it would upgrade together with those that skipped it.
  */
-export function queueUp(context: Scene, run: Run, { waiting, free }: Queue): Run {
+export function updateQueue(context: RolloutContext, run: Run, { waiting, free }: Queue): Run {
   const { input, alarm } = context
   const { nowMs } = input
   const ownKey = toHex(input.self.nodeKey)
@@ -38,7 +38,7 @@ export function queueUp(context: Scene, run: Run, { waiting, free }: Queue): Run
  * How long a node has to take its turn. It gives up two settle periods before its peers skip it, so
  * that they learn of a last-moment start in time.
  */
-function turnTimeoutMs(context: Scene, isSelf: boolean): number {
+function turnTimeoutMs(context: RolloutContext, isSelf: boolean): number {
   const { settleMs } = context.facts.rollout.policy.gate
   return 2 * (checkpointMs(context, 1) + (isSelf ? 0 : settleMs))
 }

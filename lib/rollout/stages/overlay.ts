@@ -1,15 +1,15 @@
 import type { Run } from '../decide/memory.ts'
-import { backAfterMs } from '../say/absence.ts'
-import { stillOf, type Scene } from './scene.ts'
+import { longAbsenceMs } from '../say/absence.ts'
+import { suspensionCause, type RolloutContext } from './scene.ts'
 
 /**
  * Suspends or resumes a run. While it is suspended, measuring continues but stages do not advance.
  * After a brake or pause the bake restarts (S104); after other causes, such as stale beacons, it
  * continues (S37). Suspended time never counts towards a stall.
  */
-export function overlay(context: Scene, run: Run): Run {
+export function applySuspension(context: RolloutContext, run: Run): Run {
   const { nowMs } = context.input
-  const cause = stillOf(context)
+  const cause = suspensionCause(context)
   const suspension = run.stood ?? null
   if (cause !== null) {
     const bySigners = cause.byPeople || suspension?.byPeople === true
@@ -30,13 +30,13 @@ export function overlay(context: Scene, run: Run): Run {
  * Excludes an absence of more than a week from the stage's time. Otherwise a fleet that was
  * entirely offline would miss the fill deadline and stall (S45).
  */
-export function goOnAfterAbsence({ input }: Scene, run: Run): Run {
-  const awayMs = backAfterMs(input)
+export function discountAbsence({ input }: RolloutContext, run: Run): Run {
+  const awayMs = longAbsenceMs(input)
   return awayMs === 0 ? run : continueStage(run, input.nowMs - awayMs, input.nowMs)
 }
 
 /** Restarts the bake, or the jitter delays if the stage was still filling. */
-function restartStage({ input, facts }: Scene, run: Run, atMs: number): Run {
+function restartStage({ input, facts }: RolloutContext, run: Run, atMs: number): Run {
   const reset = { stood: null, lapsedMs: atMs, heldSinceMs: null, nextMs: null, front: {} }
   if (run.bakeMs === null) return { ...run, ...reset, startMs: atMs }
   const enrolledAtBake = input.pool.fold(facts.hex).stages[run.stage]?.treated ?? 0

@@ -1,12 +1,12 @@
 /** Determines which members take part in a small plan, and in which order. */
 import type { Bytes } from '../../base/bytes.ts'
-import { placeOf } from '../../crowd/draws.ts'
+import { drawPosition } from '../../crowd/draws.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
-import { lagIn, type Rollout } from '../../crowd/rollouts.ts'
-import type { Member } from '../../crowd/sets/census.ts'
+import { stageLag, type Rollout } from '../../crowd/rollouts.ts'
+import type { CensusMember } from '../../crowd/sets/census.ts'
 import { compareOrder } from '../../trust/belief/order.ts'
-import { releasesOf } from '../decide/facts.ts'
-import type { Scene } from './scene.ts'
+import { channelReleases } from '../decide/facts.ts'
+import type { RolloutContext } from './scene.ts'
 
 const noRelease = '0000000000000000'
 
@@ -14,13 +14,13 @@ const noRelease = '0000000000000000'
  * Whether a member is doing a first install, which is outside the plan. One that reported running
  * nothing before it knew of this release may have installed another since, so it stays queued.
  */
-export function isOutside({ running, about }: Member, prefix: string): boolean {
+export function isFirstInstallMember({ running, about }: CensusMember, prefix: string): boolean {
   return running === noRelease && about === prefix
 }
 
 /** Census prefixes of the newer releases. Nodes that run one are not part of this rollout. */
-export function newerThan({ input, facts }: Scene): ReadonlySet<string> {
-  const all = releasesOf(input.believed, input.self.channel)
+export function newerReleasePrefixes({ input, facts }: RolloutContext): ReadonlySet<string> {
+  const all = channelReleases(input.trustState, input.self.channel)
   const newer = all.filter(({ known }) => compareOrder(known.body, facts.known.body) > 0)
   return new Set(newer.map(({ hex }) => hex.slice(0, 16)))
 }
@@ -29,9 +29,9 @@ export function newerThan({ input, facts }: Scene): ReadonlySet<string> {
  * Sorts members by tier, then with above-average weights last, then by drawn position. Cached per
  * member list, which the pool reuses while it is unchanged.
  */
-export function orderOf({ input, facts }: Scene, members: readonly Member[]): readonly Member[] {
+export function upgradeOrder({ input, facts }: RolloutContext, members: readonly CensusMember[]): readonly CensusMember[] {
   const { rollout } = facts
-  const byRollout = cache.get(members) ?? new Map<string, readonly Member[]>()
+  const byRollout = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
   cache.set(members, byRollout)
   const cached = byRollout.get(rollout.hex)
   if (cached !== undefined) return cached
@@ -39,7 +39,7 @@ export function orderOf({ input, facts }: Scene, members: readonly Member[]): re
   const order = members
     .map((member) => ({
       member,
-      u: placeOf(seed, member.key),
+      u: drawPosition(seed, member.key),
       late: orderGroup(input.pool, rollout, member.key)
     }))
     .toSorted(
@@ -53,8 +53,8 @@ export function orderOf({ input, facts }: Scene, members: readonly Member[]): re
 
 function orderGroup(pool: PoolView, rollout: Rollout, key: Bytes): number {
   const seat = pool.seatOf(key)
-  const tier = seat === null ? 0 : lagIn(rollout, seat)
+  const tier = seat === null ? 0 : stageLag(rollout, seat)
   return 2 * tier + (pool.isHeavy(key) ? 1 : 0)
 }
 
-const cache = new WeakMap<readonly Member[], Map<string, readonly Member[]>>()
+const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()

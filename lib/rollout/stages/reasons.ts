@@ -1,18 +1,18 @@
 /** Lists the reasons why a staged rollout cannot advance. */
-import { isNextStepSafe, judge, thresholds } from '../gate/judge.ts'
-import { isPassed, stopsOf } from '../plan/extras.ts'
+import { isNextStepSafe, evaluateGate, thresholds } from '../gate/judge.ts'
+import { exceedsStop, stopsOf } from '../plan/extras.ts'
 import type { Run } from '../decide/memory.ts'
-import { whyNobodyAlone } from './alone.ts'
-import { armsAt, bandAt, standstill, type Scene } from './scene.ts'
+import { soloStallReason } from './alone.ts'
+import { armsAt, bandAt, suspensionReason, type RolloutContext } from './scene.ts'
 
 /** Soft reasons, which block the next stage while the current one keeps filling. */
-export function reasonsToWait(context: Scene, run: Run): readonly string[] {
+export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
   const { input, facts } = context
   const { rollout } = facts
   const fold = input.pool.fold(facts.hex)
   const band = bandAt(context, run.stage)
   const next = bandAt(context, run.stage + 1)
-  const soloReason = whyNobodyAlone(context, run)
+  const soloReason = soloStallReason(context, run)
   if (soloReason !== null) return [soloReason]
   if (run.bakeMs === null && band !== undefined) {
     const { treated = 0, controls = 0 } = fold.stages[run.stage] ?? {}
@@ -42,7 +42,7 @@ export function reasonsToWait(context: Scene, run: Run): readonly string[] {
 }
 
 /** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */
-function nextStepPpm(context: Scene, { stage }: Run): number {
+function nextStepPpm(context: RolloutContext, { stage }: Run): number {
   const next = bandAt(context, stage + 1)
   if (next !== undefined) return Math.round(armsAt(context, next).treatedPpm)
   const band = bandAt(context, stage)
@@ -50,17 +50,17 @@ function nextStepPpm(context: Scene, { stage }: Run): number {
 }
 
 /** Hard reasons: time, trust, clock, pause, and the evidence. */
-export function reasonsToHold(context: Scene, run: Run): readonly string[] {
-  const suspension = standstill(context)
+export function reasonsToHold(context: RolloutContext, run: Run): readonly string[] {
+  const suspension = suspensionReason(context)
   return [...(suspension === null ? [] : [suspension]), ...evidenceToHold(context, run)]
 }
 
 /** Reasons from reports: worse than the controls, above the ceiling, or above a fixed threshold. */
-export function evidenceToHold(context: Scene, run: Run): readonly string[] {
+export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
   if (run.held) reasons.push('treated nodes fail more often than controls')
-  const { ceilingLg } = judge(context.input.pool.fold(context.facts.hex), context.facts.rollout)
+  const { ceilingLg } = evaluateGate(context.input.pool.fold(context.facts.hex), context.facts.rollout)
   if (ceilingLg >= thresholds(context.facts.rollout).ceiling) {
     reasons.push('more treated nodes fail than the ceiling allows, whatever controls say')
   }
@@ -71,20 +71,20 @@ export function evidenceToHold(context: Scene, run: Run): readonly string[] {
  * With open membership anyone can create keys, so evidence holds a release for at most `openHold`
  * in total. After that each node relies on its local checks (S61).
  */
-export function isOpenHoldOver({ input, facts, alarm }: Scene, { openHeldMs }: Run): boolean {
+export function isOpenHoldOver({ input, facts, alarm }: RolloutContext, { openHeldMs }: Run): boolean {
   if (!input.pool.isOpen || openHeldMs === undefined) return false
   return alarm.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)
 }
 
 /** Describes the policy's fixed thresholds that are exceeded. */
-function exceededStops({ input, facts }: Scene): readonly string[] {
+function exceededStops({ input, facts }: RolloutContext): readonly string[] {
   const stops = stopsOf(facts.rollout.policy) ?? []
   if (stops.length === 0) return []
   const fold = input.pool.fold(facts.hex)
   return stops.flatMap((stop) => {
     const silent = () => fold.silence(input.nowMs).treated
     const bad = stop.what === 'failed' ? fold.failed : silent()
-    if (!isPassed(stop, { bad, of: fold.n })) return []
+    if (!exceedsStop(stop, { bad, of: fold.n })) return []
     const bound = stop.sharePpm === null ? `${stop.count}` : `${stop.sharePpm / 10_000} %`
     return [`${bad} of ${fold.n} treated nodes ${stop.what}, more than ${bound}`]
   })

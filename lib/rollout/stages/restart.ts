@@ -2,19 +2,19 @@
  * Sham restarts: controls restart their current version, so that failures caused by restarting
  * alone are not blamed on the release.
  */
-import { firstWish } from '../decide/operator.ts'
-import { releasesOf } from '../decide/facts.ts'
-import { liveOf, statusOf } from '../decide/queue.ts'
+import { firstOperatorBlock } from '../decide/operator.ts'
+import { channelReleases } from '../decide/facts.ts'
+import { findLiveRelease, rolloutStatus } from '../decide/queue.ts'
 import type { DecideInput } from '../decide/input.ts'
-import type { Mine, Run } from '../decide/memory.ts'
-import { Alarm, standstill, type Scene } from './scene.ts'
+import type { OwnEnrolment, Run } from '../decide/memory.ts'
+import { NextWakeup, suspensionReason, type RolloutContext } from './scene.ts'
 
-export function restartsControls({ facts }: Pick<Scene, 'facts'>): boolean {
+export function restartsControls({ facts }: Pick<RolloutContext, 'facts'>): boolean {
   return facts.rollout.policy.how.control === 'sham-restart'
 }
 
 /** Why this node is excluded from both arms, or null. Decided before any treatment. */
-function exclusionReason({ input, facts }: Scene): string | null {
+function exclusionReason({ input, facts }: RolloutContext): string | null {
   // Small plans have no comparison, and every node reports.
   if (facts.rollout.bands.small) return null
   if (input.node.health?.isBad === true) return 'the running version is unhealthy'
@@ -22,38 +22,38 @@ function exclusionReason({ input, facts }: Scene): string | null {
   return refuses ? 'control restarts are disabled' : null
 }
 
-export function isInNoArm(context: Scene): boolean {
+export function isExcludedFromArms(context: RolloutContext): boolean {
   return exclusionReason(context) !== null
 }
 
 /** The control enrolment whose restart is still pending. */
-function dueRestart({ mine }: Run): Mine | undefined {
+function dueRestart({ mine }: Run): OwnEnrolment | undefined {
   return mine.find(({ restarts, sinceMs, over }) => restarts && sinceMs === undefined && !over)
 }
 
 /** Whether a pending restart may begin. A suspension blocks it just as it blocks an upgrade. */
-export function mayRestartNow(context: Scene, run: Run): boolean {
+export function mayRestartNow(context: RolloutContext, run: Run): boolean {
   if (dueRestart(run) === undefined || run.stood) return false
-  return context.input.node.busy === null && standstill(context) === null
+  return context.input.node.busy === null && suspensionReason(context) === null
 }
 
 /**
  * The reason the restart is blocked, or null. Checked again just before restarting, because a
  * window may have closed during the shadow run.
  */
-export function restartAgainst(input: DecideInput): string | null {
-  const facts = liveOf(input, releasesOf(input.believed, input.self.channel))
+export function findRestartBlock(input: DecideInput): string | null {
+  const facts = findLiveRelease(input, channelReleases(input.trustState, input.self.channel))
   const run = facts === null ? undefined : input.memory.runs[facts.hex]
-  if (facts === null || run === undefined || statusOf(input, facts) !== 'open') return noRollout
-  const context = { input, facts, alarm: new Alarm(input.nowMs) }
+  if (facts === null || run === undefined || rolloutStatus(input, facts) !== 'open') return noRollout
+  const context = { input, facts, alarm: new NextWakeup(input.nowMs) }
   if (dueRestart(run) === undefined) return noRollout
-  return standstill(context) ?? firstWish(context)?.text ?? null
+  return suspensionReason(context) ?? firstOperatorBlock(context)?.text ?? null
 }
 
 const noRollout = 'no rollout asks for it any more'
 
 /** A suffix for the `place` condition that describes an exclusion or restart; otherwise empty. */
-export function armText(context: Scene, run: Run): string {
+export function armText(context: RolloutContext, run: Run): string {
   const reason = exclusionReason(context)
   if (reason !== null) return `; excluded from the comparison: ${reason}`
   if (dueRestart(run) !== undefined) return '; a control, which first restarts what it runs'

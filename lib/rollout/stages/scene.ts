@@ -1,22 +1,22 @@
 /** The context in which a rollout is evaluated, and the queries shared by all plan types. */
 import { equal, toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
-import { armsOf, noTiers, stageOf, whoOf, type Band } from '../../crowd/bands.ts'
-import { placeOf, type U64 } from '../../crowd/draws.ts'
+import { armShares, noTiers, stageOf, populationOf, type Band } from '../../crowd/bands.ts'
+import { drawPosition, type U64 } from '../../crowd/draws.ts'
 import type { PoolSeat } from '../../crowd/sets/seats.ts'
 import { compareOrder } from '../../trust/belief/order.ts'
-import { drawnInto } from './drawn.ts'
-import { endorsedNow, endorsedTurnMs } from '../assent/endorsed.ts'
-import { votesNow, votesTurnMs } from '../assent/votes.ts'
-import { attestedNow, brakeNow, forText, trustNow, type Moment } from '../decide/against.ts'
-import { firstFit, type Labels } from '../plan/selector.ts'
-import { exposedPpm, releasesOf, type ReleaseFacts } from '../decide/facts.ts'
-import { statusOf } from '../decide/queue.ts'
+import { countAssignedNodes } from './drawn.ts'
+import { checkEndorsement, endorsementExpiryMs } from '../assent/endorsed.ts'
+import { checkVotes, nextVoteChangeMs } from '../assent/votes.ts'
+import { checkAttestations, checkBrake, formatTimeSpan, checkTrustState, type AuthorityCheckInput } from '../decide/against.ts'
+import { firstMatchingSelector, type Labels } from '../plan/selector.ts'
+import { exposedPpm, channelReleases, type ReleaseFacts } from '../decide/facts.ts'
+import { rolloutStatus } from '../decide/queue.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
 
 /** The earliest of the times a decision depends on, so that a node can sleep until then. */
-export class Alarm {
+export class NextWakeup {
   readonly #nowMs: number
   #untilMs = Infinity
 
@@ -37,10 +37,10 @@ export class Alarm {
 }
 
 /** One rollout as seen by one node at one point in time. */
-export interface Scene {
+export interface RolloutContext {
   readonly input: DecideInput
   readonly facts: ReleaseFacts
-  readonly alarm: Alarm
+  readonly alarm: NextWakeup
 }
 
 /** The initial run. It waits until two anti-entropy rounds have finished. */
@@ -76,7 +76,7 @@ export function newRun(resume: number, nowMs: number): Run {
 }
 
 /** Age of checkpoint `c` in ms. */
-export function checkpointMs({ facts }: Scene, c: number): number {
+export function checkpointMs({ facts }: RolloutContext, c: number): number {
   return facts.rollout.policy.gate.checkpointsMs[c] ?? Infinity
 }
 
@@ -84,26 +84,26 @@ export function checkpointMs({ facts }: Scene, c: number): number {
 export const tinyNodes = 5
 
 /** Whether evidence was synced with peers since `sinceMs`. Always true for a fleet of one. */
-export function isSettled(context: Scene, sinceMs: number): boolean {
+export function isSettled(context: RolloutContext, sinceMs: number): boolean {
   const { input, facts } = context
   if (facts.rollout.policy.plan.nodes <= 1) return true
   return input.network.settledSince(sinceMs) || scheduleRecheck(context)
 }
 
 /** Sync progress raises no event, so poll again within the settle period. */
-function scheduleRecheck({ input, facts, alarm }: Scene): false {
+function scheduleRecheck({ input, facts, alarm }: RolloutContext): false {
   alarm.reached(input.nowMs + Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4)))
   return false
 }
 
 /** Shares of the fleet in both arms of a stage, tiers taken into account, in ppm. */
-export function armsAt({ input, facts }: Scene, band: Band): ReturnType<typeof armsOf> {
+export function armsAt({ input, facts }: RolloutContext, band: Band): ReturnType<typeof armShares> {
   const { bands, policy } = facts.rollout
-  return armsOf(bands, band, policy.how.order === 'random' ? noTiers : input.pool.tiers())
+  return armShares(bands, band, policy.how.order === 'random' ? noTiers : input.pool.tiers())
 }
 
 /** Whether local evidence is nearly complete, by peers' listings and by expected stage sizes. */
-export function isCovered(context: Scene, run: Run): boolean {
+export function isCovered(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { rollout } = facts
   const need = rollout.policy.gate.coveragePpm
@@ -121,7 +121,7 @@ export function isCovered(context: Scene, run: Run): boolean {
     const expected = Math.min(band.kT, (nodes * treatedPpm) / PPM)
     return (
       (isFilled(have.treated, need, expected) ||
-        isFilled(have.treated, need, drawnInto(input, rollout, band.stage) ?? expected)) &&
+        isFilled(have.treated, need, countAssignedNodes(input, rollout, band.stage) ?? expected)) &&
       isFilled(have.controls, need, Math.min(band.kC, (nodes * controlsPpm) / PPM))
     )
   })
@@ -133,22 +133,22 @@ function isFilled(have: number, needPpm: number, of: number): boolean {
   return have * PPM >= Math.floor(expected) * needPpm
 }
 
-export function momentOf({ believed, pool, nowMs, network, self }: DecideInput): Moment {
+export function authorityCheckInput({ trustState, pool, nowMs, network, self }: DecideInput): AuthorityCheckInput {
   const { clockSkewMs } = network
-  return { believed, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
+  return { trustState, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
 }
 
-export interface Still {
+export interface SuspensionCause {
   readonly text: string
   /** True for a brake or pause. */
   readonly byPeople: boolean
 }
 
 /** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
-export function stillOf({ input, facts, alarm }: Scene): Still | null {
+export function suspensionCause({ input, facts, alarm }: RolloutContext): SuspensionCause | null {
   if (facts.paused) return { text: 'paused by the signers', byPeople: true }
-  const checkInput = momentOf(input)
-  const brake = brakeNow(checkInput, facts)
+  const checkInput = authorityCheckInput(input)
+  const brake = checkBrake(checkInput, facts)
   if (!brake.ok) {
     const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
     if (untilMs !== null) alarm.reached(untilMs)
@@ -158,37 +158,37 @@ export function stillOf({ input, facts, alarm }: Scene): Still | null {
   return text === null ? null : { text, byPeople: false }
 }
 
-export function standstill(context: Scene): string | null {
-  return stillOf(context)?.text ?? null
+export function suspensionReason(context: RolloutContext): string | null {
+  return suspensionCause(context)?.text ?? null
 }
 
 /** The text of the first missing approval, or null. Schedules a wakeup for when it may change. */
-function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, alarm: Alarm) {
+function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, alarm: NextWakeup) {
   const { policy } = known.body
-  const changeTimes = [votesTurnMs(input, hex, policy), endorsedTurnMs(input, hex)]
+  const changeTimes = [nextVoteChangeMs(input, hex, policy), endorsementExpiryMs(input, hex)]
   for (const atMs of changeTimes) if (atMs !== null) alarm.reached(atMs)
-  const results = [votesNow(input, hex, policy), endorsedNow(input, hex, policy)]
+  const results = [checkVotes(input, hex, policy), checkEndorsement(input, hex, policy)]
   return results.find(({ ok }) => !ok)?.text ?? null
 }
 
-function unmetPrecondition({ input, facts, alarm }: Scene, checkInput: Moment): string | null {
+function unmetPrecondition({ input, facts, alarm }: RolloutContext, checkInput: AuthorityCheckInput): string | null {
   if (facts.invalid !== null) return facts.invalid
-  const trust = trustNow(checkInput, false)
+  const trust = checkTrustState(checkInput, false)
   if (!trust.ok) return trust.text
-  const attested = attestedNow(checkInput, facts)
+  const attested = checkAttestations(checkInput, facts)
   if (!attested.ok) return attested.text
   const approval = missingApproval(input, facts, alarm)
   if (approval !== null) return approval
   const { time } = facts.rollout.policy
   if (time.startAtMs > 0 && !alarm.reached(time.startAtMs)) {
-    return `it starts in ${forText(time.startAtMs - input.nowMs)}`
+    return `it starts in ${formatTimeSpan(time.startAtMs - input.nowMs)}`
   }
   const isOver = time.endAtMs > 0 && alarm.reached(time.endAtMs)
   return isOver ? 'the time of the rollout is over' : null
 }
 
 /** A node's position in the rollout order of a release. */
-export interface Standing {
+export interface RolloutPosition {
   readonly u: U64
   readonly seat: PoolSeat | null
   readonly stratum: number
@@ -196,16 +196,16 @@ export interface Standing {
 }
 
 /** Derives this node's position from its key hash, its tier and its running version. */
-export function standingOf(context: Scene): Standing {
+export function rolloutPosition(context: RolloutContext): RolloutPosition {
   const { input, facts } = context
   const { nodeKey } = input.self
-  const u = placeOf(facts.rollout.lottery.seed, nodeKey)
+  const u = drawPosition(facts.rollout.lottery.seed, nodeKey)
   const seat = input.pool.seatOf(nodeKey)
   const stratum = stratumOf(context)
   const random = facts.rollout.policy.how.order === 'random'
   // A local tier above the certified one only delays the node, whose reports then do not count.
   const lag = random ? 0 : Math.max(seat?.lag ?? 0, input.self.tier)
-  const stage = stageOf(facts.rollout.bands, { u, who: whoOf(stratum), lag })
+  const stage = stageOf(facts.rollout.bands, { u, who: populationOf(stratum), lag })
   return { u, seat, stratum, stage }
 }
 
@@ -213,49 +213,49 @@ export function standingOf(context: Scene): Standing {
  * The stage this node must wait for because of its weight: 0 for none, Infinity for the end of the
  * rollout. Nodes on a broken release never wait.
  */
-export function stageByWeight(context: Scene): number {
+export function stageByWeight(context: RolloutContext): number {
   const { input, facts } = context
   if (facts.rollout.bands.small) return 0
   const held = input.pool.heldByWeight(facts.hex)
   if (held.size === 0) return 0
   const stage = held.get(toHex(input.self.nodeKey)) ?? 0
-  return stage === 0 || whoOf(stratumOf(context)) === 1 ? 0 : stage
+  return stage === 0 || populationOf(stratumOf(context)) === 1 ? 0 : stage
 }
 
 /** The comparison group: previous version in the low nibble, platform and label in the high one. */
-function stratumOf(context: Scene): number {
+function stratumOf(context: RolloutContext): number {
   const { platforms, strata } = context.facts.rollout
   const platformIndex = platforms.length < 2 ? 0 : Math.max(0, platforms.indexOf(context.input.self.platform))
-  const label = strata.length === 0 ? 0 : 1 + firstFit(strata, labelsOf(context.input))
+  const label = strata.length === 0 ? 0 : 1 + firstMatchingSelector(strata, nodeLabels(context.input))
   return versionBefore(context) + 16 * Math.min(15, platformIndex * (strata.length + 1) + label)
 }
 
 /** This node's labels. The invite overrides the operator, and `platform` overrides both. */
-export function labelsOf({ self, pool }: DecideInput): Labels {
+export function nodeLabels({ self, pool }: DecideInput): Labels {
   return { ...self.labels, ...pool.seatOf(self.nodeKey)?.labels, platform: self.platform }
 }
 
 /** Classifies the running release: 1 last completed, 2 fixed by this one, 3 superseded, else 0. */
-function versionBefore({ input, facts }: Scene): number {
+function versionBefore({ input, facts }: RolloutContext): number {
   const { running } = input.node
   if (running === null) return 0
   const { fixes, supersedes } = facts.known.body
   if (fixes !== null && equal(running, fixes)) return 2
   if (supersedes !== null && equal(running, supersedes)) return 3
-  const last = releasesOf(input.believed, input.self.channel).findLast(
+  const last = channelReleases(input.trustState, input.self.channel).findLast(
     (other) =>
-      compareOrder(other.known.body, facts.known.body) < 0 && statusOf(input, other) === 'completed'
+      compareOrder(other.known.body, facts.known.body) < 0 && rolloutStatus(input, other) === 'completed'
   )
   return last !== undefined && equal(running, last.id) ? 1 : 0
 }
 
 /** The band of a stage, numbered from 1. */
-export function bandAt({ facts }: Scene, stage: number): Band | undefined {
+export function bandAt({ facts }: RolloutContext, stage: number): Band | undefined {
   return facts.rollout.bands.list[stage - 1]
 }
 
 /** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
-export function haltStageOf({ input, facts }: Scene): number {
+export function haltStageOf({ input, facts }: RolloutContext): number {
   if (facts.rollout.bands.small) return 1
   const { stages } = input.pool.fold(facts.hex)
   let highest = 1
@@ -269,7 +269,7 @@ export function haltStageOf({ input, facts }: Scene): number {
 /**
  * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort (S64, S102).
  */
-export function undoes({ input, facts }: Scene, haltStage: number): boolean {
+export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
   const { policy, bands } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false
   if (bands.small) {

@@ -1,12 +1,12 @@
 /** The shadow phase: a few nodes of stage 1 test the release before any node cuts over (S115). */
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
-import type { Shadows } from '../../crowd/panel/shadows.ts'
+import type { ShadowSummary } from '../../crowd/panel/shadows.ts'
 import type { Rollout } from '../../crowd/rollouts.ts'
 import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { Run } from '../decide/memory.ts'
-import { overlay } from './overlay.ts'
-import { bandAt, standingOf, standstill, type Scene, type Standing } from './scene.ts'
+import { applySuspension } from './overlay.ts'
+import { bandAt, rolloutPosition, suspensionReason, type RolloutContext, type RolloutPosition } from './scene.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
@@ -17,7 +17,7 @@ type ShadowState = 'open' | 'failed' | 'passed' | 'unchecked'
  * The combined result of the shadows. By default two failures halt the rollout. If none passes in
  * time the result is `unchecked`, and a solo canary goes first.
  */
-function shadowState(context: Scene, run: Run): ShadowState {
+function shadowState(context: RolloutContext, run: Run): ShadowState {
   const { input, facts, alarm } = context
   const { others } = facts.rollout.policy
   const results = input.pool.shadows(facts.hex)
@@ -29,20 +29,20 @@ function shadowState(context: Scene, run: Run): ShadowState {
 }
 
 /** Whether enough shadows failed to halt the rollout. */
-export function hasFailedShadows(context: Scene): boolean {
+export function hasFailedShadows(context: RolloutContext): boolean {
   return isFailed(context, context.input.pool.shadows(context.facts.hex))
 }
 
 /** Moves to the next phase, or stays while shadows are still running. */
 export function leaveShadow(
-  context: Scene,
+  context: RolloutContext,
   previous: Run,
   fill: (run: Run, stage: number, nowMs: number) => Run
 ): Run {
   const { input, facts, alarm } = context
   const { nowMs } = input
-  const run = overlay(context, previous)
-  if (standstill(context) !== null) return run
+  const run = applySuspension(context, previous)
+  if (suspensionReason(context) !== null) return run
   const { others, gate } = facts.rollout.policy
   const state = shadowState(context, run)
   if (state === 'failed') {
@@ -62,7 +62,7 @@ export function leaveShadow(
  * Whether this node should run a shadow now. The range of eligible positions doubles every
  * `settle`, so that offline or incapable nodes do not block the rollout.
  */
-export function isMyShadow(context: Scene, run: Run, { u, seat, stage }: Standing): boolean {
+export function isShadowTurn(context: RolloutContext, run: Run, { u, seat, stage }: RolloutPosition): boolean {
   const { input, facts, alarm } = context
   const { rollout, hex } = facts
   if (run.phase !== 'shadow' || run.stood || stage !== 1 || run.toldShadow === true) return false
@@ -83,8 +83,8 @@ export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>
 }
 
 /** Reports this node's shadow result, once per resume. */
-export function sayShadow(
-  context: Scene,
+export function reportShadow(
+  context: RolloutContext,
   run: Run
 ): { readonly run: Run; readonly say: readonly EvidenceDraft[] } {
   const { input, facts } = context
@@ -93,7 +93,7 @@ export function sayShadow(
   const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
   if (!isOwn || run.toldShadow === true) return { run, say: [] }
   const updated = { ...run, toldShadow: true }
-  const { u, stratum } = standingOf(context)
+  const { u, stratum } = rolloutPosition(context)
   if (!input.self.member || !input.pool.lacksShadow(facts.hex, u)) return { run: updated, say: [] }
   const { result, cause } = found
   const outcome = {
@@ -111,7 +111,7 @@ export function sayShadow(
 }
 
 /** Describes the shadow results for `why`. */
-export function shadowText({ input, facts }: Scene, run: Run): string {
+export function shadowText({ input, facts }: RolloutContext, run: Run): string {
   const { ok, failed, unable, causes } = input.pool.shadows(facts.hex)
   const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
   const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not look`
@@ -121,7 +121,7 @@ export function shadowText({ input, facts }: Scene, run: Run): string {
   return `unchecked, which is no pass: ${results}${run.solo ? '; one node goes first, alone' : ''}`
 }
 
-function isFailed(context: Scene, results: Shadows): boolean {
+function isFailed(context: RolloutContext, results: ShadowSummary): boolean {
   const { input, facts } = context
   if (results.failed < facts.rollout.policy.others.failures) return false
   if (results.operators >= 2) return true
@@ -132,7 +132,7 @@ function isFailed(context: Scene, results: Shadows): boolean {
 }
 
 /** The number of shadows the policy requires, capped at the expected size of stage 1. */
-function requiredShadows(context: Scene): number {
+function requiredShadows(context: RolloutContext): number {
   const { bands, policy } = context.facts.rollout
   const expected = Math.round((bands.nodes * (bandAt(context, 1)?.widthPpm ?? PPM)) / PPM)
   return Math.max(1, Math.min(policy.others.first, expected))

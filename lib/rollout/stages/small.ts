@@ -2,19 +2,19 @@
 import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { jitterDraw } from '../../crowd/draws.ts'
-import type { Member } from '../../crowd/sets/census.ts'
+import type { CensusMember } from '../../crowd/sets/census.ts'
 import type { Reporter } from '../../crowd/sets/reporter.ts'
 import { smallWidth } from '../plan/policy.ts'
-import { queueUp } from './next.ts'
-import { overlay } from './overlay.ts'
-import { isOutside, newerThan, orderOf } from './rank.ts'
-import { checkpointMs, isCovered, isSettled, standstill, type Scene } from './scene.ts'
+import { updateQueue } from './next.ts'
+import { applySuspension } from './overlay.ts'
+import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './rank.ts'
+import { checkpointMs, isCovered, isSettled, suspensionReason, type RolloutContext } from './scene.ts'
 import type { Run } from '../decide/memory.ts'
 
 /** The progress of a small plan, recomputed at each step. */
-export interface SmallView {
+export interface SmallPlanProgress {
   /** Members without an enrolment, next first. */
-  readonly waiting: readonly Member[]
+  readonly waiting: readonly CensusMember[]
   readonly good: number
   readonly inFlight: number
   /** Failed attempts across the whole rollout. */
@@ -28,19 +28,19 @@ export interface SmallView {
 }
 
 /** Computes the progress from the members and their reports. */
-export function lookSmall(context: Scene, run: Run): SmallView {
+export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanProgress {
   const { input, facts } = context
   const { rollout } = facts
   const prefix = facts.hex.slice(0, 16)
   const reporters = new Map(input.pool.reporters(facts.hex).map((reporter) => [reporter.hex, reporter]))
-  const order = orderOf(context, input.pool.members(input.nowMs))
-  const newer = newerThan(context)
+  const order = upgradeOrder(context, input.pool.members(input.nowMs))
+  const newer = newerReleasePrefixes(context)
   const waiting = order.filter(
     (member) =>
       !reporters.has(member.hex) &&
       member.running !== prefix &&
       !newer.has(member.running) &&
-      !isOutside(member, prefix) &&
+      !isFirstInstallMember(member, prefix) &&
       !rollout.excluded.has(member.hex) &&
       input.pool.seatOf(member.key) !== null
   )
@@ -52,7 +52,7 @@ export function lookSmall(context: Scene, run: Run): SmallView {
   for (const reporter of reporters.values()) {
     tries += reporter.live.tries
     if (reporter.conflict || reporter.live.result === 'fail') continue
-    if (isGood(reporter)) {
+    if (hasSucceeded(reporter)) {
       good++
       continue
     }
@@ -74,18 +74,18 @@ export function lookSmall(context: Scene, run: Run): SmallView {
 }
 
 /** One pure transition. The caller repeats it until the run stops changing. */
-export function stepSmall(context: Scene, run: Run): Run {
+export function stepSmall(context: RolloutContext, run: Run): Run {
   switch (run.phase) {
     case 'waiting':
       return leaveWaiting(context, run)
     case 'filling':
     case 'hold':
-      return stepActive(context, overlay(context, run))
+      return stepActive(context, applySuspension(context, run))
     case 'pending-halt':
       return confirmHalt(context, run)
     case 'stalled':
       if (context.facts.widenTo > 0) return { ...run, phase: 'filling', doubled: true }
-      if (run.crossedMs === null && mustHalt(context, lookSmall(context, run)))
+      if (run.crossedMs === null && mustHalt(context, smallPlanProgress(context, run)))
         return beginHalt(context, run)
       return isOpenWaitOver(context, run) ? proceedIndependently(context, run) : run
     case 'shadow':
@@ -100,8 +100,8 @@ export function stepSmall(context: Scene, run: Run): Run {
 }
 
 /** The reasons why no node may start even though there is capacity. */
-export function smallReasons(context: Scene, progress: SmallView): readonly string[] {
-  const suspension = standstill(context)
+export function smallReasons(context: RolloutContext, progress: SmallPlanProgress): readonly string[] {
+  const suspension = suspensionReason(context)
   const reasons = suspension === null ? [] : [suspension]
   if (progress.silent > 1) reasons.push(`${progress.silent} nodes switched and did not report in time`)
   if (progress.retrying) reasons.push('a failed node waits for its one retry')
@@ -109,9 +109,9 @@ export function smallReasons(context: Scene, progress: SmallView): readonly stri
 }
 
 /** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
-export function isMyTurn(context: Scene, run: Run): boolean {
+export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, alarm } = context
-  if (run.phase !== 'filling' || run.nextMs === null || standstill(context) !== null) return false
+  if (run.phase !== 'filling' || run.nextMs === null || suspensionReason(context) !== null) return false
   // After a brake ends, wait a full bake, which in a small plan lasts until checkpoint 1.
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !alarm.reached(lapsedMs + checkpointMs(context, 1))) return false
@@ -119,18 +119,18 @@ export function isMyTurn(context: Scene, run: Run): boolean {
   return alarm.reached(run.nextMs + settleMs) && isSettled(context, run.nextMs) && input.self.member
 }
 
-function leaveWaiting(context: Scene, run: Run): Run {
+function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts, alarm } = context
   const { policy } = facts.rollout
-  if (standstill(context) !== null || !isSettled(context, run.seenMs)) return run
+  if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
   if (policy.time.startAtMs > 0 && !alarm.reached(policy.time.startAtMs)) return run
   return { ...run, phase: 'filling', stage: 1, startMs: input.nowMs }
 }
 
-function stepActive(context: Scene, run: Run): Run {
+function stepActive(context: RolloutContext, run: Run): Run {
   const { input, alarm } = context
   const { nowMs } = input
-  const progress = lookSmall(context, run)
+  const progress = smallPlanProgress(context, run)
   if (mustHalt(context, progress)) return beginHalt(context, run)
   if (isCompleted(context, progress)) return { ...run, phase: 'completed' }
   if (!run.stood && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
@@ -153,11 +153,11 @@ function stepActive(context: Scene, run: Run): Run {
   if (progress.waiting.length === 0 && progress.inFlight === 0 && progress.tries > 0 && hasFailed(context)) {
     return { ...open, phase: 'stalled', nextMs: null }
   }
-  return queueUp(context, open, progress)
+  return updateQueue(context, open, progress)
 }
 
 /** Two failed attempts on any nodes halt the rollout, however many nodes succeeded. */
-function mustHalt({ input }: Scene, { tries }: SmallView): boolean {
+function mustHalt({ input }: RolloutContext, { tries }: SmallPlanProgress): boolean {
   return tries >= 2 && !input.pool.isOpen
 }
 
@@ -165,7 +165,7 @@ function mustHalt({ input }: Scene, { tries }: SmallView): boolean {
  * Also entered once from `stalled`: upgraded nodes may fail after the stall, and only a halt rolls
  * back the others.
  */
-function beginHalt({ input }: Scene, run: Run): Run {
+function beginHalt({ input }: RolloutContext, run: Run): Run {
   return { ...run, phase: 'pending-halt', crossedMs: input.nowMs, nextMs: null }
 }
 
@@ -173,7 +173,7 @@ function beginHalt({ input }: Scene, run: Run): Run {
  * With open membership anyone can create keys, so reports or silence delay a node for at most
  * `openHold` in total. It then upgrades after its own drawn delay, using local checks (S61).
  */
-function isOpenWaitOver({ input, facts, alarm }: Scene, { startMs, stage }: Run): boolean {
+function isOpenWaitOver({ input, facts, alarm }: RolloutContext, { startMs, stage }: Run): boolean {
   if (!input.pool.isOpen || stage === 0) return false
   const { lottery, policy } = facts.rollout
   const turnMs = (policy.gate.checkpointsMs[1] ?? 0) * policy.plan.members
@@ -182,40 +182,40 @@ function isOpenWaitOver({ input, facts, alarm }: Scene, { startMs, stage }: Run)
   return alarm.reached(startMs + policy.gate.openHoldMs + drawnMs)
 }
 
-function proceedIndependently({ input }: Scene, run: Run): Run {
+function proceedIndependently({ input }: RolloutContext, run: Run): Run {
   if (run.phase === 'filling' && run.nextMs !== null) return run
   return { ...run, phase: 'filling', heldSinceMs: null, nextMs: run.nextMs ?? input.nowMs }
 }
 
 /** Complete when all live members succeeded and the last one has reached checkpoint 2. */
-function isCompleted(context: Scene, progress: SmallView): boolean {
+function isCompleted(context: RolloutContext, progress: SmallPlanProgress): boolean {
   const { input, facts, alarm } = context
   if (progress.good === 0 || progress.inFlight > 0 || progress.retrying) return false
   // Nodes held by their operators must not block the channel forever.
   if (progress.waiting.some((member) => !member.heldBack)) return false
   // A live node that never reports blocks the channel only until the last checkpoint.
   const reporters = input.pool.reporters(facts.hex).filter((reporter) => {
-    const hasResult = isGood(reporter) || reporter.live.result === 'fail'
+    const hasResult = hasSucceeded(reporter) || reporter.live.result === 'fail'
     return !reporter.conflict && (hasResult || !alarm.reached(reporter.heardMs + checkpointMs(context, 4)))
   })
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
   // A node that has just returned counts as waiting, even before its own census appears.
   if (input.self.member && !live.has(toHex(input.self.nodeKey))) return false
-  if (reporters.some((reporter) => live.has(reporter.hex) && !isGood(reporter))) return false
+  if (reporters.some((reporter) => live.has(reporter.hex) && !hasSucceeded(reporter))) return false
   const last = reporters.reduce((latest, reporter) => Math.max(latest, reporter.heardMs), 0)
   if (!reporters.every((reporter) => reporter.heardMs < last || reporter.live.seq >= 3)) return false
   // A node that has just started knows only itself, so require synced evidence.
   return isSettled(context, last)
 }
 
-function hasFailed({ input, facts }: Scene): boolean {
+function hasFailed({ input, facts }: RolloutContext): boolean {
   return input.pool.reporters(facts.hex).some(({ live }) => live.result === 'fail')
 }
 
-function confirmHalt(context: Scene, run: Run): Run {
+function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, alarm } = context
   const crossedMs = run.crossedMs ?? input.nowMs
-  if (lookSmall(context, run).tries < 2) {
+  if (smallPlanProgress(context, run).tries < 2) {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
   }
   const { settleMs } = facts.rollout.policy.gate
@@ -228,11 +228,11 @@ function confirmHalt(context: Scene, run: Run): Run {
 }
 
 /** Success is an `ok` at checkpoint 1 or later. Checkpoint 0 only announces a retry. */
-export function isGood({ live, conflict }: Reporter): boolean {
+export function hasSucceeded({ live, conflict }: Reporter): boolean {
   return !conflict && live.result === 'ok' && live.seq >= 2
 }
 
-function deadlineMs(context: Scene, run: Run, { heardMs, live }: Reporter): number {
+function deadlineMs(context: RolloutContext, run: Run, { heardMs, live }: Reporter): number {
   const { time } = context.facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
   const retryMs = live.tries > 0 ? checkpointMs(context, 0) + checkpointMs(context, 1) + graceMs : 0

@@ -3,23 +3,23 @@ import { unreachable } from '../../base/assert.ts'
 import { PPM } from '../../base/units.ts'
 import type { Band } from '../../crowd/bands.ts'
 import { jitterMs } from '../../crowd/draws.ts'
-import { holdLg, judge, thresholds } from '../gate/judge.ts'
-import { quotaOf } from '../plan/presets.ts'
-import { aloneOver, whyNobodyAlone } from './alone.ts'
-import { drawnInto } from './drawn.ts'
-import { overlay } from './overlay.ts'
+import { holdLg, evaluateGate, thresholds } from '../gate/judge.ts'
+import { treatedQuota } from '../plan/presets.ts'
+import { endSoloIfPassed, soloStallReason } from './alone.ts'
+import { countAssignedNodes } from './drawn.ts'
+import { applySuspension } from './overlay.ts'
 import { evidenceToHold, isOpenHoldOver, reasonsToWait } from './reasons.ts'
 import { hasFailedShadows, leaveShadow } from './shadow.ts'
 import {
-  Alarm,
+  NextWakeup,
   armsAt,
   bandAt,
   checkpointMs,
   isCovered,
   isSettled,
-  standstill,
+  suspensionReason,
   tinyNodes,
-  type Scene
+  type RolloutContext
 } from './scene.ts'
 import type { Run } from '../decide/memory.ts'
 
@@ -34,7 +34,7 @@ const failFastMax = 4
  * One pure transition. The caller repeats it until the run stops changing, so a node that was
  * offline catches up within one decision.
  */
-export function stepStaged(context: Scene, run: Run): Run {
+export function stepStaged(context: RolloutContext, run: Run): Run {
   switch (run.phase) {
     case 'waiting':
       return leaveWaiting(context, run)
@@ -43,7 +43,7 @@ export function stepStaged(context: Scene, run: Run): Run {
     case 'filling':
     case 'baking':
     case 'hold':
-      return stepActive(context, overlay(context, run))
+      return stepActive(context, applySuspension(context, run))
     case 'pending-halt':
       return confirmHalt(context, run)
     case 'stalled':
@@ -57,10 +57,10 @@ export function stepStaged(context: Scene, run: Run): Run {
   }
 }
 
-function leaveWaiting(context: Scene, run: Run): Run {
+function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { policy } = facts.rollout
-  if (standstill(context) !== null || !isSettled(context, run.seenMs)) return run
+  if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
   if (bandAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
   const reading = input.pool.verdicts(facts.hex)
   if (reading.tag === 'stage' && reading.stage > 1) {
@@ -87,7 +87,7 @@ function startStage(run: Run, stage: number, nowMs: number): Run {
 }
 
 /** Checks the halt threshold, then the hold threshold (with hysteresis), then the phase's exit. */
-function stepActive(context: Scene, run: Run): Run {
+function stepActive(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const fold = input.pool.fold(facts.hex)
   const bounds = thresholds(facts.rollout)
@@ -96,17 +96,17 @@ function stepActive(context: Scene, run: Run): Run {
     return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
   }
   const lg = holdLg(fold, facts.rollout, input.nowMs)
-  const held = run.held ? lg >= bounds.holdLeft : lg >= bounds.hold
-  const next = aloneOver(context, held === run.held ? run : { ...run, held })
+  const held = run.held ? lg >= bounds.holdExit : lg >= bounds.hold
+  const next = endSoloIfPassed(context, held === run.held ? run : { ...run, held })
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
 }
 
 /** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
-function hasHaltEvidence(context: Scene): boolean {
+function hasHaltEvidence(context: RolloutContext): boolean {
   const { input, facts } = context
-  const { haltLg } = judge(input.pool.fold(facts.hex), facts.rollout)
+  const { haltLg } = evaluateGate(input.pool.fold(facts.hex), facts.rollout)
   return haltLg >= thresholds(facts.rollout).halt || failFast(context) || hasFailedShadows(context)
 }
 
@@ -114,7 +114,7 @@ function hasHaltEvidence(context: Scene): boolean {
  * In tiny first stages, a second failed attempt is enough to halt. Controls are ignored because
  * they run the old version. In larger stages the rule would let the first reporters decide alone.
  */
-function failFast({ input, facts }: Scene): boolean {
+function failFast({ input, facts }: RolloutContext): boolean {
   const { policy, bands } = facts.rollout
   if (policy.gate.failFast === 'off') return false
   const isTiny = (stage: number) => {
@@ -136,16 +136,16 @@ function failFast({ input, facts }: Scene): boolean {
  * Applies a signed `widen`. It skips waiting, but never the first bake or evidence for a halt, even
  * an unconfirmed one, and cannot exceed the signed stages (S66).
  */
-function widenByQuorum(context: Scene, run: Run): Run | null {
+function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
-  if (facts.widenTo <= run.stage || run.stage < 1 || standstill(context) !== null) return null
+  if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
   if (hasHaltEvidence(context)) return null
   const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.bakeTimes
   const baked = run.stage > 1 || (run.bakeMs !== null && input.nowMs >= run.bakeMs + firstMs)
   return baked ? startStage(run, facts.widenTo, input.nowMs) : null
 }
 
-function leaveFilling(context: Scene, run: Run): Run {
+function leaveFilling(context: RolloutContext, run: Run): Run {
   const { input, facts, alarm } = context
   const band = bandAt(context, run.stage)
   if (band === undefined) return followMajority(context, run)
@@ -158,12 +158,12 @@ function leaveFilling(context: Scene, run: Run): Run {
   const { treatedPpm } = armsAt(context, band)
   // Signed quotas assume tier 0. Nodes of higher tiers are missing from the first stages.
   const isReduced = treatedPpm < band.widthPpm
-  const qT = isReduced ? Math.min(band.qT, quotaOf(band.kT, (nodes * treatedPpm) / PPM)) : band.qT
+  const qT = isReduced ? Math.min(band.qT, treatedQuota(band.kT, (nodes * treatedPpm) / PPM)) : band.qT
   if (!run.solo && treated >= effectiveQuota(context, run.stage, { qT, treated }) && controls >= band.qC) {
     return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
   }
   if (run.stood) return run
-  if (whyNobodyAlone(context, run) !== null) return { ...run, phase: 'stalled' }
+  if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
   // Skip a tiny stage that the draw left empty. Silence in a larger stage is not chance.
   const isTiny = nodes * treatedPpm <= tinyNodes * PPM
   if (treated === 0 && isTiny && alarm.reached(run.startMs + band.bakeMs / 2)) {
@@ -180,15 +180,15 @@ function leaveFilling(context: Scene, run: Run): Run {
 
 /** Caps the quota at half the nodes actually assigned to the stage, if that number is known. */
 function effectiveQuota(
-  { input, facts }: Scene,
+  { input, facts }: RolloutContext,
   stage: number,
   { qT, treated }: { readonly qT: number; readonly treated: number }
 ): number {
-  const drawn = treated >= qT ? null : drawnInto(input, facts.rollout, stage)
+  const drawn = treated >= qT ? null : countAssignedNodes(input, facts.rollout, stage)
   return drawn === null ? qT : Math.min(qT, Math.max(1, Math.ceil(drawn / 2)))
 }
 
-function leaveBaking(context: Scene, run: Run): Run {
+function leaveBaking(context: RolloutContext, run: Run): Run {
   const { input, facts, alarm } = context
   const band = bandAt(context, run.stage)
   if (band === undefined || run.bakeMs === null) return run
@@ -222,18 +222,18 @@ function leaveBaking(context: Scene, run: Run): Run {
 }
 
 /** The first non-empty stage bakes at least as long as stage 1, which tiers may leave empty. */
-function effectiveBakeMs({ input, facts }: Scene, { stage }: Run, { bakeMs }: Band): number {
+function effectiveBakeMs({ input, facts }: RolloutContext, { stage }: Run, { bakeMs }: Band): number {
   const { stages } = input.pool.fold(facts.hex)
   const isFirst = stages.slice(0, stage).every((counts) => counts.treated === 0)
   return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
 }
 
-function isSmallSample({ facts }: Scene): boolean {
+function isSmallSample({ facts }: RolloutContext): boolean {
   return facts.rollout.bands.nodes < smallSampleNodes
 }
 
 /** A node that was offline jumps to the stage reported by the majority of voters. */
-function followMajority({ input, facts }: Scene, run: Run): Run {
+function followMajority({ input, facts }: RolloutContext, run: Run): Run {
   if (!run.away) return run
   const reading = input.pool.verdicts(facts.hex)
   return reading.tag === 'stage' && reading.stage > run.stage
@@ -245,17 +245,17 @@ function followMajority({ input, facts }: Scene, run: Run): Run {
  * A stalled rollout can still halt. Nodes may fail later, or reports may arrive when a partition
  * heals, and only a halt rolls back the others (S63).
  */
-function haltWhileStalled(context: Scene, run: Run): Run | null {
+function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
   const { input, alarm } = context
   if (input.pool.isOpen || !hasHaltEvidence(context)) return null
   // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
   alarm.reached(input.nowMs + checkpointMs(context, 1))
-  const isComplete = isCovered({ ...context, alarm: new Alarm(input.nowMs) }, run)
+  const isComplete = isCovered({ ...context, alarm: new NextWakeup(input.nowMs) }, run)
   return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
 }
 
 /** A subset of reports can mislead, so halt only on synced, nearly complete evidence (S63). */
-function confirmHalt(context: Scene, run: Run): Run {
+function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, alarm } = context
   const { nowMs } = input
   const crossedMs = run.crossedMs ?? nowMs
@@ -274,10 +274,10 @@ function confirmHalt(context: Scene, run: Run): Run {
 }
 
 /** The time of this node's turn: the local start of the stage plus its jitter delay. */
-export function turnMs({ input, facts }: Scene, run: Run, stage: number): number {
+export function turnMs({ input, facts }: RolloutContext, run: Run, stage: number): number {
   const { lottery, policy } = facts.rollout
   const bakeMs =
-    facts.rollout.bands.list[stage - 1]?.bakeMs ?? checkpointMs({ input, facts } as Scene, 1)
+    facts.rollout.bands.list[stage - 1]?.bakeMs ?? checkpointMs({ input, facts } as RolloutContext, 1)
   const windowMs = (bakeMs * policy.plan.jitter) / 1_000
   return run.startMs + jitterMs({ lottery, stage, nodeKey: input.self.nodeKey }, windowMs)
 }

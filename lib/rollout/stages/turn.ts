@@ -2,12 +2,12 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../crowd/draws.ts'
-import type { Fold } from '../../crowd/sets/fold.ts'
-import { isMyTurnAlone } from './alone.ts'
-import { checkpointMs, stageByWeight, type Scene, type Standing } from './scene.ts'
-import { backText, isAwaited, isJustBack, openedMs } from './back.ts'
+import type { Aggregate } from '../../crowd/sets/fold.ts'
+import { isSoloTurn } from './alone.ts'
+import { checkpointMs, stageByWeight, type RolloutContext, type RolloutPosition } from './scene.ts'
+import { describeQuietPeriod, isReportNeeded, isInQuietPeriod, effectiveStartMs } from './back.ts'
 import { armText } from './restart.ts'
-import { isMyTurn, lookSmall } from './small.ts'
+import { isSmallPlanTurn, smallPlanProgress } from './small.ts'
 import { evidenceToHold } from './reasons.ts'
 import { turnMs } from './staged.ts'
 import type { Run } from '../decide/memory.ts'
@@ -29,7 +29,7 @@ export interface Turn {
 
 const manualText = () => 'applied by hand, out of turn; reports of it count nowhere'
 
-export function turnOf(context: Scene, run: Run, standing: Standing): Turn {
+export function evaluateTurn(context: RolloutContext, run: Run, standing: RolloutPosition): Turn {
   const { input, facts } = context
   if ((input.self.appliedNow ?? []).some((id) => equal(id, facts.id))) {
     const text = manualText
@@ -38,7 +38,7 @@ export function turnOf(context: Scene, run: Run, standing: Standing): Turn {
   return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, standing)
 }
 
-function smallTurn(context: Scene, run: Run): Turn {
+function smallTurn(context: RolloutContext, run: Run): Turn {
   const base = { shadow: true, jitter: true, counted: !run.away, underHold: false }
   const enrolment = run.mine.find(({ arm }) => arm === 'treated')
   if (run.failedTries > 0 && run.failedMs !== null) {
@@ -53,7 +53,7 @@ function smallTurn(context: Scene, run: Run): Turn {
     return { ...base, place: run.phase === 'filling', text: () => 'its turn has come' }
   if (run.phase === 'waiting')
     return { ...base, place: false, text: () => 'syncing with the fleet' }
-  const progress = lookSmall(context, run)
+  const progress = smallPlanProgress(context, run)
   const ownKey = toHex(context.input.self.nodeKey)
   const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
   const text = () =>
@@ -62,10 +62,10 @@ function smallTurn(context: Scene, run: Run): Turn {
       : index < progress.free
         ? 'next in order, confirming with peers'
         : `${index} before it, ${progress.inFlight} on their way, ${progress.good} good`
-  return { ...base, place: isMyTurn(context, run), text }
+  return { ...base, place: isSmallPlanTurn(context, run), text }
 }
 
-function stagedTurn(context: Scene, run: Run, standing: Standing): Turn {
+function stagedTurn(context: RolloutContext, run: Run, standing: RolloutPosition): Turn {
   const { stage, u } = standing
   const text = () => placeText(context, run, standing)
   const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
@@ -74,26 +74,26 @@ function stagedTurn(context: Scene, run: Run, standing: Standing): Turn {
   const isOwn = stage === run.stage
   const hasJitter = isOwn || stageByWeight(context) === run.stage
   // A node back from a long absence may have to postpone its turn.
-  const isLater = place && isOwn && openedMs(context, run) > run.startMs
-  const waits = isLater && isAwaited(context, run, standing)
-  const opened = waits ? { ...run, startMs: openedMs(context, run) } : run
+  const isLater = place && isOwn && effectiveStartMs(context, run) > run.startMs
+  const waits = isLater && isReportNeeded(context, run, standing)
+  const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
   const jitter = place && (!hasJitter || context.alarm.reached(turnMs(context, opened, run.stage)))
-  const shadow = !run.solo || isMyTurnAlone(context, run, u)
-  const counted = isOwn && !run.away && !isJustBack(context, run)
+  const shadow = !run.solo || isSoloTurn(context, run, u)
+  const counted = isOwn && !run.away && !isInQuietPeriod(context, run)
   const underHold = counted && jitter && mayUpgradeUnderHold(context, run)
   const turn = { place, shadow, jitter, text, counted, underHold }
-  const delay = waits ? backText(context, run) : null
+  const delay = waits ? describeQuietPeriod(context, run) : null
   return delay === null ? turn : { ...turn, delay }
 }
 
-function placeText(context: Scene, run: Run, { stage, u }: Standing): string {
+function placeText(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): string {
   const share = Number((u * 1_000n) >> 64n) / 10
   const reach = (context.facts.rollout.bands.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
   const where =
     stage === null
       ? `place ${share.toFixed(1)} %, kept as control until the last bake ends`
       : `place ${share.toFixed(1)} %, stage ${stage}; ${run.stage} reaches ${reach.toFixed(1)} %`
-  const quietPeriod = backText(context, run)
+  const quietPeriod = describeQuietPeriod(context, run)
   return `${where}${armText(context, run)}${quietPeriod === null ? '' : `; ${quietPeriod}`}`
 }
 
@@ -102,7 +102,7 @@ function placeText(context: Scene, run: Run, { stage, u }: Standing): string {
  * keep upgrading one at a time in jitter order, each after the previous report is due, up to the
  * stage's number of reporters (S68).
  */
-function mayUpgradeUnderHold(context: Scene, run: Run): boolean {
+function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   const { input, facts, alarm } = context
   const { rollout } = facts
   const band = rollout.bands.list[run.stage - 1]
@@ -132,7 +132,7 @@ interface Switched {
 }
 
 /** The latest enrolment time and the largest jitter draw among a stage's treated nodes. */
-function lastSwitched(context: Scene, stage: number): Switched | null {
+function lastSwitched(context: RolloutContext, stage: number): Switched | null {
   const fold = context.input.pool.fold(context.facts.hex)
   const byStage = cache.get(fold) ?? new Map<number, Switched | null>()
   cache.set(fold, byStage)
@@ -152,8 +152,8 @@ function mergeLatest(a: Switched | null, b: Switched): Switched {
   return { heardMs: Math.max(a.heardMs, b.heardMs), delay: a.delay > b.delay ? a.delay : b.delay }
 }
 
-const cache = new WeakMap<Fold, Map<number, Switched | null>>()
+const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()
 
-function delayOf({ facts }: Scene, stage: number, nodeKey: Bytes): U64 {
+function delayOf({ facts }: RolloutContext, stage: number, nodeKey: Bytes): U64 {
   return jitterDraw({ lottery: facts.rollout.lottery, stage, nodeKey })
 }

@@ -2,42 +2,42 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Checkpoint } from './chain.ts'
 import type {
-  AnyKnown,
+  ParsedStatement,
   KnownControl,
   KnownEra,
   KnownRelease,
   KnownRevoke,
   KnownTrust
 } from './known.ts'
-import type { Item, Standing } from './standing.ts'
+import type { StatementItem, StatementStatus } from './standing.ts'
 
 /** A statement this node holds, with its current status. */
-export interface Held {
-  readonly any: AnyKnown
+export interface HeldStatement {
+  readonly parsed: ParsedStatement
   /**
    * True once it has reached its quorum on this node. Past effects are permanent: a resume's lifts
    * stay lifted and a proof stays a proof. Permission to install is still recounted.
    */
   readonly settled: boolean
-  readonly standing: Standing
+  readonly status: StatementStatus
 }
 
 /** The persisted inputs from which a trust state is derived. */
-export interface Base {
+export interface TrustStateInput {
   readonly network: Bytes
   /** The minimum trust, from the join string (S93). */
   readonly checkpoint: Checkpoint | null
   /** The newest trust this node has adopted, across restarts. Never decreases. */
   readonly adopted: Checkpoint | null
   /** Keyed by hex id. */
-  readonly items: ReadonlyMap<string, Item>
+  readonly items: ReadonlyMap<string, StatementItem>
 }
 
 /**
  * An immutable snapshot. It is independent of arrival order, except for which side of a trust fork
  * was adopted first (S17).
  */
-export interface Believed {
+export interface TrustState {
   readonly network: Bytes
   readonly checkpoint: Checkpoint | null
   readonly adopted: Checkpoint | null
@@ -55,5 +55,5 @@ export interface Believed {
   /** Hex ids lifted by a resume. Lifting is permanent (S65). */
   readonly lifted: ReadonlySet<string>
   /** All statements by hex id, including those pending or kept as proof. */
-  readonly held: ReadonlyMap<string, Held>
+  readonly held: ReadonlyMap<string, HeldStatement>
 }

@@ -1,9 +1,9 @@
 /** Follows the chain of trust statements to the newest valid one and detects forks. */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { trustStepsMax } from '../../base/limits.ts'
-import { criticalExt } from '../../records/authority/body.ts'
+import { hasUnknownCritical } from '../../records/authority/body.ts'
 import type { KnownTrust } from './known.ts'
-import { countSigners, isMet, type Count } from './quorum.ts'
+import { countSigners, hasQuorum, type QuorumCount } from './quorum.ts'
 
 /** A trust pinned from outside the chain, by the join string or by earlier adoption. */
 export interface Checkpoint {
@@ -11,7 +11,7 @@ export interface Checkpoint {
   readonly id: Bytes
 }
 
-export interface Chain {
+export interface TrustChain {
   /** The adopted trust, or null if it has not arrived. */
   readonly current: KnownTrust | null
   /** This node's branch, ascending by version. */
@@ -21,12 +21,12 @@ export interface Chain {
 }
 
 /** Root signatures under the previous trust and the new one. Both must suffice (S14, S18). */
-export interface Sides {
-  readonly before: Count
-  readonly own: Count
+export interface RotationCounts {
+  readonly before: QuorumCount
+  readonly own: QuorumCount
 }
 
-export function sidesOf(previous: KnownTrust, next: KnownTrust): Sides {
+export function countRotationSigners(previous: KnownTrust, next: KnownTrust): RotationCounts {
   return {
     before: countSigners(previous.body, 'root', next),
     own: countSigners(next.body, 'root', next)
@@ -37,7 +37,7 @@ export function sidesOf(previous: KnownTrust, next: KnownTrust): Sides {
  * Whether `next` is a valid successor: it has a higher version, the same name and no lower epoch,
  * and meets the root thresholds of both trusts. Versions may be skipped (S16).
  */
-export function follows(previous: KnownTrust, next: KnownTrust): boolean {
+export function isSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
   const cached = successorCache.get(previous)?.get(next)
   if (cached !== undefined) return cached
   const result = checkSuccessor(previous, next)
@@ -52,13 +52,13 @@ const successorCache = new WeakMap<KnownTrust, WeakMap<KnownTrust, boolean>>()
 function checkSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
   if (next.body.version <= previous.body.version) return false
   if (next.body.name !== previous.body.name || next.body.epoch < previous.body.epoch) return false
-  const counts = sidesOf(previous, next)
-  return isMet(counts.before) && isMet(counts.own)
+  const counts = countRotationSigners(previous, next)
+  return hasQuorum(counts.before) && hasQuorum(counts.own)
 }
 
 /** Whether this version supports all of the trust's critical extensions (S10). */
-export function isReadable({ body }: KnownTrust): boolean {
-  return !criticalExt({ tag: 'trust', trust: body })
+export function isSupportedTrust({ body }: KnownTrust): boolean {
+  return !hasUnknownCritical({ tag: 'trust', trust: body })
 }
 
 export interface ChainInput {
@@ -73,8 +73,8 @@ export interface ChainInput {
  * Walks from `start` towards the newest trust, at most 256 steps per call (S20). `current` is null
  * if the starting trust is not held.
  */
-export function walk(input: ChainInput): Chain {
-  const trusts = input.trusts.filter(isReadable).toSorted(newestFirst)
+export function walkChain(input: ChainInput): TrustChain {
+  const trusts = input.trusts.filter(isSupportedTrust).toSorted(newestFirst)
   const start = trusts.find((trust) => equal(trust.id, input.start) && isSelfSigned(trust))
   const first = trusts.find(({ id }) => equal(id, input.network))
   if (start === undefined) return { current: null, path: first ? [first] : [], fork: [] }
@@ -90,7 +90,7 @@ export function walk(input: ChainInput): Chain {
 
 /** A trust known by its id alone must still be signed by its own roots. */
 function isSelfSigned(trust: KnownTrust): boolean {
-  return isMet(countSigners(trust.body, 'root', trust))
+  return hasQuorum(countSigners(trust.body, 'root', trust))
 }
 
 function newestFirst(a: KnownTrust, b: KnownTrust): number {
@@ -100,11 +100,11 @@ function newestFirst(a: KnownTrust, b: KnownTrust): number {
 /** The newest successor with no rival of the same version, or one that resolves a fork (S17). */
 function findSuccessor(current: KnownTrust, trusts: readonly KnownTrust[]): KnownTrust | null {
   const above = trusts.filter(({ body }) => body.version > current.body.version)
-  const successors = above.filter((trust) => follows(current, trust))
+  const successors = above.filter((trust) => isSuccessor(current, trust))
   for (const trust of successors) {
     const rivals = successors.filter(({ body }) => body.version === trust.body.version)
     if (rivals.length === 1) return trust
-    const resolver = above.find((candidate) => rivals.every((rival) => follows(rival, candidate)))
+    const resolver = above.find((candidate) => rivals.every((rival) => isSuccessor(rival, candidate)))
     if (resolver !== undefined && isSoleResolver(resolver, above, rivals)) return resolver
   }
   return null
@@ -119,7 +119,7 @@ function isSoleResolver(
     (other) =>
       other !== resolver &&
       other.body.version === resolver.body.version &&
-      rivals.every((rival) => follows(rival, other))
+      rivals.every((rival) => isSuccessor(rival, other))
   )
 }
 
@@ -132,11 +132,11 @@ function pathTo(
   const ascending = trusts.toReversed().filter(({ body }) => body.version < current.body.version)
   const reached: KnownTrust[] = ascending.includes(first) ? [first] : []
   for (const trust of ascending) {
-    if (trust !== first && reached.findLast((previous) => follows(previous, trust))) reached.push(trust)
+    if (trust !== first && reached.findLast((previous) => isSuccessor(previous, trust))) reached.push(trust)
   }
   const leading: KnownTrust[] = [current]
   for (const trust of reached.toReversed()) {
-    if (leading.findLast((next) => follows(trust, next))) leading.push(trust)
+    if (leading.findLast((next) => isSuccessor(trust, next))) leading.push(trust)
   }
   return leading.toReversed()
 }
@@ -153,23 +153,23 @@ interface ForkContext {
  */
 function findFork(current: KnownTrust, { path, trusts, checkpoint }: ForkContext): readonly KnownTrust[] {
   const isCheckpoint = checkpoint !== null && equal(checkpoint.id, current.id)
-  const previous = path.findLast((trust) => trust !== current && follows(trust, current))
+  const previous = path.findLast((trust) => trust !== current && isSuccessor(trust, current))
   const siblings = trusts.filter(
     (trust) =>
       !isCheckpoint &&
       trust !== current &&
       previous !== undefined &&
       trust.body.version === current.body.version &&
-      follows(previous, trust)
+      isSuccessor(previous, trust)
   )
   if (siblings.length > 0) return [current, ...siblings].toSorted(newestFirst)
   // Only rivals can remain above the current trust: a sole successor would have been adopted.
-  const above = trusts.filter((trust) => follows(current, trust))
+  const above = trusts.filter((trust) => isSuccessor(current, trust))
   const rivals = above.filter(({ body }) => body.version === above[0]?.body.version)
   return rivals.length > 1 ? rivals : []
 }
 
-export function trustOf(trusts: readonly KnownTrust[], id: Bytes): KnownTrust | null {
+export function findTrust(trusts: readonly KnownTrust[], id: Bytes): KnownTrust | null {
   if (trusts.length <= 8) {
     for (const trust of trusts) if (equal(trust.id, id)) return trust
     return null

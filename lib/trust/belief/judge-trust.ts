@@ -1,14 +1,14 @@
 import { equal } from '../../base/bytes.ts'
-import { follows, isReadable, sidesOf, trustOf } from './chain.ts'
+import { isSuccessor, isSupportedTrust, countRotationSigners, findTrust } from './chain.ts'
 import type { KnownTrust } from './known.ts'
-import { countSigners, isMet } from './quorum.ts'
-import { admitted, unsupported, type Scene, type Standing } from './standing.ts'
+import { countSigners, hasQuorum } from './quorum.ts'
+import { admitted, unsupported, type EvaluationContext, type StatementStatus } from './standing.ts'
 
 /** Determines the status of a trust statement relative to the current chain. */
-export function judgeTrust(trust: KnownTrust, settled: boolean, context: Scene): Standing {
+export function evaluateTrust(trust: KnownTrust, settled: boolean, context: EvaluationContext): StatementStatus {
   const { chain, network } = context
-  const isForked = trustOf(chain.fork, trust.id) !== null
-  if (!isForked && trustOf(chain.path, trust.id) !== null) return admitted
+  const isForked = findTrust(chain.fork, trust.id) !== null
+  if (!isForked && findTrust(chain.path, trust.id) !== null) return admitted
   // The network id authenticates trust 1, even on a node that started from a checkpoint.
   if (equal(trust.id, network)) return admitted
   const { version } = trust.body
@@ -23,7 +23,7 @@ export function judgeTrust(trust: KnownTrust, settled: boolean, context: Scene):
     const own = countSigners(trust.body, 'root', trust)
     return pendingGap(`trust ${version} has no known predecessor`, own.have, own.need)
   }
-  if (!isReadable(trust) && (settled || follows(current, trust))) {
+  if (!isSupportedTrust(trust) && (settled || isSuccessor(current, trust))) {
     return unsupported(`trust ${version}`)
   }
   if (version > current.body.version) return evaluateNewerTrust(trust, current)
@@ -34,7 +34,7 @@ export function judgeTrust(trust: KnownTrust, settled: boolean, context: Scene):
 }
 
 /** Refuses an off-chain trust at or below the checkpoint, except the checkpoint itself (S93). */
-function checkCheckpoint({ id, body }: KnownTrust, { checkpoint }: Scene): Standing | null {
+function checkCheckpoint({ id, body }: KnownTrust, { checkpoint }: EvaluationContext): StatementStatus | null {
   if (checkpoint === null || body.version > checkpoint.version) return null
   if (equal(id, checkpoint.id)) return null
   const relation = body.version === checkpoint.version ? 'conflicts with' : 'is below'
@@ -42,29 +42,29 @@ function checkCheckpoint({ id, body }: KnownTrust, { checkpoint }: Scene): Stand
   return { tag: 'refused', code: 'BELOW_CHECKPOINT', message }
 }
 
-function evaluateNewerTrust(trust: KnownTrust, current: KnownTrust): Standing {
+function evaluateNewerTrust(trust: KnownTrust, current: KnownTrust): StatementStatus {
   const { version, name, epoch } = trust.body
   if (name !== current.body.name || epoch < current.body.epoch) {
     const message = `trust ${version} changes the network's name or lowers its epoch`
     return { tag: 'refused', code: 'BAD_TRUST', message }
   }
-  const { before, own } = sidesOf(current, trust)
+  const { before, own } = countRotationSigners(current, trust)
   const from = current.body.version
   const message =
     `trust ${version} has ${before.have} of ${before.need} root signatures of trust ${from}, ` +
     `${own.have} of ${own.need} of its own`
-  const count = isMet(before) ? own : before
+  const count = hasQuorum(before) ? own : before
   // Intermediate trusts may bridge the gap, but cannot replace its own root signatures (S16).
-  const isGap = version > from + 1 && isMet(own)
+  const isGap = version > from + 1 && hasQuorum(own)
   const code = isGap ? 'TRUST_GAP' : 'THRESHOLD_NOT_MET'
   return { tag: 'pending', code, message, have: count.have, need: count.need }
 }
 
-function forked(version: number): Standing {
+function forked(version: number): StatementStatus {
   const message = `trust ${version} conflicts with another valid trust`
   return { tag: 'kept', code: 'TRUST_FORK', message }
 }
 
-function pendingGap(message: string, have: number, need: number): Standing {
+function pendingGap(message: string, have: number, need: number): StatementStatus {
   return { tag: 'pending', code: 'TRUST_GAP', message, have, need }
 }

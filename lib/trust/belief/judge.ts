@@ -1,30 +1,30 @@
 /** The rules that decide whether a statement is admitted, kept, pending or refused. */
 import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
-import { criticalExt } from '../../records/authority/body.ts'
+import { hasUnknownCritical } from '../../records/authority/body.ts'
 import type { Head } from '../../records/authority/head.ts'
 import { STATEMENT, type Body } from '../../records/authority/statement.ts'
-import { trustOf } from './chain.ts'
-import { drawsOf } from './drawers.ts'
-import { judgeTrust } from './judge-trust.ts'
-import type { AnyKnown, KnownControl, KnownOther, KnownRelease, KnownTrust } from './known.ts'
-import { countSigners, isMet, type Count } from './quorum.ts'
+import { findTrust } from './chain.ts'
+import { checkDraws } from './drawers.ts'
+import { evaluateTrust } from './judge-trust.ts'
+import type { ParsedStatement, KnownControl, KnownOther, KnownRelease, KnownTrust } from './known.ts'
+import { countSigners, hasQuorum, type QuorumCount } from './quorum.ts'
 import {
   admitted,
-  gap,
-  short,
+  trustGap,
+  belowThreshold,
   unsupported,
-  type Item,
-  type Scene,
-  type Standing
+  type StatementItem,
+  type EvaluationContext,
+  type StatementStatus
 } from './standing.ts'
 
 /** Evaluates one statement under the current chain. Independent of the clock. */
-export function judge(item: Item, context: Scene): Standing {
-  const { any: parsed } = item
-  if (parsed.tag === 'trust') return judgeTrust(parsed.known, item.settled, context)
+export function evaluateStatement(item: StatementItem, context: EvaluationContext): StatementStatus {
+  const { parsed } = item
+  if (parsed.tag === 'trust') return evaluateTrust(parsed.known, item.settled, context)
   const current = context.chain.current
-  if (current === null) return gap({ have: 0, need: 1 }, 'no trust has been received yet')
+  if (current === null) return trustGap({ have: 0, need: 1 }, 'no trust has been received yet')
   if (parsed.tag === 'other') return evaluateUnsupported(parsed.known, current)
   const head = parsed.known.body.head
   const count = countUnderCurrent(parsed, current)
@@ -47,7 +47,7 @@ export function judge(item: Item, context: Scene): Standing {
 /**
  * Counts the signatures valid under the current trust. A pending statement needs one to be kept.
  */
-export function countUnderCurrent(parsed: AnyKnown, current: KnownTrust): Count {
+export function countUnderCurrent(parsed: ParsedStatement, current: KnownTrust): QuorumCount {
   switch (parsed.tag) {
     case 'trust':
       return countSigners(current.body, 'root', parsed.known)
@@ -65,34 +65,34 @@ export function countUnderCurrent(parsed: AnyKnown, current: KnownTrust): Count 
 }
 
 /** For an unsupported statement, only the signatures can be checked. */
-function countUnsupported(known: KnownOther, current: KnownTrust): Count {
+function countUnsupported(known: KnownOther, current: KnownTrust): QuorumCount {
   const role = known.body.type === STATEMENT.trust ? 'root' : 'release'
   return countSigners(current.body, role, known)
 }
 
-function evaluateUnsupported(known: KnownOther, current: KnownTrust): Standing {
+function evaluateUnsupported(known: KnownOther, current: KnownTrust): StatementStatus {
   const count = countUnsupported(known, current)
   const { type, code } = known.body
-  if (!isMet(count)) return short(count, `statement of type ${type}`)
+  if (!hasQuorum(count)) return belowThreshold(count, `statement of type ${type}`)
   if (type >= 128) return admitted
   return { ...unsupported(`statement of type ${type}`), code }
 }
 
 /** A statement that references an unknown trust is never admitted (S96). */
-function checkTrustReference(head: Head, count: Count, { chain }: Scene): Standing | null {
-  const named = trustOf(chain.path, head.trustId)
-  if (named === null) return gap(count, `refers to unknown trust ${head.trustVersion}`)
+function checkTrustReference(head: Head, count: QuorumCount, { chain }: EvaluationContext): StatementStatus | null {
+  const named = findTrust(chain.path, head.trustId)
+  if (named === null) return trustGap(count, `refers to unknown trust ${head.trustVersion}`)
   if (named.body.version === head.trustVersion) return null
   const message = `refers to trust ${head.trustVersion} by the id of trust ${named.body.version}`
   return { tag: 'refused', code: 'BAD_TRUST', message }
 }
 
 interface Quorum {
-  readonly count: Count
+  readonly count: QuorumCount
   readonly current: KnownTrust
 }
 
-function evaluateRelease(known: KnownRelease, { count, current }: Quorum, context: Scene): Standing {
+function evaluateRelease(known: KnownRelease, { count, current }: Quorum, context: EvaluationContext): StatementStatus {
   const { body } = known
   const { epoch } = current.body
   // Only the root role raises the epoch, which invalidates all earlier releases (S23, S96).
@@ -104,18 +104,18 @@ function evaluateRelease(known: KnownRelease, { count, current }: Quorum, contex
     const message = `${describe(known)} needs a trust of epoch ${body.epoch}, have epoch ${epoch}`
     return { tag: 'pending', code: 'WRONG_EPOCH', message, have: count.have, need: count.need }
   }
-  const named = trustOf(context.chain.path, body.head.trustId)
-  const draws = named === null ? null : drawsOf(known, named.body)
+  const named = findTrust(context.chain.path, body.head.trustId)
+  const draws = named === null ? null : checkDraws(known, named.body)
   if (draws?.tag === 'invalid') {
     return { tag: 'refused', code: 'DRAW_INVALID', message: `${describe(known)}: ${draws.reason}` }
   }
-  if (!isMet(count)) return short(count, describe(known))
+  if (!hasQuorum(count)) return belowThreshold(count, describe(known))
   if (draws?.tag === 'incomplete') {
     const { have, need } = draws
     const message = `${describe(known)} has ${have} of ${need} draw values`
     return { tag: 'pending', code: 'DRAW_INCOMPLETE', message, have, need }
   }
-  return criticalExt({ tag: 'release', release: body }) ? unsupported(describe(known)) : admitted
+  return hasUnknownCritical({ tag: 'release', release: body }) ? unsupported(describe(known)) : admitted
 }
 
 /** Names a release in error messages. */
@@ -123,22 +123,22 @@ function describe({ body }: KnownRelease): string {
   return `release ${body.channel} ${body.epoch}.${body.seq}`
 }
 
-function evaluateControl(known: KnownControl, settled: boolean, context: Scene): Standing {
+function evaluateControl(known: KnownControl, settled: boolean, context: EvaluationContext): StatementStatus {
   const { body } = known
   const subject = `${body.action} of release ${toHex(body.release).slice(0, 8)}`
   // Pause and abort count under the trust they reference, others under the current one (S92).
   const isRefusal = body.action === 'pause' || body.action === 'abort'
-  const trust = isRefusal ? trustOf(context.chain.path, body.head.trustId) : context.chain.current
+  const trust = isRefusal ? findTrust(context.chain.path, body.head.trustId) : context.chain.current
   const count =
     trust === null ? { have: 0, need: 1, signers: [] } : countSigners(trust.body, 'release', known)
   // A resume that once reached its quorum stays in force, as lifting is permanent (S65).
   const isPermanent = body.action === 'resume' && settled
-  if (!isPermanent && !isMet(count)) return short(count, subject)
+  if (!isPermanent && !hasQuorum(count)) return belowThreshold(count, subject)
   if (body.action === 'widen' && !isInPlan(known, context)) {
     const message = `${subject} to stage ${body.stage}, which its signed plan does not allow`
     return { tag: 'refused', code: 'CONTROL_OUT_OF_BOUNDS', message }
   }
-  return criticalExt({ tag: 'control', control: body }) ? unsupported(subject) : admitted
+  return hasUnknownCritical({ tag: 'control', control: body }) ? unsupported(subject) : admitted
 }
 
 /**
@@ -146,8 +146,8 @@ function evaluateControl(known: KnownControl, settled: boolean, context: Scene):
  * its bake is never skipped (S66), so it is a valid target only in a small plan, which has no other
  * stage, or if the plan requires quorum approval for it.
  */
-function isInPlan({ body }: KnownControl, { items }: Scene): boolean {
-  const release = items.get(toHex(body.release))?.any
+function isInPlan({ body }: KnownControl, { items }: EvaluationContext): boolean {
+  const release = items.get(toHex(body.release))?.parsed
   if (release?.tag !== 'release') return body.stage > 0 && body.stage <= maxStages
   const { small, stages } = release.known.body.policy.plan
   const minStage = small || stages[0]?.approve === 1 ? 1 : 2
@@ -157,7 +157,7 @@ function isInPlan({ body }: KnownControl, { items }: Scene): boolean {
 /** The codec's limit on stages, used when a widen arrives before its release. */
 const maxStages = 64
 
-function evaluateByQuorum(count: Count, subject: string, body: Body): Standing {
-  if (!isMet(count)) return short(count, subject)
-  return criticalExt(body) ? unsupported(subject) : admitted
+function evaluateByQuorum(count: QuorumCount, subject: string, body: Body): StatementStatus {
+  if (!hasQuorum(count)) return belowThreshold(count, subject)
+  return hasUnknownCritical(body) ? unsupported(subject) : admitted
 }

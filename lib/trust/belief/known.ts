@@ -8,7 +8,7 @@ import type { Statement } from '../../records/authority/statement.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 
 /** A decoded statement with its verified signers. */
-export interface Known<T> {
+export interface KnownStatement<T> {
   readonly id: Bytes
   readonly body: T
   /** Holds only the valid entries of `signers`, in canonical order. */
@@ -17,15 +17,15 @@ export interface Known<T> {
   readonly signers: readonly Bytes[]
 }
 
-export type KnownTrust = Known<Trust>
-export type KnownRelease = Known<Release>
-export type KnownControl = Known<Control>
-export type KnownEra = Known<Era>
-export type KnownRevoke = Known<Revoke>
+export type KnownTrust = KnownStatement<Trust>
+export type KnownRelease = KnownStatement<Release>
+export type KnownControl = KnownStatement<Control>
+export type KnownEra = KnownStatement<Era>
+export type KnownRevoke = KnownStatement<Revoke>
 /** A statement this version cannot decode. It is stored and relayed but never acted on (S10). */
-export type KnownOther = Known<{ readonly type: number; readonly code: Code }>
+export type KnownOther = KnownStatement<{ readonly type: number; readonly code: Code }>
 
-export type AnyKnown =
+export type ParsedStatement =
   | { readonly tag: 'trust'; readonly known: KnownTrust }
   | { readonly tag: 'release'; readonly known: KnownRelease }
   | { readonly tag: 'control'; readonly known: KnownControl }

@@ -1,33 +1,33 @@
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import type { Believed, Held } from './believed.ts'
+import type { TrustState, HeldStatement } from './believed.ts'
 import type { Checkpoint } from './chain.ts'
-import { judge } from './judge.ts'
+import { evaluateStatement } from './judge.ts'
 import type {
-  AnyKnown,
+  ParsedStatement,
   KnownControl,
   KnownEra,
   KnownRelease,
   KnownRevoke,
   KnownTrust
 } from './known.ts'
-import { withoutReuse } from './reuse.ts'
-import { insert, remove } from './sorted.ts'
-import { baseOf, byChannel, judged, settle } from './settle.ts'
-import type { Item, Scene } from './standing.ts'
+import { markReusedDraws } from './reuse.ts'
+import { insertSorted, removeSorted } from './sorted.ts'
+import { toStateInput, byChannel, withStatus, deriveTrustState } from './settle.ts'
+import type { StatementItem, EvaluationContext } from './standing.ts'
 
 /**
  * A mutable trust state, updated incrementally with the same result as `deriveTrustState`. A change
  * of trusts recomputes everything. Otherwise there are only two dependencies: a widen depends on
  * its release, and a release on others with the same draw number.
  */
-export class Ledger implements Believed {
+export class Ledger implements TrustState {
   readonly network: Bytes
   readonly checkpoint: Checkpoint | null
   #adopted: Checkpoint | null = null
   #trust: KnownTrust | null = null
   #trusts: readonly KnownTrust[] = []
   #fork: readonly KnownTrust[] = []
-  #held = new Map<string, Held>()
+  #held = new Map<string, HeldStatement>()
   #releases: KnownRelease[] = []
   #controls: KnownControl[] = []
   #eras: KnownEra[] = []
@@ -36,9 +36,9 @@ export class Ledger implements Believed {
   readonly #waiting = new Set<string>()
   readonly #widens = new Set<string>()
   #bytes = 0
-  #snapshot: Believed | null
+  #snapshot: TrustState | null
 
-  constructor(start: Believed) {
+  constructor(start: TrustState) {
     this.network = start.network
     this.checkpoint = start.checkpoint
     this.#snapshot = start
@@ -46,7 +46,7 @@ export class Ledger implements Believed {
   }
 
   /** Reuses the ledger that produced `start` if it is still unclaimed, or creates one. */
-  static of(start: Believed): Ledger {
+  static of(start: TrustState): Ledger {
     const last = reusableLedgers.get(start)
     reusableLedgers.delete(start)
     return last ?? new Ledger(start)
@@ -68,7 +68,7 @@ export class Ledger implements Believed {
     return this.#fork
   }
 
-  get held(): ReadonlyMap<string, Held> {
+  get held(): ReadonlyMap<string, HeldStatement> {
     return this.#held
   }
 
@@ -108,7 +108,7 @@ export class Ledger implements Believed {
   }
 
   /** An immutable snapshot. Returns the same object until something changes. */
-  believed(): Believed {
+  snapshot(): TrustState {
     if (this.#snapshot !== null) return this.#snapshot
     const { network, checkpoint, adopted, trust, trusts, fork, lifted } = this
     this.#snapshot = {
@@ -129,24 +129,24 @@ export class Ledger implements Believed {
   }
 
   /** Returns a snapshot and releases this ledger for reuse by `Ledger.of`. */
-  close(): Believed {
-    const trustState = this.believed()
+  close(): TrustState {
+    const trustState = this.snapshot()
     reusableLedgers.set(trustState, this)
     return trustState
   }
 
   /** Adds or replaces a statement under its hex id and returns it with its status. */
-  put(hex: string, parsed: AnyKnown): Held {
+  put(hex: string, parsed: ParsedStatement): HeldStatement {
     const before = this.#held.get(hex)
-    const item: Item = { any: parsed, settled: before?.settled ?? false }
+    const item: StatementItem = { parsed, settled: before?.settled ?? false }
     if (parsed.tag === 'trust') {
-      const items = new Map<string, Item>(this.#held)
-      this.#reset(settle({ ...baseOf(this), items: items.set(hex, item) }))
-      return this.#held.get(hex) ?? judged(item, this.#context())
+      const items = new Map<string, StatementItem>(this.#held)
+      this.#reset(deriveTrustState({ ...toStateInput(this), items: items.set(hex, item) }))
+      return this.#held.get(hex) ?? withStatus(item, this.#context())
     }
-    this.#set(hex, judged(item, this.#context()))
+    this.#set(hex, withStatus(item, this.#context()))
     if (parsed.tag === 'release') this.#updateDependents(parsed.known, before === undefined)
-    return this.#held.get(hex) ?? judged(item, this.#context())
+    return this.#held.get(hex) ?? withStatus(item, this.#context())
   }
 
   /** Removes statements by hex id. */
@@ -155,20 +155,20 @@ export class Ledger implements Believed {
     for (const hex of hexIds) {
       const entry = this.#held.get(hex)
       if (entry === undefined) continue
-      if (entry.any.tag === 'trust') trusts.push(hex)
+      if (entry.parsed.tag === 'trust') trusts.push(hex)
       this.#unset(hex)
-      if (entry.any.tag === 'release') this.#updateDependents(entry.any.known, true)
+      if (entry.parsed.tag === 'release') this.#updateDependents(entry.parsed.known, true)
     }
-    if (trusts.length > 0) this.#reset(settle({ ...baseOf(this), items: this.#held }))
+    if (trusts.length > 0) this.#reset(deriveTrustState({ ...toStateInput(this), items: this.#held }))
   }
 
   /** Evaluates a statement without storing it. */
-  look(parsed: AnyKnown): Held {
-    const item: Item = { any: parsed, settled: false }
-    return { ...item, standing: judge(item, this.#context()) }
+  preview(parsed: ParsedStatement): HeldStatement {
+    const item: StatementItem = { parsed, settled: false }
+    return { ...item, status: evaluateStatement(item, this.#context()) }
   }
 
-  #context(): Scene {
+  #context(): EvaluationContext {
     const chain = { current: this.#trust, path: this.#trusts, fork: this.#fork }
     return { network: this.network, checkpoint: this.checkpoint, chain, items: this.#held }
   }
@@ -179,28 +179,28 @@ export class Ledger implements Believed {
     if (!addedOrRemoved) return
     const widens = [...this.#widens].flatMap((hex) => {
       const entry = this.#held.get(hex)
-      const targetsRelease = entry?.any.tag === 'control' && equal(entry.any.known.body.release, id)
+      const targetsRelease = entry?.parsed.tag === 'control' && equal(entry.parsed.known.body.release, id)
       return targetsRelease ? [[hex, entry] as const] : []
     })
-    for (const [hex, entry] of widens) this.#set(hex, judged(entry, this.#context()))
+    for (const [hex, entry] of widens) this.#set(hex, withStatus(entry, this.#context()))
   }
 
   #updateDrawGroup(drawNumber: number): void {
     const context = this.#context()
-    const group: [string, Held][] = []
+    const group: [string, HeldStatement][] = []
     for (const [hex, entry] of this.#held) {
-      if (entry.any.tag !== 'release' || entry.any.known.body.drawNumber !== drawNumber) continue
-      group.push([hex, judged(entry, context)])
+      if (entry.parsed.tag !== 'release' || entry.parsed.known.body.drawNumber !== drawNumber) continue
+      group.push([hex, withStatus(entry, context)])
     }
-    for (const [hex, entry] of withoutReuse(group, context)) this.#set(hex, entry)
+    for (const [hex, entry] of markReusedDraws(group, context)) this.#set(hex, entry)
   }
 
-  #set(hex: string, entry: Held): void {
+  #set(hex: string, entry: HeldStatement): void {
     this.#unset(hex)
     this.#snapshot = null
     this.#held.set(hex, entry)
     this.#track(hex, entry)
-    if (entry.standing.tag === 'admitted') this.#addAdmitted(entry.any)
+    if (entry.status.tag === 'admitted') this.#addAdmitted(entry.parsed)
   }
 
   #unset(hex: string): void {
@@ -209,31 +209,31 @@ export class Ledger implements Believed {
     this.#snapshot = null
     this.#held.delete(hex)
     this.#widens.delete(hex)
-    if (!this.#waiting.delete(hex)) this.#bytes -= sizeOf(entry.any)
-    if (entry.standing.tag === 'admitted') this.#removeAdmitted(entry.any)
+    if (!this.#waiting.delete(hex)) this.#bytes -= sizeOf(entry.parsed)
+    if (entry.status.tag === 'admitted') this.#removeAdmitted(entry.parsed)
   }
 
-  #addAdmitted(parsed: AnyKnown): void {
-    if (parsed.tag === 'release') insert(this.#releases, parsed.known, byChannel)
-    if (parsed.tag === 'era') insert(this.#eras, parsed.known, byId)
-    if (parsed.tag === 'revoke') insert(this.#revokes, parsed.known, byId)
+  #addAdmitted(parsed: ParsedStatement): void {
+    if (parsed.tag === 'release') insertSorted(this.#releases, parsed.known, byChannel)
+    if (parsed.tag === 'era') insertSorted(this.#eras, parsed.known, byId)
+    if (parsed.tag === 'revoke') insertSorted(this.#revokes, parsed.known, byId)
     if (parsed.tag !== 'control') return
-    insert(this.#controls, parsed.known, byId)
+    insertSorted(this.#controls, parsed.known, byId)
     const { action, lifts } = parsed.known.body
     if (action === 'resume') this.#lifted = new Set([...this.#lifted, ...lifts.map(toHex)])
   }
 
-  #removeAdmitted(parsed: AnyKnown): void {
-    if (parsed.tag === 'release') remove(this.#releases, parsed.known, byChannel)
-    if (parsed.tag === 'era') remove(this.#eras, parsed.known, byId)
-    if (parsed.tag === 'revoke') remove(this.#revokes, parsed.known, byId)
+  #removeAdmitted(parsed: ParsedStatement): void {
+    if (parsed.tag === 'release') removeSorted(this.#releases, parsed.known, byChannel)
+    if (parsed.tag === 'era') removeSorted(this.#eras, parsed.known, byId)
+    if (parsed.tag === 'revoke') removeSorted(this.#revokes, parsed.known, byId)
     if (parsed.tag !== 'control') return
-    remove(this.#controls, parsed.known, byId)
+    removeSorted(this.#controls, parsed.known, byId)
     if (parsed.known.body.action === 'resume') this.#lifted = liftedBy(this.#controls)
   }
 
   /** Preserves the identity of an unchanged chain, which callers compare to detect changes. */
-  #reset(state: Believed): void {
+  #reset(state: TrustState): void {
     const before = this.#trusts
     this.#copy(state)
     if (before.length === state.trusts.length && before.every((trust, i) => trust === state.trusts[i])) {
@@ -242,7 +242,7 @@ export class Ledger implements Believed {
     this.#snapshot = { ...state, trusts: this.#trusts }
   }
 
-  #copy(from: Believed): void {
+  #copy(from: TrustState): void {
     this.#adopted = from.adopted
     this.#trust = from.trust
     this.#trusts = from.trusts
@@ -259,15 +259,15 @@ export class Ledger implements Believed {
     this.#held.forEach((entry, hex) => this.#track(hex, entry))
   }
 
-  #track(hex: string, entry: Held): void {
-    const { any: parsed } = entry
+  #track(hex: string, entry: HeldStatement): void {
+    const { parsed } = entry
     if (isWaiting(entry)) this.#waiting.add(hex)
     else this.#bytes += sizeOf(parsed)
     if (parsed.tag === 'control' && parsed.known.body.action === 'widen') this.#widens.add(hex)
   }
 }
 
-const reusableLedgers = new WeakMap<Believed, Ledger>()
+const reusableLedgers = new WeakMap<TrustState, Ledger>()
 
 /** Hex ids lifted by the resumes among `controls`. */
 function liftedBy(controls: readonly KnownControl[]): ReadonlySet<string> {
@@ -275,11 +275,11 @@ function liftedBy(controls: readonly KnownControl[]): ReadonlySet<string> {
   return new Set(resumes.flatMap(({ body }) => body.lifts.map(toHex)))
 }
 
-function isWaiting({ settled, standing }: Held): boolean {
-  return !settled && standing.tag !== 'admitted' && standing.tag !== 'kept'
+function isWaiting({ settled, status }: HeldStatement): boolean {
+  return !settled && status.tag !== 'admitted' && status.tag !== 'kept'
 }
 
-function sizeOf({ known }: AnyKnown): number {
+function sizeOf({ known }: ParsedStatement): number {
   const { canonical, entries } = known.statement
   let size = canonical.byteLength
   for (const { bytes } of entries) size += bytes.byteLength

@@ -1,9 +1,9 @@
 /** Ordering of releases within a channel. */
 import { equal } from '../../base/bytes.ts'
 import type { Release } from '../../records/authority/release.ts'
-import type { Believed } from './believed.ts'
+import type { TrustState } from './believed.ts'
 import type { KnownRelease } from './known.ts'
-import { placeIn } from './sorted.ts'
+import { lowerBound } from './sorted.ts'
 
 type Numbered = Pick<Release, 'epoch' | 'seq'>
 
@@ -13,7 +13,7 @@ export function compareOrder(a: Numbered, b: Numbered): number {
 }
 
 /** The releases of a channel that are admitted now, newest first. */
-export function admittedReleases(trustState: Believed, channel: string): readonly KnownRelease[] {
+export function admittedReleases(trustState: TrustState, channel: string): readonly KnownRelease[] {
   return trustState.releases.filter(({ body }) => body.channel === channel)
 }
 
@@ -21,10 +21,10 @@ export function admittedReleases(trustState: Believed, channel: string): readonl
  * Other admitted releases with the same channel and number. There is no tie-break: none of them is
  * installed, nodes already running one keep it, and any higher number ends the conflict (S42).
  */
-export function equalNumbers(trustState: Believed, release: KnownRelease): readonly KnownRelease[] {
+export function conflictingReleases(trustState: TrustState, release: KnownRelease): readonly KnownRelease[] {
   const { releases } = trustState
   const found: KnownRelease[] = []
-  for (let i = placeIn(releases, release, byNumber); i < releases.length; i++) {
+  for (let i = lowerBound(releases, release, byNumber); i < releases.length; i++) {
     const other = releases[i]
     if (other === undefined || byNumber(other, release) !== 0) break
     if (!equal(other.id, release.id)) found.push(other)

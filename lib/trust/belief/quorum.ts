@@ -2,17 +2,17 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
-import type { Known } from './known.ts'
+import type { KnownStatement } from './known.ts'
 
 /** Progress towards a threshold. Counts distinct keys of a role, not signatures (S2). */
-export interface Count {
+export interface QuorumCount {
   readonly have: number
   readonly need: number
   readonly signers: readonly Member[]
 }
 
 /** Members of a role; empty if the trust omits the role. */
-export function membersOf(trust: Trust, name: RoleName): readonly Member[] {
+export function roleMembers(trust: Trust, name: RoleName): readonly Member[] {
   return findRole(trust, name)?.members ?? []
 }
 
@@ -23,7 +23,7 @@ function findRole({ roles }: Trust, name: RoleName): Role | null {
 }
 
 /** The distinct keys of all roles in a trust. */
-export function keysOf(trust: Trust): readonly Bytes[] {
+export function trustKeys(trust: Trust): readonly Bytes[] {
   const keys = new Map<string, Bytes>()
   for (const { members } of trust.roles) {
     for (const { key } of members) keys.set(toHex(key), key)
@@ -33,7 +33,7 @@ export function keysOf(trust: Trust): readonly Bytes[] {
 
 export function hasKey(trust: Trust, name: RoleName, key: Bytes): boolean {
   const hex = toHex(key)
-  return membersOf(trust, name).some((member) => toHex(member.key) === hex)
+  return roleMembers(trust, name).some((member) => toHex(member.key) === hex)
 }
 
 /**
@@ -43,14 +43,14 @@ export function hasKey(trust: Trust, name: RoleName, key: Bytes): boolean {
 export function countSigners(
   trust: Trust,
   name: RoleName,
-  { signers }: Pick<Known<unknown>, 'signers'>
-): Count {
+  { signers }: Pick<KnownStatement<unknown>, 'signers'>
+): QuorumCount {
   const role = findRole(trust, name)
   const found = membersAmong(role?.members ?? [], signers)
   return { have: found.length, need: Math.max(1, role?.threshold ?? 1), signers: found }
 }
 
-export function isMet({ have, need }: Count): boolean {
+export function hasQuorum({ have, need }: QuorumCount): boolean {
   return have >= need
 }
 

@@ -1,31 +1,31 @@
 /** Derives a trust state from a set of statements, and provides basic lookups on it. */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import type { Base, Believed, Held } from './believed.ts'
-import { trustOf, walk, type Checkpoint } from './chain.ts'
-import { judge } from './judge.ts'
+import type { TrustStateInput, TrustState, HeldStatement } from './believed.ts'
+import { findTrust, walkChain, type Checkpoint } from './chain.ts'
+import { evaluateStatement } from './judge.ts'
 import type { KnownControl, KnownEra, KnownRelease, KnownRevoke, KnownTrust } from './known.ts'
 import { byNumber } from './order.ts'
-import { withoutReuse } from './reuse.ts'
-import type { Item, Scene } from './standing.ts'
+import { markReusedDraws } from './reuse.ts'
+import type { StatementItem, EvaluationContext } from './standing.ts'
 
 /** The state of a node that knows only its join string. */
-export function believeNothing(network: Bytes, checkpoint: Checkpoint | null = null): Believed {
-  return settle({ network, checkpoint, adopted: null, items: new Map() })
+export function emptyTrustState(network: Bytes, checkpoint: Checkpoint | null = null): TrustState {
+  return deriveTrustState({ network, checkpoint, adopted: null, items: new Map() })
 }
 
 /** Computes the chain, the status of each statement and the lists of those in force. */
-export function settle(input: Base): Believed {
+export function deriveTrustState(input: TrustStateInput): TrustState {
   const { network, checkpoint } = input
   const entries = [...input.items].toSorted(([a], [b]) => (a < b ? -1 : 1))
-  const chain = walk({
+  const chain = walkChain({
     network,
     checkpoint,
     start: startingTrustId(input),
-    trusts: entries.flatMap(([, { any: parsed }]) => (parsed.tag === 'trust' ? [parsed.known] : []))
+    trusts: entries.flatMap(([, { parsed }]) => (parsed.tag === 'trust' ? [parsed.known] : []))
   })
-  const context: Scene = { network, checkpoint, chain, items: input.items }
-  const all = entries.map(([hex, item]): [string, Held] => [hex, judged(item, context)])
-  const held = new Map(withoutReuse(all, context))
+  const context: EvaluationContext = { network, checkpoint, chain, items: input.items }
+  const all = entries.map(([hex, item]): [string, HeldStatement] => [hex, withStatus(item, context)])
+  const held = new Map(markReusedDraws(all, context))
   const { current } = chain
   return {
     network,
@@ -43,40 +43,40 @@ export function settle(input: Base): Believed {
  * Advances up to 256 steps from the current trust (S20). Returns null at the end of the chain. The
  * caller persists each result before calling again.
  */
-export function walkOn(trustState: Believed): Believed | null {
-  const next = settle(baseOf(trustState))
+export function advanceChain(trustState: TrustState): TrustState | null {
+  const next = deriveTrustState(toStateInput(trustState))
   const { adopted } = trustState
   const isEnd = adopted !== null && next.adopted !== null && equal(adopted.id, next.adopted.id)
   return isEnd || next.adopted === null ? null : next
 }
 
 /** Evaluates one statement, without checking for draw number reuse. */
-export function judged({ any: parsed, settled }: Item, context: Scene): Held {
-  const status = judge({ any: parsed, settled }, context)
+export function withStatus({ parsed, settled }: StatementItem, context: EvaluationContext): HeldStatement {
+  const status = evaluateStatement({ parsed, settled }, context)
   const isQuorate = status.tag === 'admitted' || status.tag === 'kept'
-  return { any: parsed, settled: settled || isQuorate, standing: status }
+  return { parsed, settled: settled || isQuorate, status }
 }
 
 /** Extracts the inputs from which the next state is derived. */
-export function baseOf(trustState: Believed): Base {
+export function toStateInput(trustState: TrustState): TrustStateInput {
   const { network, checkpoint, adopted, held } = trustState
   return { network, checkpoint, adopted, items: held }
 }
 
 /** The newer of the adopted trust and the checkpoint; trust 1 if there is neither. */
-function startingTrustId({ network, checkpoint, adopted }: Base): Bytes {
+function startingTrustId({ network, checkpoint, adopted }: TrustStateInput): Bytes {
   if (adopted !== null && adopted.version >= (checkpoint?.version ?? 0)) return adopted.id
   return checkpoint?.id ?? network
 }
 
-type InForce = Pick<Believed, 'releases' | 'controls' | 'eras' | 'revokes' | 'lifted'>
+type InForce = Pick<TrustState, 'releases' | 'controls' | 'eras' | 'revokes' | 'lifted'>
 
-function collectInForce(held: ReadonlyMap<string, Held>): InForce {
+function collectInForce(held: ReadonlyMap<string, HeldStatement>): InForce {
   const releases: KnownRelease[] = []
   const controls: KnownControl[] = []
   const eras: KnownEra[] = []
   const revokes: KnownRevoke[] = []
-  for (const { any: parsed, standing: status } of held.values()) {
+  for (const { parsed, status } of held.values()) {
     if (status.tag !== 'admitted') continue
     if (parsed.tag === 'release') releases.push(parsed.known)
     if (parsed.tag === 'control') controls.push(parsed.known)
@@ -94,22 +94,22 @@ export function byChannel(a: KnownRelease, b: KnownRelease): number {
 }
 
 /** The trust that a statement references, if it is on this node's branch. */
-export function namedTrust(trustState: Believed, trustId: Bytes): KnownTrust | null {
-  return trustOf(trustState.trusts, trustId)
+export function namedTrust(trustState: TrustState, trustId: Bytes): KnownTrust | null {
+  return findTrust(trustState.trusts, trustId)
 }
 
 /** Whether the current trust has expired. Expiry is not part of the trust state (S22). */
-export function expired({ trust }: Believed, nowMs: number): boolean {
+export function isTrustExpired({ trust }: TrustState, nowMs: number): boolean {
   return trust !== null && trust.body.expiresMs <= nowMs
 }
 
 /** Finds a held release regardless of its status, as a node may still be running it. */
-export function releaseOf(trustState: Believed, id: Bytes): KnownRelease | null {
-  const parsed = trustState.held.get(toHex(id))?.any
+export function findHeldRelease(trustState: TrustState, id: Bytes): KnownRelease | null {
+  const parsed = trustState.held.get(toHex(id))?.parsed
   return parsed?.tag === 'release' ? parsed.known : null
 }
 
 /** Whether the join string's checkpoint has yet to be reached. Nothing is installed until then. */
-export function isBelowCheckpoint({ checkpoint, trust }: Believed): boolean {
+export function isBelowCheckpoint({ checkpoint, trust }: TrustState): boolean {
   return checkpoint !== null && (trust?.body.version ?? 0) < checkpoint.version
 }

@@ -1,17 +1,17 @@
 /** Binary search, insertion and removal on sorted arrays. */
 type Comparator<T> = (a: T, b: T) => number
 
-export function insert<T>(list: T[], item: T, compare: Comparator<T>): void {
-  list.splice(placeIn(list, item, compare), 0, item)
+export function insertSorted<T>(list: T[], item: T, compare: Comparator<T>): void {
+  list.splice(lowerBound(list, item, compare), 0, item)
 }
 
 /** Removes the element equal to `item`, which must be present. */
-export function remove<T>(list: T[], item: T, compare: Comparator<T>): void {
-  list.splice(placeIn(list, item, compare), 1)
+export function removeSorted<T>(list: T[], item: T, compare: Comparator<T>): void {
+  list.splice(lowerBound(list, item, compare), 1)
 }
 
 /** Index of the first element that does not sort before `item`. */
-export function placeIn<T, U>(
+export function lowerBound<T, U>(
   list: readonly T[],
   item: U,
   compare: (element: T, item: U) => number

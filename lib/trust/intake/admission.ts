@@ -1,23 +1,23 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import { isOtaError } from '../../base/errors.ts'
-import { channelsMax, rivalsMax } from '../../base/limits.ts'
+import { channelsMax, trustForksMax } from '../../base/limits.ts'
 import type { Statement } from '../../records/authority/statement.ts'
-import type { Believed, Held } from '../belief/believed.ts'
+import type { TrustState, HeldStatement } from '../belief/believed.ts'
 import { countUnderCurrent } from '../belief/judge.ts'
-import type { AnyKnown, KnownRelease } from '../belief/known.ts'
+import type { ParsedStatement, KnownRelease } from '../belief/known.ts'
 import { Ledger } from '../belief/ledger.ts'
-import { equalNumbers } from '../belief/order.ts'
-import { keysOf } from '../belief/quorum.ts'
-import { expired } from '../belief/settle.ts'
-import { placeIn } from '../belief/sorted.ts'
-import { forget, isCrowded } from './forget.ts'
-import { keysWithPart, sameEntries, unite, withEntries, type Looked } from './parts.ts'
-import { superfluous } from './pending.ts'
+import { conflictingReleases } from '../belief/order.ts'
+import { trustKeys } from '../belief/quorum.ts'
+import { isTrustExpired } from '../belief/settle.ts'
+import { lowerBound } from '../belief/sorted.ts'
+import { evictStatements, exceedsQuota } from './forget.ts'
+import { eligibleKeys, sameEntries, mergeSignatures, withEntries, type MergedSignatures } from './parts.ts'
+import { excessPending } from './pending.ts'
 import { readStatement } from './read.ts'
 
 /** The result of submitting one statement. */
-export type Ruling =
+export type AdmissionResult =
   /** Now in force. `alarm` reports a related problem, such as expiry or equivocation (S22, S42). */
   | { readonly tag: 'admitted'; readonly id: Bytes; readonly alarm: Code | null }
   /** Added signatures to a statement that was already admitted or kept. */
@@ -60,24 +60,24 @@ export interface AdmissionOptions {
  */
 export class Admission {
   readonly #inUse: readonly Bytes[]
-  #trustState: Believed
+  #trustState: TrustState
   /** Null when no update is in progress; the ledger is then free for reuse. */
   #openLedger: Ledger | null = null
 
-  constructor(start: Believed, { inUse = [] }: AdmissionOptions = {}) {
+  constructor(start: TrustState, { inUse = [] }: AdmissionOptions = {}) {
     this.#trustState = start
     this.#inUse = inUse
   }
 
   /** A live view of the state, which changes with each statement. */
-  get view(): Believed {
+  get view(): TrustState {
     return this.#openLedger ?? this.#trustState
   }
 
   /** Enforces the storage limits and returns the resulting immutable state. */
-  believed(): Believed {
+  finish(): TrustState {
     if (this.#openLedger === null) return this.#trustState
-    forget(this.#openLedger, this.#inUse)
+    evictStatements(this.#openLedger, this.#inUse)
     this.#trustState = this.#openLedger.close()
     this.#openLedger = null
     return this.#trustState
@@ -89,9 +89,9 @@ export class Admission {
   }
 
   /** Validates and applies one statement; see `admit`. */
-  take(statement: Statement, nowMs: number): Ruling {
+  take(statement: Statement, nowMs: number): AdmissionResult {
     const ledger = this.#ledger
-    let parsed: AnyKnown
+    let parsed: ParsedStatement
     try {
       parsed = readStatement(ledger.network, statement)
     } catch (error) {
@@ -101,60 +101,60 @@ export class Admission {
     const { id } = parsed.known
     const hex = toHex(id)
     const before = ledger.held.get(hex) ?? null
-    const start = before?.any ?? parsed
+    const start = before?.parsed ?? parsed
     if (!canVerify(ledger, start)) {
       const message = 'no trust is available to verify the signers'
       return { tag: 'refused', code: 'TRUST_GAP', message, id }
     }
     // Limit the number of signatures before verifying any (S13).
-    const parts = keysWithPart(ledger, start)
+    const parts = eligibleKeys(ledger, start)
     const max = Math.max(minEntryLimit, 2 * parts.size)
     if (statement.entries.length > max) {
       return overLimit(id, `${statement.entries.length} signatures, at most ${max} allowed`)
     }
-    const merged = unite(ledger, start, { entries: statement.entries, parts })
-    if (before !== null && sameEntries(merged.entries, before.any.known.statement.entries)) {
+    const merged = mergeSignatures(ledger, start, { entries: statement.entries, parts })
+    if (before !== null && sameEntries(merged.entries, before.parsed.known.statement.entries)) {
       return unchanged(before, merged, id)
     }
     const possessionError = checkPossession(ledger, start, merged)
     if (possessionError !== null) return { tag: 'refused', code: 'BAD_TRUST', message: possessionError, id }
-    return this.#store({ any: withEntries(start, merged), hex, before, looked: merged }, nowMs)
+    return this.#store({ parsed: withEntries(start, merged), hex, before, merged }, nowMs)
   }
 
-  #store({ any: parsed, hex, before, looked: merged }: Change, nowMs: number): Ruling {
+  #store({ parsed, hex, before, merged }: Change, nowMs: number): AdmissionResult {
     const { id, signers } = parsed.known
     const ledger = this.#ledger
     // A statement with no eligible signer is never stored (S99).
     if (signers.length === 0)
-      return this.#toResult({ before, looked: merged, held: ledger.look(parsed), isHeld: false, id })
+      return this.#toResult({ before, merged, held: ledger.preview(parsed), isHeld: false, id })
     const limitError = before === null ? checkLimits(ledger, parsed) : null
     if (limitError !== null) return overLimit(id, limitError)
     const { trust } = ledger
     const held = ledger.put(hex, parsed)
     const affectsPending = ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
-    if (affectsPending && ledger.waiting.size > 0) ledger.drop(superfluous(ledger))
-    forget(ledger, this.#inUse, false)
+    if (affectsPending && ledger.waiting.size > 0) ledger.drop(excessPending(ledger))
+    evictStatements(ledger, this.#inUse, false)
     const isHeld = ledger.held.has(hex)
-    const isAdmitted = held.standing.tag === 'admitted'
+    const isAdmitted = held.status.tag === 'admitted'
     const alarm = isAdmitted ? detectAlarm(ledger, parsed, nowMs) : null
-    return this.#toResult({ before, looked: merged, held, isHeld, id, alarm })
+    return this.#toResult({ before, merged, held, isHeld, id, alarm })
   }
 
-  #toResult({ before, looked: merged, held, isHeld, id, alarm = null }: Outcome): Ruling {
-    const { standing: status } = held
+  #toResult({ before, merged, held, isHeld, id, alarm = null }: Outcome): AdmissionResult {
+    const { status } = held
     switch (status.tag) {
       case 'admitted':
-        if (!isHeld) return overLimit(id, forgotten)
-        if (before?.standing.tag === 'admitted') return { tag: 'improved', id }
+        if (!isHeld) return overLimit(id, evictedMessage)
+        if (before?.status.tag === 'admitted') return { tag: 'improved', id }
         return { tag: 'admitted', id, alarm }
       case 'kept':
-        if (before?.standing.tag === 'kept') return { tag: 'improved', id }
+        if (before?.status.tag === 'kept') return { tag: 'improved', id }
         return { ...status, id }
       case 'pending': {
         const { code, message } = refineError(status, merged)
         if (isHeld) return { ...status, code, message, id, isNew: true }
         const { trust } = this.#ledger
-        const counted = trust !== null && countUnderCurrent(held.any, trust).have > 0
+        const counted = trust !== null && countUnderCurrent(held.parsed, trust).have > 0
         if (!counted) return { tag: 'refused', code, message, id }
         return overLimit(id, 'its signers have 16 newer drafts waiting')
       }
@@ -169,53 +169,53 @@ export class Admission {
 const minEntryLimit = 4
 
 /** Refusal message for a valid statement that was evicted immediately. */
-export const forgotten = 'older than all retained statements'
+export const evictedMessage = 'older than all retained statements'
 
 interface Change {
-  readonly any: AnyKnown
+  readonly parsed: ParsedStatement
   readonly hex: string
-  readonly before: Held | null
-  readonly looked: Looked
+  readonly before: HeldStatement | null
+  readonly merged: MergedSignatures
 }
 
 interface Outcome {
-  readonly before: Held | null
-  readonly looked: Looked
-  readonly held: Held
+  readonly before: HeldStatement | null
+  readonly merged: MergedSignatures
+  readonly held: HeldStatement
   readonly isHeld: boolean
   readonly id: Bytes
   readonly alarm?: Code | null
 }
 
-function overLimit(id: Bytes, message: string): Ruling {
+function overLimit(id: Bytes, message: string): AdmissionResult {
   return { tag: 'refused', code: 'OVER_LIMIT', message, id }
 }
 
 /** Until a trust is adopted, only trusts known by id can be verified. */
-function canVerify({ trust, network, checkpoint, adopted }: Believed, parsed: AnyKnown): boolean {
+function canVerify({ trust, network, checkpoint, adopted }: TrustState, parsed: ParsedStatement): boolean {
   if (trust !== null) return true
   const knownIds = [network, checkpoint?.id, adopted?.id].filter((id) => id !== undefined)
   return parsed.tag === 'trust' && knownIds.some((id) => equal(id, parsed.known.id))
 }
 
 /** Trust 1 must be signed by every key it lists, as proof of possession (S94). */
-function checkPossession({ network }: Believed, parsed: AnyKnown, merged: Looked): string | null {
+function checkPossession({ network }: TrustState, parsed: ParsedStatement, merged: MergedSignatures): string | null {
   if (parsed.tag !== 'trust' || !equal(parsed.known.id, network)) return null
-  const listed = keysOf(parsed.known.body)
+  const listed = trustKeys(parsed.known.body)
   const have = merged.signers.length
   if (have >= listed.length) return null
   return `trust 1 has ${have} signatures, need one from each of its ${listed.length} keys`
 }
 
 /** Returns an error message if adding the statement would exceed a limit, otherwise null. */
-function checkLimits(ledger: Ledger, parsed: AnyKnown): string | null {
-  if (isCrowded(ledger, parsed)) return 'too many statements of this type under its trust'
+function checkLimits(ledger: Ledger, parsed: ParsedStatement): string | null {
+  if (exceedsQuota(ledger, parsed)) return 'too many statements of this type under its trust'
   if (parsed.tag === 'trust') {
     const { version } = parsed.known.body
     const rivals = [...ledger.held.values()].filter(
-      (held) => held.any.tag === 'trust' && held.any.known.body.version === version && held.settled
+      (held) => held.parsed.tag === 'trust' && held.parsed.known.body.version === version && held.settled
     )
-    return rivals.length < rivalsMax ? null : `trust ${version} has ${rivals.length} rivals already`
+    return rivals.length < trustForksMax ? null : `trust ${version} has ${rivals.length} rivals already`
   }
   if (parsed.tag !== 'release') return null
   const { channel } = parsed.known.body
@@ -236,19 +236,19 @@ function countChannels(releases: readonly KnownRelease[]): number {
 
 /** The index after the last release of a channel. */
 function channelEnd(releases: readonly KnownRelease[], channel: string): number {
-  return placeIn(releases, channel, ({ body }, name) => (body.channel <= name ? -1 : 1))
+  return lowerBound(releases, channel, ({ body }, name) => (body.channel <= name ? -1 : 1))
 }
 
-function unchanged(before: Held, merged: Looked, id: Bytes): Ruling {
-  if (before.standing.tag !== 'pending') return { tag: 'known', id }
-  const { code, message } = refineError(before.standing, merged)
-  return { ...before.standing, code, message, id, isNew: false }
+function unchanged(before: HeldStatement, merged: MergedSignatures, id: Bytes): AdmissionResult {
+  if (before.status.tag !== 'pending') return { tag: 'known', id }
+  const { code, message } = refineError(before.status, merged)
+  return { ...before.status, code, message, id, isNew: false }
 }
 
 /** Gives a more specific error if the sender supplied invalid signatures or proofs. */
 function refineError(
   status: { readonly code: Code; readonly message: string },
-  { signers, bad, badProofs }: Looked
+  { signers, bad, badProofs }: MergedSignatures
 ): { readonly code: Code; readonly message: string } {
   if (status.code === 'DRAW_INCOMPLETE' && badProofs > 0) {
     const message = `${status.message}; a draw proof does not match its root`
@@ -260,13 +260,13 @@ function refineError(
   return status
 }
 
-function detectAlarm(trustState: Believed, parsed: AnyKnown, nowMs: number): Code | null {
+function detectAlarm(trustState: TrustState, parsed: ParsedStatement, nowMs: number): Code | null {
   if (parsed.tag === 'era') {
     const { name, seq } = parsed.known.body
     const rivals = trustState.eras.filter(({ body }) => body.name === name && body.seq === seq)
     if (rivals.length > 1) return 'EQUIVOCATION'
   }
   if (parsed.tag !== 'release') return null
-  if (equalNumbers(trustState, parsed.known).length > 0) return 'EQUIVOCATION'
-  return expired(trustState, nowMs) ? 'TRUST_EXPIRED' : null
+  if (conflictingReleases(trustState, parsed.known).length > 0) return 'EQUIVOCATION'
+  return isTrustExpired(trustState, nowMs) ? 'TRUST_EXPIRED' : null
 }

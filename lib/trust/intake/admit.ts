@@ -1,15 +1,15 @@
 import { toHex } from '../../base/bytes.ts'
 import type { Statement } from '../../records/authority/statement.ts'
-import type { Believed } from '../belief/believed.ts'
-import { Admission, forgotten, type Ruling } from './admission.ts'
+import type { TrustState } from '../belief/believed.ts'
+import { Admission, evictedMessage, type AdmissionResult } from './admission.ts'
 
-type ResultOf<T extends Ruling['tag']> = Extract<Ruling, { readonly tag: T }>
+type ResultOf<T extends AdmissionResult['tag']> = Extract<AdmissionResult, { readonly tag: T }>
 
 /** An admission result together with the resulting trust state. */
-export type Verdict =
-  | (ResultOf<'admitted' | 'improved' | 'kept'> & { readonly believed: Believed })
+export type AdmissionVerdict =
+  | (ResultOf<'admitted' | 'improved' | 'kept'> & { readonly trustState: TrustState })
   /** The state is null if nothing changed. */
-  | (Omit<ResultOf<'pending'>, 'isNew'> & { readonly believed: Believed | null })
+  | (Omit<ResultOf<'pending'>, 'isNew'> & { readonly trustState: TrustState | null })
   | ResultOf<'known' | 'refused'>
 
 /**
@@ -18,31 +18,31 @@ export type Verdict =
  * they reference, by distinct key. An incomplete statement stays pending, and any that this one
  * completes are admitted with it. `nowMs` affects only the `TRUST_EXPIRED` alarm.
  */
-export function admit(trustState: Believed, statement: Statement, nowMs: number): Verdict {
+export function admit(trustState: TrustState, statement: Statement, nowMs: number): AdmissionVerdict {
   const admission = new Admission(trustState)
   const result = admission.take(statement, nowMs)
-  return verdictOf(result, admission.believed())
+  return toAdmissionVerdict(result, admission.finish())
 }
 
 /**
  * Combines a result with the final state of its batch. A statement that was admitted and then
  * evicted by newer ones is reported as refused.
  */
-export function verdictOf(result: Ruling, trustState: Believed): Verdict {
+export function toAdmissionVerdict(result: AdmissionResult, trustState: TrustState): AdmissionVerdict {
   switch (result.tag) {
     case 'known':
     case 'refused':
       return result
     case 'pending': {
       const { isNew, ...rest } = result
-      return { ...rest, believed: isNew ? trustState : null }
+      return { ...rest, trustState: isNew ? trustState : null }
     }
     case 'admitted':
-      if (trustState.held.has(toHex(result.id))) return { ...result, believed: trustState }
-      return { tag: 'refused', code: 'OVER_LIMIT', message: forgotten, id: result.id }
+      if (trustState.held.has(toHex(result.id))) return { ...result, trustState }
+      return { tag: 'refused', code: 'OVER_LIMIT', message: evictedMessage, id: result.id }
     case 'improved':
     case 'kept':
     default:
-      return { ...result, believed: trustState }
+      return { ...result, trustState }
   }
 }

@@ -3,11 +3,11 @@ import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import {
   authoritySetBytesMax,
   authoritySetMax,
-  lastingMax,
+  permanentStatementsMax,
   releasesKeptMax
 } from '../../base/limits.ts'
-import type { Believed, Held } from '../belief/believed.ts'
-import type { AnyKnown, KnownControl, KnownRelease } from '../belief/known.ts'
+import type { TrustState, HeldStatement } from '../belief/believed.ts'
+import type { ParsedStatement, KnownControl, KnownRelease } from '../belief/known.ts'
 import type { Ledger } from '../belief/ledger.ts'
 import { byNumber } from '../belief/order.ts'
 import { byChannel } from '../belief/settle.ts'
@@ -24,10 +24,10 @@ const batchSlack = 256
  * changes the digest, and a flood cannot displace a refusal. Those statements may exceed the limit,
  * up to a quota per trust (`exceedsQuota`).
  */
-export function forget(ledger: Ledger, inUse: readonly Bytes[], isEndOfBatch = true): void {
+export function evictStatements(ledger: Ledger, inUse: readonly Bytes[], isEndOfBatch = true): void {
   const max = authoritySetMax + (isEndOfBatch ? 0 : batchSlack)
   if (ledger.settledCount <= max && ledger.settledBytes <= authoritySetBytesMax) return
-  const { loose: candidates, needed } = scan(ledger, inUse)
+  const { candidates, needed } = scan(ledger, inUse)
   for (const { hex } of candidates.toSorted(byEvictionOrder)) {
     if (!isOverLimit(ledger)) return
     if (!needed.has(hex)) ledger.drop([hex])
@@ -49,16 +49,16 @@ function isOverLimit({ settledCount, settledBytes }: Ledger): boolean {
  * non-evictable statements. Earlier arrivals stay, so a refusal cannot be displaced. Each trust has
  * its own quota, which previously retired keys cannot use.
  */
-export function isCrowded(ledger: Ledger, parsed: AnyKnown): boolean {
-  if (ledger.settledCount < lastingMax || !isPermanent(parsed)) return false
+export function exceedsQuota(ledger: Ledger, parsed: ParsedStatement): boolean {
+  if (ledger.settledCount < permanentStatementsMax || !isPermanent(parsed)) return false
   let others = 0
   for (const held of ledger.held.values()) {
-    if (held.settled && isPermanent(held.any) && sharesQuota(held.any, parsed)) others++
+    if (held.settled && isPermanent(held.parsed) && sharesQuota(held.parsed, parsed)) others++
   }
-  return others >= lastingMax
+  return others >= permanentStatementsMax
 }
 
-function isPermanent(parsed: AnyKnown): boolean {
+function isPermanent(parsed: ParsedStatement): boolean {
   switch (parsed.tag) {
     case 'control':
       return parsed.known.body.action !== 'widen'
@@ -74,7 +74,7 @@ function isPermanent(parsed: AnyKnown): boolean {
   }
 }
 
-function sharesQuota(held: AnyKnown, parsed: AnyKnown): boolean {
+function sharesQuota(held: ParsedStatement, parsed: ParsedStatement): boolean {
   if (parsed.tag === 'revoke' || held.tag === 'revoke') {
     if (held.tag !== parsed.tag) return false
     return held.known.signers.some((key) => parsed.known.signers.some((other) => equal(key, other)))
@@ -96,7 +96,7 @@ function byEvictionOrder(a: Candidate, b: Candidate): number {
 }
 
 interface ScanResult {
-  readonly loose: readonly Candidate[]
+  readonly candidates: readonly Candidate[]
   /** Hex ids of the releases that must be retained. */
   readonly needed: ReadonlySet<string>
 }
@@ -108,20 +108,20 @@ function scan(ledger: Ledger, inUse: readonly Bytes[]): ScanResult {
   const draws = new Map<number, string>()
   const lapsed: KnownRelease[] = []
   ledger.held.forEach((held, hex) => {
-    const { any: parsed, settled } = held
+    const { parsed, settled } = held
     if (parsed.tag === 'control') protectForControl(parsed.known, ledger, needed)
     if (parsed.tag === 'release' && settled) protectForRelease(parsed.known, hex, { ledger, needed, draws })
     if (ledger.waiting.has(hex)) return
-    if (parsed.tag === 'release' && held.standing.tag === 'pending') lapsed.push(parsed.known)
+    if (parsed.tag === 'release' && held.status.tag === 'pending') lapsed.push(parsed.known)
     const rank = evictionRank(held, ledger)
     if (rank !== null) candidates.push({ hex, rank, issuedMs: issuedMs(parsed) })
   })
   protectNewest(lapsed.toSorted(byChannel), needed)
-  return { loose: candidates, needed }
+  return { candidates, needed }
 }
 
 /** Eviction order. Null if never evicted, or only as the oldest release of its channel. */
-function evictionRank({ any: parsed, standing }: Held, trustState: Believed): number | null {
+function evictionRank({ parsed, status }: HeldStatement, trustState: TrustState): number | null {
   switch (parsed.tag) {
     case 'trust':
       return null
@@ -129,17 +129,17 @@ function evictionRank({ any: parsed, standing }: Held, trustState: Believed): nu
       const { action } = parsed.known.body
       if (action === 'resume') return null
       if (action === 'widen') {
-        return standing.tag === 'admitted' && isLiveControl(trustState, parsed.known) ? null : 1
+        return status.tag === 'admitted' && isLiveControl(trustState, parsed.known) ? null : 1
       }
       return trustState.lifted.has(toHex(parsed.known.id)) ? 1 : null
     }
     case 'era':
       return isNewestEra(trustState, parsed.known) ? null : 1
     case 'revoke':
-      return standing.tag === 'admitted' ? null : 0
+      return status.tag === 'admitted' ? null : 0
     case 'release':
-      if (standing.tag === 'admitted') return null
-      return standing.tag === 'refused' ? 0 : 2
+      if (status.tag === 'admitted') return null
+      return status.tag === 'refused' ? 0 : 2
     case 'other':
     default:
       return 2
@@ -198,7 +198,7 @@ function evictableByChannel(
   { releases, held }: Ledger,
   needed: ReadonlySet<string>
 ): readonly KnownRelease[][] {
-  const retained = new Set<unknown>([...needed].map((hex) => held.get(hex)?.any.known))
+  const retained = new Set<unknown>([...needed].map((hex) => held.get(hex)?.parsed.known))
   const tails: KnownRelease[][] = []
   let tail: KnownRelease[] = []
   let channel: string | null = null
@@ -227,7 +227,7 @@ function takeOldest(tails: readonly KnownRelease[][]): KnownRelease | null {
 }
 
 /** The statement's signed date, or 0 for an unsupported type. */
-export function issuedMs(parsed: AnyKnown): number {
+export function issuedMs(parsed: ParsedStatement): number {
   if (parsed.tag === 'other') return 0
   return parsed.tag === 'trust' ? parsed.known.body.issuedMs : parsed.known.body.head.issuedMs
 }

@@ -8,16 +8,16 @@ import {
   type Signature,
   type Statement
 } from '../../records/authority/statement.ts'
-import type { Believed } from '../belief/believed.ts'
+import type { TrustState } from '../belief/believed.ts'
 import { checkProof } from '../draw.ts'
-import { claimOf } from '../belief/drawers.ts'
+import { findDrawClaim } from '../belief/drawers.ts'
 import { verify } from '../keys.ts'
-import type { AnyKnown, KnownTrust } from '../belief/known.ts'
-import { keysOf, membersOf } from '../belief/quorum.ts'
+import type { ParsedStatement, KnownTrust } from '../belief/known.ts'
+import { trustKeys, roleMembers } from '../belief/quorum.ts'
 import { namedTrust } from '../belief/settle.ts'
 
 /** The set of keys whose signatures may count on a statement. */
-export interface Parts {
+export interface KeySet {
   readonly size: number
   has(key: Bytes): boolean
 }
@@ -26,11 +26,11 @@ export interface Parts {
  * The keys eligible to sign a statement: its role under the current and the referenced trust, plus
  * its drawers. For a trust: every key it lists, plus the root keys of possible predecessors.
  */
-export function keysWithPart(trustState: Believed, parsed: AnyKnown): Parts {
+export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): KeySet {
   const { trust } = trustState
   switch (parsed.tag) {
     case 'trust':
-      return keySet(keysOf(parsed.known.body), ...chainTrusts(trustState).map(roleKeys('root')))
+      return keySet(trustKeys(parsed.known.body), ...chainTrusts(trustState).map(roleKeys('root')))
     case 'other':
       return parsed.known.body.type === STATEMENT.trust
         ? keySet(...chainTrusts(trustState).map(roleKeys('root')))
@@ -51,12 +51,12 @@ export function keysWithPart(trustState: Believed, parsed: AnyKnown): Parts {
   }
 }
 
-function chainTrusts({ trust, trusts, fork }: Believed): readonly KnownTrust[] {
+function chainTrusts({ trust, trusts, fork }: TrustState): readonly KnownTrust[] {
   return [...new Set([...trusts, ...fork, ...(trust ? [trust] : [])])]
 }
 
 /** The union of `lists`, none of which may contain duplicates. */
-function keySet(...lists: readonly (readonly Bytes[])[]): Parts {
+function keySet(...lists: readonly (readonly Bytes[])[]): KeySet {
   const [first = []] = lists
   if (lists.length === 1 && first.length <= 16) {
     return { size: first.length, has: (key) => first.some((other) => equal(other, key)) }
@@ -77,7 +77,7 @@ function toHexKeys(keys: readonly Bytes[]): readonly string[] {
 
 function roleKeys(name: RoleName): (trust: KnownTrust) => readonly Bytes[] {
   return ({ body }) => {
-    const members = membersOf(body, name)
+    const members = roleMembers(body, name)
     const list = keyCache.get(members) ?? members.map(({ key }) => key)
     keyCache.set(members, list)
     return list
@@ -85,7 +85,7 @@ function roleKeys(name: RoleName): (trust: KnownTrust) => readonly Bytes[] {
 }
 
 /** The result of merging untrusted signature entries. */
-export interface Looked {
+export interface MergedSignatures {
   /** All valid entries of eligible keys, old and new, in canonical order. */
   readonly entries: readonly Entry[]
   readonly signers: readonly Bytes[]
@@ -98,16 +98,16 @@ export interface Looked {
 }
 
 /** Untrusted entries, and the keys returned by `eligibleKeys`. */
-export interface Offer {
+export interface IncomingSignatures {
   readonly entries: readonly Entry[]
-  readonly parts: Parts
+  readonly parts: KeySet
 }
 
 /**
  * Merges valid entries with those already held, which are not verified again. Entries with unknown
  * keys or algorithms are dropped without verification (S5, S11).
  */
-export function unite(trustState: Believed, parsed: AnyKnown, { entries, parts }: Offer): Looked {
+export function mergeSignatures(trustState: TrustState, parsed: ParsedStatement, { entries, parts }: IncomingSignatures): MergedSignatures {
   const { statement } = parsed.known
   const valid: Entry[] = [...statement.entries]
   let bad = 0
@@ -135,20 +135,20 @@ export function unite(trustState: Believed, parsed: AnyKnown, { entries, parts }
  * the received buffer can be freed.
  */
 export function withEntries(
-  parsed: AnyKnown,
-  { entries, signers, isStripped }: Pick<Looked, 'entries' | 'signers' | 'isStripped'>
-): AnyKnown {
+  parsed: ParsedStatement,
+  { entries, signers, isStripped }: Pick<MergedSignatures, 'entries' | 'signers' | 'isStripped'>
+): ParsedStatement {
   const { statement: before } = parsed.known
   const statement = isStripped ? copyStatement(before, entries) : { ...before, entries }
   // The cast is safe: the body, which determines the tag, is unchanged.
-  return { ...parsed, known: { ...parsed.known, statement, signers } } as AnyKnown
+  return { ...parsed, known: { ...parsed.known, statement, signers } } as ParsedStatement
 }
 
 /** Returns the proof if its signer is a named drawer and it matches the root, otherwise null. */
-function validProof(trustState: Believed, parsed: AnyKnown, { key, proof }: Signature): Bytes | null {
+function validProof(trustState: TrustState, parsed: ParsedStatement, { key, proof }: Signature): Bytes | null {
   if (proof === null || parsed.tag !== 'release') return null
   const named = namedTrust(trustState, parsed.known.body.head.trustId)
-  const claim = named && claimOf(parsed.known.body, key, named.body)
+  const claim = named && findDrawClaim(parsed.known.body, key, named.body)
   return claim !== null && checkProof(proof, claim) !== null ? proof : null
 }
 

@@ -1,6 +1,6 @@
 import { compare, toHex } from '../../base/bytes.ts'
 import { pendingPerKeyMax } from '../../base/limits.ts'
-import type { Held } from '../belief/believed.ts'
+import type { HeldStatement } from '../belief/believed.ts'
 import { countUnderCurrent } from '../belief/judge.ts'
 import type { Ledger } from '../belief/ledger.ts'
 import { issuedMs } from './forget.ts'
@@ -10,26 +10,26 @@ import { issuedMs } from './forget.ts'
  * their role, or not among the 16 newest of any signer (S99). Keeping the newest ensures that
  * abandoned drafts never block a new one.
  */
-export function superfluous(ledger: Ledger): ReadonlySet<string> {
+export function excessPending(ledger: Ledger): ReadonlySet<string> {
   const { trust } = ledger
   const drop = new Set<string>(ledger.waiting)
-  const byKey = new Map<string, Held[]>()
+  const byKey = new Map<string, HeldStatement[]>()
   for (const hex of ledger.waiting) {
     const entry = ledger.held.get(hex)
-    if (entry === undefined || entry.standing.tag === 'refused' || trust === null) continue
-    for (const { key } of countUnderCurrent(entry.any, trust).signers) {
+    if (entry === undefined || entry.status.tag === 'refused' || trust === null) continue
+    for (const { key } of countUnderCurrent(entry.parsed, trust).signers) {
       const list = byKey.get(toHex(key)) ?? []
       byKey.set(toHex(key), [...list, entry])
     }
   }
   for (const list of byKey.values()) {
-    for (const { any: parsed } of list.toSorted(newestFirst).slice(0, pendingPerKeyMax)) {
+    for (const { parsed } of list.toSorted(newestFirst).slice(0, pendingPerKeyMax)) {
       drop.delete(toHex(parsed.known.id))
     }
   }
   return drop
 }
 
-function newestFirst(a: Held, b: Held): number {
-  return issuedMs(b.any) - issuedMs(a.any) || compare(a.any.known.id, b.any.known.id)
+function newestFirst(a: HeldStatement, b: HeldStatement): number {
+  return issuedMs(b.parsed) - issuedMs(a.parsed) || compare(a.parsed.known.id, b.parsed.known.id)
 }

@@ -5,8 +5,8 @@ import { STATEMENT, type Statement } from '../../records/authority/statement.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import { networkIdOf, statementId } from '../ids.ts'
 import { isKey } from '../keys.ts'
-import type { AnyKnown } from '../belief/known.ts'
-import { keysOf } from '../belief/quorum.ts'
+import type { ParsedStatement } from '../belief/known.ts'
+import { trustKeys } from '../belief/quorum.ts'
 
 /**
  * Decodes a statement's body without checking signatures. Throws `WRONG_NETWORK` (S8),
@@ -14,7 +14,7 @@ import { keysOf } from '../belief/quorum.ts'
  * `BAD_KEY` (S12) or a decoding error. A statement from a newer version is returned as `other`, so
  * it can still be stored and relayed (S10).
  */
-export function readStatement(network: Bytes, statement: Statement): AnyKnown {
+export function readStatement(network: Bytes, statement: Statement): ParsedStatement {
   checkNetwork(network, statement)
   const id = statementId(statement.canonical)
   const known = { id, statement: withoutEntries(statement), signers: [] }
@@ -73,7 +73,7 @@ function checkNetwork(network: Bytes, statement: Statement): void {
 
 /** Rejects keys that are off the curve or of small order, as they allow forgery (S12). */
 function checkKeys(trust: Trust): void {
-  for (const key of keysOf(trust)) {
+  for (const key of trustKeys(trust)) {
     if (isKey(key)) continue
     throw new OtaError('BAD_KEY', `trust ${trust.version} lists an invalid Ed25519 key`, {
       facts: { key: toHex(key) }

@@ -1,86 +1,86 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Statement } from '../../records/authority/statement.ts'
-import type { Base, Believed } from '../belief/believed.ts'
-import type { AnyKnown } from '../belief/known.ts'
+import type { TrustStateInput, TrustState } from '../belief/believed.ts'
+import type { ParsedStatement } from '../belief/known.ts'
 import { Ledger } from '../belief/ledger.ts'
-import { keysOf } from '../belief/quorum.ts'
-import { baseOf, settle, walkOn } from '../belief/settle.ts'
-import { keysWithPart, unite, withEntries } from './parts.ts'
-import { superfluous } from './pending.ts'
+import { trustKeys } from '../belief/quorum.ts'
+import { toStateInput, deriveTrustState, advanceChain } from '../belief/settle.ts'
+import { eligibleKeys, mergeSignatures, withEntries } from './parts.ts'
+import { excessPending } from './pending.ts'
 import { readStatement } from './read.ts'
 
 /** A statement loaded from this node's storage. */
-export interface Stored {
+export interface StoredStatement {
   readonly statement: Statement
   /** It was stored as trusted, so it once reached its quorum. */
   readonly settled: boolean
 }
 
-export interface Restored {
-  readonly believed: Believed
+export interface RestoreResult {
+  readonly trustState: TrustState
   /** Hex ids of stored statements that should be discarded. */
   readonly dropped: ReadonlySet<string>
 }
 
 /** The starting points of the chain: the join string and the last adopted trust. */
-export type Told = Pick<Base, 'network' | 'checkpoint' | 'adopted'>
+export type TrustRoots = Pick<TrustStateInput, 'network' | 'checkpoint' | 'adopted'>
 
 /**
  * Rebuilds the trust state from stored statements, in any order, verifying every signature again.
  * Throws `BOOTSTRAP_MISMATCH` if the first trust is another network's or is not signed by all its
  * keys (S25). Errors from `readStatement` propagate.
  */
-export function restore(roots: Told, stored: readonly Stored[]): Restored {
+export function restoreTrustState(roots: TrustRoots, stored: readonly StoredStatement[]): RestoreResult {
   const decoded = stored.map(({ statement, settled }): DecodedItem => ({
-    any: readStatement(roots.network, statement),
+    parsed: readStatement(roots.network, statement),
     entries: statement.entries,
     settled
   }))
-  const trusts = decoded.filter(({ any: parsed }) => parsed.tag === 'trust')
+  const trusts = decoded.filter(({ parsed }) => parsed.tag === 'trust')
   // Accept signatures by the roots of any stored trust; the chain walk decides which ones count.
-  const storedTrusts = trusts.flatMap(({ any: parsed }) => (parsed.tag === 'trust' ? [parsed.known] : []))
-  const provisional: Believed = { ...settle({ ...roots, items: new Map() }), trusts: storedTrusts }
+  const storedTrusts = trusts.flatMap(({ parsed }) => (parsed.tag === 'trust' ? [parsed.known] : []))
+  const provisional: TrustState = { ...deriveTrustState({ ...roots, items: new Map() }), trusts: storedTrusts }
   const items = new Map(
-    trusts.map((item) => [toHex(item.any.known.id), verifyItem(provisional, item)] as const)
+    trusts.map((item) => [toHex(item.parsed.known.id), verifyItem(provisional, item)] as const)
   )
-  let trustState = settle({ ...roots, items })
+  let trustState = deriveTrustState({ ...roots, items })
   checkFirstTrust(trustState)
   // Each walk takes at most 256 steps, so repeat to the end of the stored chain (S20).
-  for (let next = walkOn(trustState); next !== null; next = walkOn(trustState)) trustState = next
-  const rest = decoded.filter(({ any: parsed }) => parsed.tag !== 'trust')
+  for (let next = advanceChain(trustState); next !== null; next = advanceChain(trustState)) trustState = next
+  const rest = decoded.filter(({ parsed }) => parsed.tag !== 'trust')
   const all = new Map([
     ...trustState.held,
-    ...rest.map((item) => [toHex(item.any.known.id), verifyItem(trustState, item)] as const)
+    ...rest.map((item) => [toHex(item.parsed.known.id), verifyItem(trustState, item)] as const)
   ])
-  const ledger = new Ledger(settle({ ...baseOf(trustState), items: all }))
-  const dropped = superfluous(ledger)
+  const ledger = new Ledger(deriveTrustState({ ...toStateInput(trustState), items: all }))
+  const dropped = excessPending(ledger)
   ledger.drop(dropped)
-  return { believed: ledger.believed(), dropped }
+  return { trustState: ledger.snapshot(), dropped }
 }
 
 interface DecodedItem {
-  readonly any: AnyKnown
+  readonly parsed: ParsedStatement
   readonly entries: Statement['entries']
   readonly settled: boolean
 }
 
-function verifyItem(trustState: Believed, { any: parsed, entries, settled }: DecodedItem): Item {
+function verifyItem(trustState: TrustState, { parsed, entries, settled }: DecodedItem): Item {
   return {
-    any: withEntries(parsed, unite(trustState, parsed, { entries, parts: keysWithPart(trustState, parsed) })),
+    parsed: withEntries(parsed, mergeSignatures(trustState, parsed, { entries, parts: eligibleKeys(trustState, parsed) })),
     settled
   }
 }
 
 interface Item {
-  readonly any: AnyKnown
+  readonly parsed: ParsedStatement
   readonly settled: boolean
 }
 
-function checkFirstTrust({ network, held }: Believed): void {
-  const parsed = held.get(toHex(network))?.any
+function checkFirstTrust({ network, held }: TrustState): void {
+  const parsed = held.get(toHex(network))?.parsed
   if (parsed?.tag !== 'trust') return
-  const missing = keysOf(parsed.known.body).length - parsed.known.signers.length
+  const missing = trustKeys(parsed.known.body).length - parsed.known.signers.length
   if (missing > 0) throw mismatchError(network, `lacks ${missing} signatures`)
 }
 

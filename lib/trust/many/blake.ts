@@ -2,7 +2,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 
 /** The BLAKE2b initialisation vector (RFC 7693). */
-export const startWords = [
+export const blake2bIv = [
   0x6a09e667f3bcc908n,
   0xbb67ae8584caa73bn,
   0x3c6ef372fe94f82bn,
@@ -32,7 +32,7 @@ const rounds = 12
 const quarters = ['048c', '159d', '26ae', '37bf', '05af', '16bc', '278d', '349e']
 
 /** Byte offsets in linear memory of the hash state, the input block and free space. */
-export const places = { state: 0, block: 64, free: 192 }
+export const memoryLayout = { state: 0, block: 64, free: 192 }
 
 /** Indices of locals: three parameters, the work vector and the message words. */
 const [length, last, out, work, message] = [0, 1, 2, 3, 19]
@@ -44,7 +44,7 @@ type Code = readonly number[]
  * number of bytes hashed so far, `last` is -1 for the final block and otherwise 0, and `out` is the
  * offset at which to write the new state.
  */
-export function blakeModule(): Bytes {
+export function buildBlake2bModule(): Bytes {
   const roundCode = Array.from({ length: rounds }, (_, i) => round(i))
   const code = [prologue(), roundCode.flat(), epilogue()].flat()
   const body = [1, 32, 0x7e, ...code, 0x0b]
@@ -71,9 +71,9 @@ const [add, xor]: readonly [Code, Code] = [[0x7c], [0x85]]
 const [extendUnsigned, extendSigned]: readonly [Code, Code] = [[0xad], [0xac]]
 
 function prologue(): Code {
-  const words = Array.from({ length: 16 }, (_, i) => [load(places.block, i), set(message + i)])
-  const first = startWords.map((_, i) => [load(places.state, i), set(work + i)])
-  const second = startWords.map((value, i) => [constant(value), counterAndFlag(i), set(work + 8 + i)])
+  const words = Array.from({ length: 16 }, (_, i) => [load(memoryLayout.block, i), set(message + i)])
+  const first = blake2bIv.map((_, i) => [load(memoryLayout.state, i), set(work + i)])
+  const second = blake2bIv.map((value, i) => [constant(value), counterAndFlag(i), set(work + 8 + i)])
   return [words, first, second].flat(2).flat()
 }
 
@@ -100,10 +100,10 @@ function halfMix([a = 0, b = 0, c = 0, d = 0]: Code, at: number, by: readonly [b
 }
 
 function epilogue(): Code {
-  return startWords
+  return blake2bIv
     .map((_, i) => {
       const mix = [get(work + i), xor, get(work + 8 + i), xor]
-      return [get(out), load(places.state, i), mix.flat(), store(i)]
+      return [get(out), load(memoryLayout.state, i), mix.flat(), store(i)]
     })
     .flat(2)
 }

@@ -1,8 +1,8 @@
 import { alloc, compare, concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
-import type { Believed } from '../belief/believed.ts'
+import type { TrustState } from '../belief/believed.ts'
 import { hash } from '../hash.ts'
 import type { KnownEra, KnownRelease } from '../belief/known.ts'
-import { equalNumbers } from '../belief/order.ts'
+import { conflictingReleases } from '../belief/order.ts'
 import { isLifted, resumeNumber } from './permission.ts'
 
 const domainTag = fromText('upswell/authority/1')
@@ -15,7 +15,7 @@ const domainTag = fromText('upswell/authority/1')
  *
  * It does not depend on evidence, the clock or pending statements.
  */
-export function authorityDigest(trustState: Believed): Bytes {
+export function authorityDigest(trustState: TrustState): Bytes {
   const channels = newestByChannel(trustState)
   const parts: Bytes[] = [domainTag, trustState.network, trustState.trust?.id ?? alloc(32)]
   parts.push(Uint8Array.of(channels.length))
@@ -29,14 +29,14 @@ export function authorityDigest(trustState: Believed): Bytes {
 }
 
 /** Ids of live controls, revokes and eras, ascending. */
-export function liveIds(trustState: Believed): readonly Bytes[] {
+export function liveIds(trustState: TrustState): readonly Bytes[] {
   const controls = trustState.controls.filter((control) => isLiveControl(trustState, control))
   const eras = trustState.eras.filter((era) => isNewestEra(trustState, era))
   return [...controls, ...eras, ...trustState.revokes].map(({ id }) => id).toSorted(compare)
 }
 
 /** The newest admitted release of each channel, sorted by channel name. */
-function newestByChannel({ releases }: Believed): readonly [string, KnownRelease][] {
+function newestByChannel({ releases }: TrustState): readonly [string, KnownRelease][] {
   const newest = new Map<string, KnownRelease>()
   for (const release of releases) {
     if (!newest.has(release.body.channel)) newest.set(release.body.channel, release)
@@ -45,31 +45,31 @@ function newestByChannel({ releases }: Believed): readonly [string, KnownRelease
 }
 
 /** The release id or, if several share its number, the hash of the two lowest ids (S42). */
-function channelHeadId(trustState: Believed, release: KnownRelease): Bytes {
-  const ids = [release, ...equalNumbers(trustState, release)].map(({ id }) => id).toSorted(compare)
+function channelHeadId(trustState: TrustState, release: KnownRelease): Bytes {
+  const ids = [release, ...conflictingReleases(trustState, release)].map(({ id }) => id).toSorted(compare)
   const [first, second] = ids
   return first === undefined || second === undefined ? release.id : hash([first, second])
 }
 
 /** Whether an admitted control is included in the digest. */
 export function isLiveControl(
-  trustState: Believed,
-  { id, body }: Believed['controls'][number]
+  trustState: TrustState,
+  { id, body }: TrustState['controls'][number]
 ): boolean {
   const { action, release, resume } = body
   if (action === 'pause' || action === 'abort') return !isLifted(trustState, id)
   const entry = trustState.held.get(toHex(release))
-  const isKept = entry?.standing.tag === 'admitted' || entry?.standing.tag === 'kept'
+  const isKept = entry?.status.tag === 'admitted' || entry?.status.tag === 'kept'
   if (action === 'resume') return isKept
-  if (resume !== resumeNumber(trustState, release) || entry?.any.tag !== 'release') return false
-  const { channel } = entry.any.known.body
+  if (resume !== resumeNumber(trustState, release) || entry?.parsed.tag !== 'release') return false
+  const { channel } = entry.parsed.known.body
   const head = trustState.releases.find((known) => known.body.channel === channel)
   if (head === undefined) return false
-  return [head, ...equalNumbers(trustState, head)].some((known) => compare(known.id, release) === 0)
+  return [head, ...conflictingReleases(trustState, head)].some((known) => compare(known.id, release) === 0)
 }
 
 /** Whether no era of the same name has a higher sequence number. */
-export function isNewestEra({ eras }: Believed, era: KnownEra): boolean {
+export function isNewestEra({ eras }: TrustState, era: KnownEra): boolean {
   return !eras.some(({ body }) => body.name === era.body.name && body.seq > era.body.seq)
 }
 

@@ -1,10 +1,10 @@
 import { assert } from '../../base/assert.ts'
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import type { Believed } from '../belief/believed.ts'
-import { claimOf, proofOf, releaseSeed } from '../belief/drawers.ts'
+import type { TrustState } from '../belief/believed.ts'
+import { findDrawClaim, findDrawerProof, releaseSeed } from '../belief/drawers.ts'
 import type { KnownRelease } from '../belief/known.ts'
-import { membersOf } from '../belief/quorum.ts'
+import { roleMembers } from '../belief/quorum.ts'
 import { namedTrust } from '../belief/settle.ts'
 import { checkProof, proofPath } from '../draw.ts'
 
@@ -33,19 +33,19 @@ export interface DrawProof {
  * author can influence (S59). Throws `DRAW_INCOMPLETE` if a value is missing, which cannot happen
  * for an admitted release.
  */
-export function drawProof(trustState: Believed, release: KnownRelease): DrawProof | null {
+export function drawProof(trustState: TrustState, release: KnownRelease): DrawProof | null {
   const { body } = release
   if (body.drawers.length === 0) return null
   const seed = releaseSeed(release)
   const trust = namedTrust(trustState, body.head.trustId)?.body ?? null
   const named = body.drawers.map((key): NamedDraw => {
-    const claim = trust && claimOf(body, key, trust)
-    const proof = proofOf(release, key)
+    const claim = trust && findDrawClaim(body, key, trust)
+    const proof = findDrawerProof(release, key)
     const value = claim && proof && checkProof(proof, claim)
     if (trust === null || claim === null || !proof || !value) {
       throw new OtaError('DRAW_INCOMPLETE', 'a named draw value is missing')
     }
-    const member = membersOf(trust, 'draw').find((drawer) => equal(drawer.key, key))
+    const member = roleMembers(trust, 'draw').find((drawer) => equal(drawer.key, key))
     assert(member !== undefined, 'a key with a draw claim has the draw role')
     const index = claim.drawNumber - claim.first
     return { label: member.label, key, value, index, path: proofPath(proof), root: claim.root }

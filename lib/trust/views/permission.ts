@@ -2,11 +2,11 @@
  * Queries on whether a release may be installed: its quorum, pauses, aborts, floors and resumes.
  */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import type { Believed } from '../belief/believed.ts'
+import type { TrustState } from '../belief/believed.ts'
 import type { Floor } from '../../records/authority/head.ts'
 import type { KnownControl, KnownRelease } from '../belief/known.ts'
 import { compareOrder } from '../belief/order.ts'
-import { countSigners, isMet } from '../belief/quorum.ts'
+import { countSigners, hasQuorum } from '../belief/quorum.ts'
 import { namedTrust } from '../belief/settle.ts'
 
 export interface Permission {
@@ -21,7 +21,7 @@ export interface Permission {
  * (S6, S19). Returns 0 of 1 if there is no trust.
  */
 export function permission(
-  { trust }: Believed,
+  { trust }: TrustState,
   release: Pick<KnownRelease, 'signers'>
 ): Permission {
   if (trust === null) return { have: 0, need: 1, signers: [] }
@@ -42,8 +42,8 @@ export interface Refusals {
  * (S65). It applies only to releases that reference that trust or an older one (S92). If the
  * release is not held, every refusal that names it applies.
  */
-export function refusals(trustState: Believed, releaseId: Bytes): Refusals {
-  const statement = trustState.held.get(toHex(releaseId))?.any
+export function refusals(trustState: TrustState, releaseId: Bytes): Refusals {
+  const statement = trustState.held.get(toHex(releaseId))?.parsed
   const release = statement?.tag === 'release' ? statement.known : null
   const applicable = activeRefusals(trustState).filter(
     ({ body }) => equal(body.release, releaseId) && appliesTo(body.head.trustVersion, release)
@@ -63,7 +63,7 @@ interface FloorInForce {
 }
 
 /** Floors of a channel that name a release held here, highest first. */
-function floors(trustState: Believed, channel: string): readonly FloorInForce[] {
+function floors(trustState: TrustState, channel: string): readonly FloorInForce[] {
   const found: FloorInForce[] = []
   const add = (by: Bytes, trustVersion: number, release: KnownRelease | null): void => {
     if (release?.body.channel === channel) found.push({ by, trustVersion, release })
@@ -71,7 +71,7 @@ function floors(trustState: Believed, channel: string): readonly FloorInForce[] 
   for (const { id, body } of activeRefusals(trustState)) {
     add(id, body.head.trustVersion, floorRelease(trustState, body.floor, body.release))
   }
-  for (const { any: parsed } of trustState.held.values()) {
+  for (const { parsed } of trustState.held.values()) {
     if (parsed.tag !== 'release' || !setsFloor(trustState, parsed.known)) continue
     const { id, body } = parsed.known
     add(id, body.head.trustVersion, floorRelease(trustState, body.floor, id))
@@ -82,13 +82,13 @@ function floors(trustState: Believed, channel: string): readonly FloorInForce[] 
 }
 
 /** How often a release's rollout has been resumed. Starts at 0 and never decreases (S65). */
-export function resumeNumber(trustState: Believed, releaseId: Bytes): number {
+export function resumeNumber(trustState: TrustState, releaseId: Bytes): number {
   const numbers = resumesOf(trustState, releaseId).map(({ body }) => body.resume)
   return Math.max(0, ...numbers)
 }
 
 /** Node keys excluded by any resume that has the current resume number. */
-export function excludedKeys(trustState: Believed, releaseId: Bytes): readonly Bytes[] {
+export function excludedKeys(trustState: TrustState, releaseId: Bytes): readonly Bytes[] {
   const number = resumeNumber(trustState, releaseId)
   const resumes = resumesOf(trustState, releaseId).filter(({ body }) => body.resume === number)
   const keys = new Map(resumes.flatMap(({ body }) => body.exclude.map((key) => [toHex(key), key])))
@@ -96,7 +96,7 @@ export function excludedKeys(trustState: Believed, releaseId: Bytes): readonly B
 }
 
 /** The highest stage a quorum has widened to under the current resume number, or null. */
-export function widenedTo(trustState: Believed, releaseId: Bytes): number | null {
+export function widenedTo(trustState: TrustState, releaseId: Bytes): number | null {
   const number = resumeNumber(trustState, releaseId)
   const stages = trustState.controls
     .filter(({ body }) => body.action === 'widen' && equal(body.release, releaseId))
@@ -106,16 +106,16 @@ export function widenedTo(trustState: Believed, releaseId: Bytes): number | null
 }
 
 /** Whether a resume has lifted this statement: a control, a floor, a brake, a dispute. */
-export function isLifted(trustState: Believed, id: Bytes): boolean {
+export function isLifted(trustState: TrustState, id: Bytes): boolean {
   return trustState.lifted.has(toHex(id))
 }
 
-function resumesOf({ controls }: Believed, releaseId: Bytes): readonly KnownControl[] {
+function resumesOf({ controls }: TrustState, releaseId: Bytes): readonly KnownControl[] {
   return controls.filter(({ body }) => body.action === 'resume' && equal(body.release, releaseId))
 }
 
 /** Pauses and aborts that no resume has lifted. */
-function activeRefusals(trustState: Believed): readonly KnownControl[] {
+function activeRefusals(trustState: TrustState): readonly KnownControl[] {
   return trustState.controls.filter(
     ({ id, body }) =>
       (body.action === 'pause' || body.action === 'abort') && !isLifted(trustState, id)
@@ -126,7 +126,7 @@ function appliesTo(trustVersion: number, release: Pick<KnownRelease, 'body'> | n
   return release === null || release.body.head.trustVersion <= trustVersion
 }
 
-function floorAbove(trustState: Believed, release: KnownRelease): Refusals['floor'] {
+function floorAbove(trustState: TrustState, release: KnownRelease): Refusals['floor'] {
   const above = floors(trustState, release.body.channel).find(
     (floor) =>
       appliesTo(floor.trustVersion, release) && compareOrder(release.body, floor.release.body) < 0
@@ -135,20 +135,20 @@ function floorAbove(trustState: Believed, release: KnownRelease): Refusals['floo
 }
 
 /** A release's floor is a refusal: it counts under the referenced trust until lifted by id. */
-function setsFloor(trustState: Believed, { id, body, signers }: KnownRelease): boolean {
+function setsFloor(trustState: TrustState, { id, body, signers }: KnownRelease): boolean {
   if (body.floor.tag === 'none' || isLifted(trustState, id)) return false
-  const currentStatus = trustState.held.get(toHex(id))?.standing.tag
+  const currentStatus = trustState.held.get(toHex(id))?.status.tag
   if (currentStatus === 'admitted') return true
   const named = namedTrust(trustState, body.head.trustId)
   return (
     currentStatus === 'pending' &&
     named !== null &&
-    isMet(countSigners(named.body, 'release', { signers }))
+    hasQuorum(countSigners(named.body, 'release', { signers }))
   )
 }
 
-function floorRelease(trustState: Believed, floor: Floor, self: Bytes): KnownRelease | null {
+function floorRelease(trustState: TrustState, floor: Floor, self: Bytes): KnownRelease | null {
   if (floor.tag === 'none') return null
-  const parsed = trustState.held.get(toHex(floor.tag === 'self' ? self : floor.id))?.any
+  const parsed = trustState.held.get(toHex(floor.tag === 'self' ? self : floor.id))?.parsed
   return parsed?.tag === 'release' ? parsed.known : null
 }

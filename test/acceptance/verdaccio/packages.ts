@@ -28,7 +28,7 @@ export const versions: readonly Version[] = [
 const run = promisify(execFile)
 
 /** Returns why the npm registry is unavailable, or null if it is reachable. */
-export async function whyNoRegistry(): Promise<string | null> {
+export async function checkRegistry(): Promise<string | null> {
   const [{ version } = { version: '' }] = versions
   const limits = ['--fetch-retries=0', '--fetch-timeout=15000']
   try {
@@ -41,7 +41,7 @@ export async function whyNoRegistry(): Promise<string | null> {
 }
 
 /** Installs a version as a release folder under `root`. */
-export async function layVersion(root: string, { version, schema }: Version): Promise<Shipped> {
+export async function installVersion(root: string, { version, schema }: Version): Promise<Shipped> {
   const folder = join(root, version)
   await mkdir(folder, { recursive: true })
   // One version depends on a node-fetch tag that some mirrors lack.
@@ -63,7 +63,7 @@ export async function layVersion(root: string, { version, schema }: Version): Pr
 }
 
 /** Copies a release with the shadow run disabled, to exercise rollback. */
-export async function layUnseen({ label, folder }: Shipped): Promise<Shipped> {
+export async function copyWithoutShadow({ label, folder }: Shipped): Promise<Shipped> {
   const copy = `${folder}-unseen`
   await cp(folder, copy, { recursive: true })
   const otaJson = makeOtaJson(label, 2, 'none')

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 
 /** A minimal npm registry client for the Verdaccio under test. */
-export class Registry {
+export class RegistryClient {
   readonly #base: string
   readonly #password = 'correct horse battery staple'
 
@@ -44,7 +44,7 @@ export class Registry {
   }
 
   /** Whether the package is listed and its archive is intact. */
-  async holds(name: string): Promise<boolean> {
+  async hasPackage(name: string): Promise<boolean> {
     const listed = await fetch(`${this.#base}/${name}`)
     const archive = await fetch(`${this.#base}/${name}/-/${name}-1.0.0.tgz`)
     await listed.arrayBuffer()

@@ -11,9 +11,9 @@ import { stop, stopAll } from '../../demo/proc.ts'
 import type { Shipped } from '../../demo/releases.ts'
 import { findJail } from '../../../lib/host/jail/jail.ts'
 import { isSettled, plan, seed, until } from '../../e2e/world.ts'
-import { layUnseen, layVersion, versions, whyNoRegistry } from './packages.ts'
-import { Registry } from './registry.ts'
-import { Visitor } from './visitor.ts'
+import { copyWithoutShadow, installVersion, versions, checkRegistry } from './packages.ts'
+import { RegistryClient } from './registry.ts'
+import { PingPoller } from './visitor.ts'
 
 const timeoutMs = 300_000
 
@@ -42,15 +42,15 @@ function check(condition: boolean, description: string): void {
 async function runScenario(context: ScenarioContext): Promise<void> {
   const shipped: Shipped[] = []
   for (const version of versions) {
-    shipped.push(await layVersion(join(context.root, 'releases'), version))
+    shipped.push(await installVersion(join(context.root, 'releases'), version))
     log(`verdaccio ${version.version} is installed from the registry`)
   }
   const [first, second, third] = shipped
   if (first === undefined || second === undefined || third === undefined) return
-  const ceremony = await Ceremony.found(context.root, context.bootstrap)
+  const ceremony = await Ceremony.create(context.root, context.bootstrap)
   await ceremony.invite(1)
   const { root, bootstrap } = context
-  const fleet = await Fleet.lay({ root, nodes: 1, inviteFile: ceremony.inviteFile, bootstrap })
+  const fleet = await Fleet.prepare({ root, nodes: 1, inviteFile: ceremony.inviteFile, bootstrap })
   context.fleet = fleet
   const [member] = fleet.members
   if (member === undefined) return
@@ -64,7 +64,7 @@ async function runScenario(context: ScenarioContext): Promise<void> {
     return release
   }
   fleet.start(member)
-  await runUpgrades(new Registry(member.port), { ship, member }, [first, second, third])
+  await runUpgrades(new RegistryClient(member.port), { ship, member }, [first, second, third])
 }
 
 /** Whether the release is quarantined for a failure of its own. */
@@ -74,7 +74,7 @@ function isQuarantined({ status }: Member, release: string): boolean {
 
 /** Uses the registry across the upgrades. */
 async function runUpgrades(
-  registry: Registry,
+  registry: RegistryClient,
   node: { readonly ship: Ship; readonly member: Member },
   [first, second, third]: readonly [Shipped, Shipped, Shipped]
 ): Promise<void> {
@@ -82,15 +82,15 @@ async function runUpgrades(
   await ship(first, isSettled(first))
   log(`${first.label} runs`)
   await registry.publish('alpha', await registry.login('alice', 'new'))
-  check(await registry.holds('alpha'), 'alice has an account and has published alpha')
-  const poller = new Visitor(registry)
+  check(await registry.hasPackage('alpha'), 'alice has an account and has published alpha')
+  const poller = new PingPoller(registry)
   poller.start()
   await ship(second, isSettled(second))
   log(`${second.label} runs`)
-  check(await registry.holds('alpha'), 'alpha is there, as it was published')
+  check(await registry.hasPackage('alpha'), 'alpha is there, as it was published')
   await registry.publish('beta', await registry.login('alice', 'known'))
-  check(await registry.holds('beta'), 'alice logs in with her password and has published beta')
-  const { asked: asksBefore, lost: lostBefore, putOff: before } = poller.met
+  check(await registry.hasPackage('beta'), 'alice logs in with her password and has published beta')
+  const { sent: asksBefore, lost: lostBefore, unavailable: before } = poller.stats
   check(lostBefore === 0, `none of ${asksBefore} requests was lost, ${before} got a 503`)
   const isOver = (seen: Member, release: string): boolean =>
     isSettled(second)(seen) && isQuarantined(seen, release)
@@ -100,22 +100,22 @@ async function runUpgrades(
   const jail = await findJail()
   if (jail.tag === 'none') log(`no shadow run without a sandbox (${jail.why}): rolled back`)
   else check(member.status?.app?.pid === pid, `${second.label} was never interrupted`)
-  const unshadowed = await layUnseen(third)
+  const unshadowed = await copyWithoutShadow(third)
   const worse = await ship(unshadowed, isOver, bad)
   check(isQuarantined(member, worse), `${unshadowed.label} took over and was rolled back`)
   check(member.status?.app?.pid !== pid, `${second.label} was restarted`)
-  check((await registry.holds('alpha')) && (await registry.holds('beta')), 'both packages are there')
+  check((await registry.hasPackage('alpha')) && (await registry.hasPackage('beta')), 'both packages are there')
   await registry.publish('gamma', await registry.login('alice', 'known'))
-  check(await registry.holds('gamma'), 'and alice has published gamma')
+  check(await registry.hasPackage('gamma'), 'and alice has published gamma')
   // Requests held for more than a minute get a 503.
-  const { asked, lost, putOff, longestMs } = await poller.stop()
-  log(`${asked} requests, ${putOff} got a 503, longest wait ${longestMs} ms`)
+  const { sent, lost, unavailable, longestMs } = await poller.stop()
+  log(`${sent} requests, ${unavailable} got a 503, longest wait ${longestMs} ms`)
   check(lost === 0, 'no request was refused or reset')
 }
 
 /** Runs the scenario in the empty folder `root`, from the checkout and as the current user. */
 export async function runVerdaccio(root: string, bootstrap: string): Promise<void> {
-  const reason = await whyNoRegistry()
+  const reason = await checkRegistry()
   if (reason !== null) throw new Error(`the npm registry is unavailable: ${reason}`)
   const context: ScenarioContext = { root, bootstrap, fleet: null }
   try {

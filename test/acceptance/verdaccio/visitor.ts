@@ -1,18 +1,18 @@
-import type { Registry } from './registry.ts'
+import type { RegistryClient } from './registry.ts'
 
 /** Outcome counts of the pings. */
-export interface Met {
-  readonly asked: number
+export interface PingStats {
+  readonly sent: number
   /** Answered with 503 after being held too long. */
-  readonly putOff: number
+  readonly unavailable: number
   /** Refused, reset, or answered with another error. */
   readonly lost: number
   readonly longestMs: number
 }
 
 /** Pings the registry five times a second and counts failures. */
-export class Visitor {
-  readonly #registry: Registry
+export class PingPoller {
+  readonly #registry: RegistryClient
   #sent = 0
   #lost = 0
   #unavailable = 0
@@ -20,7 +20,7 @@ export class Visitor {
   #loop: Promise<void> | null = null
   #stopped = false
 
-  constructor(registry: Registry) {
+  constructor(registry: RegistryClient) {
     this.#registry = registry
   }
 
@@ -28,15 +28,15 @@ export class Visitor {
     this.#loop = this.#poll()
   }
 
-  get met(): Met {
+  get stats(): PingStats {
     const [sent, unavailable, lost] = [this.#sent, this.#unavailable, this.#lost]
-    return { asked: sent, putOff: unavailable, lost, longestMs: Math.round(this.#longestMs) }
+    return { sent, unavailable, lost, longestMs: Math.round(this.#longestMs) }
   }
 
-  async stop(): Promise<Met> {
+  async stop(): Promise<PingStats> {
     this.#stopped = true
     await this.#loop
-    return this.met
+    return this.stats
   }
 
   async #poll(): Promise<void> {

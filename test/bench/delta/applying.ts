@@ -1,25 +1,25 @@
 import { readFile } from 'node:fs/promises'
 import { unpackPatch } from '../../../lib/artifact/unpack-patch.ts'
 import {
-  bytesOf,
+  totalFileBytes,
   encodeManifest,
   treeDigest,
   type Manifest
 } from '../../../lib/artifact/manifest.ts'
 import { applyWindow } from '../../../lib/artifact/patch/apply.ts'
-import { heldLiterals } from '../../../lib/artifact/patch/literals.ts'
+import { bufferedLiterals } from '../../../lib/artifact/patch/literals.ts'
 import { encodeDelta } from '../../../lib/artifact/patch/delta.ts'
-import type { Desc } from '../../../lib/artifact/patch/desc.ts'
-import { decodePrefix } from '../../../lib/artifact/patch/file.ts'
-import { Joined } from '../../../lib/artifact/patch/joined.ts'
+import type { StreamDescriptor } from '../../../lib/artifact/patch/desc.ts'
+import { decodePatchHeader } from '../../../lib/artifact/patch/file.ts'
+import { ConcatenatedFiles } from '../../../lib/artifact/patch/joined.ts'
 import { unpackStream } from '../../../lib/artifact/patch/stream-coder.ts'
-import { aloneDisk } from '../../../lib/host/alone.ts'
+import { blockingDisk } from '../../../lib/host/alone.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { cpuSeconds, peakRss } from './cpu.ts'
 import { manifestOf } from './making.ts'
 
 /** The cost of applying a downloaded patch, measured in a dedicated process. */
-export interface Applying {
+export interface ApplyCost {
   readonly madeBytes: number
   /** CPU seconds to decompress and apply windows, excluding hashing and writing. */
   readonly applyS: number
@@ -36,8 +36,8 @@ export async function measureApplying(job: {
   readonly now: string
   readonly patch: string
   readonly into: string
-}): Promise<Applying> {
-  const disk = aloneDisk()
+}): Promise<ApplyCost> {
+  const disk = blockingDisk()
   const manifest = await manifestOf(job.now)
   const from = await manifestOf(job.old)
   const artifact = artifactFor(manifest)
@@ -58,7 +58,7 @@ export async function measureApplying(job: {
   return {
     ...(await applyAlone(
       job.patch,
-      new Joined(disk, job.old, encodeDelta(from, manifest).sources)
+      new ConcatenatedFiles(disk, job.old, encodeDelta(from, manifest).sources)
     )),
     wholeS,
     wholeCpuS,
@@ -74,14 +74,14 @@ function artifactFor(manifest: Manifest): Artifact {
     platform: 'linux-x64',
     treeDigest: treeDigest(encodeManifest(manifest)),
     entries: manifest.entries.length,
-    bytes: bytesOf(manifest),
+    bytes: totalFileBytes(manifest),
     tree: { key: new Uint8Array(32), blocks: 1, bytes: 1 },
     patch: null
   }
 }
 
 async function bytesFrom(path: string) {
-  const disk = aloneDisk()
+  const disk = blockingDisk()
   const stat = await disk.stat(path)
   return {
     size: stat?.size ?? 0,
@@ -91,15 +91,15 @@ async function bytesFrom(path: string) {
 
 async function applyAlone(
   path: string,
-  source: Joined
-): Promise<Pick<Applying, 'madeBytes' | 'applyS'>> {
+  source: ConcatenatedFiles
+): Promise<Pick<ApplyCost, 'madeBytes' | 'applyS'>> {
   const bytes = new Uint8Array(await readFile(path))
-  const prefix = decodePrefix(bytes)
+  const prefix = decodePatchHeader(bytes)
   let at = prefix.size + prefix.delta.packedSize
   let madeBytes = 0
   const started = cpuSeconds()
   for (const window of prefix.windows) {
-    const next = async (desc: Desc): Promise<Uint8Array> => {
+    const next = async (desc: StreamDescriptor): Promise<Uint8Array> => {
       at += desc.packedSize
       return await unpackStream(bytes.subarray(at - desc.packedSize, at), desc)
     }
@@ -109,7 +109,7 @@ async function applyAlone(
       control: await next(window.control),
       zeros: await next(window.zeros),
       differences: await next(window.differences),
-      extra: heldLiterals(await next(window.extra))
+      extra: bufferedLiterals(await next(window.extra))
     }
     const read = async (offset: number, size: number): Promise<Uint8Array> =>
       await source.read(window.source.start + offset, size)

@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
-import { packPatches, type PatchPack, lackingBytes } from '../../../lib/artifact/patch/core.ts'
+import { packPatches, type PatchPack, chunkDownloadBytes } from '../../../lib/artifact/patch/core.ts'
 import type { Facts } from '../../../lib/base/errors.ts'
 import type { Clock } from '../../../lib/base/ports.ts'
-import { Store } from '../../../lib/feed/store.ts'
+import { ReleaseStore } from '../../../lib/feed/store.ts'
 import { realClock } from '../../../lib/host/clock.ts'
-import { realDice } from '../../../lib/host/dice.ts'
+import { realRandom } from '../../../lib/host/dice.ts'
 import { realDisk } from '../../../lib/host/disk.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { link } from './link.ts'
@@ -67,7 +67,7 @@ export async function measureFetching(job: {
       treeBytes: pack.core.bytes,
       headBytes: pack.head.byteLength,
       patchBytes: cost?.patchBytes ?? null,
-      chunkBytes: cost?.chunkBytes ?? (await lackingBytes(disk, { to }, from)),
+      chunkBytes: cost?.chunkBytes ?? (await chunkDownloadBytes(disk, { to }, from)),
       solidBytes: patches?.solidBytes ?? null,
       update: await fetch({ artifact, bases: [base] }),
       chunks: await fetch({ artifact: { ...artifact, patch: null }, bases: [base] }),
@@ -91,7 +91,7 @@ interface Node {
 }
 
 /** Fetches into a fresh store connected only to the publisher. */
-async function fetchFrom(publisher: Store, { artifact, bases, scratch }: Node): Promise<Fetched> {
+async function fetchFrom(publisher: ReleaseStore, { artifact, bases, scratch }: Node): Promise<Fetched> {
   const folder = join(scratch, 'node')
   const into = join(scratch, 'fetched')
   const node = await openStore(folder)
@@ -107,12 +107,12 @@ async function fetchFrom(publisher: Store, { artifact, bases, scratch }: Node): 
   }
 }
 
-async function openStore(folder: string): Promise<{ store: Store; route: () => string }> {
+async function openStore(folder: string): Promise<{ store: ReleaseStore; route: () => string }> {
   let route = 'none'
   const log = (event: string, facts?: Facts): void => {
     if (event === 'fetched') route = String(facts?.['route'])
   }
-  const store = new Store(clock, realDice(), log, { disk: realDisk(), folder, cache: true })
+  const store = new ReleaseStore(clock, realRandom(), log, { disk: realDisk(), folder, cache: true })
   await store.ready()
   return { store, route: () => route }
 }

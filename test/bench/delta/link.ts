@@ -1,5 +1,5 @@
 import Hypercore from 'hypercore'
-import type { Store } from '../../../lib/feed/store.ts'
+import type { ReleaseStore } from '../../../lib/feed/store.ts'
 
 /** The part of hypercore's protocol stream used here. */
 interface Stream {
@@ -19,7 +19,7 @@ export interface Link {
 }
 
 /** Connects a node to a publisher over an in-memory Noise stream and counts the traffic. */
-export function link(publisher: Store, node: Store): Link {
+export function link(publisher: ReleaseStore, node: ReleaseStore): Link {
   const [remote, local] = [true, false].map(
     (isInitiator) => Hypercore.createProtocolStream(isInitiator) as Stream
   ) as [Stream, Stream]

@@ -3,14 +3,14 @@ import { makePatch } from '../../../lib/artifact/patch/make.ts'
 import { scanTree } from '../../../lib/artifact/scan.ts'
 import { decodeManifest, encodeManifest, type Manifest } from '../../../lib/artifact/manifest.ts'
 import { encodeDelta } from '../../../lib/artifact/patch/delta.ts'
-import { decodePrefix } from '../../../lib/artifact/patch/file.ts'
-import { Joined } from '../../../lib/artifact/patch/joined.ts'
-import { aloneDisk } from '../../../lib/host/alone.ts'
+import { decodePatchHeader } from '../../../lib/artifact/patch/file.ts'
+import { ConcatenatedFiles } from '../../../lib/artifact/patch/joined.ts'
+import { blockingDisk } from '../../../lib/host/alone.ts'
 import { cpuSeconds, peakRss } from './cpu.ts'
-import { speedsOf, type Speeds } from './speeds.ts'
+import { measureSpeeds, type Speeds } from './speeds.ts'
 
 /** The cost of creating a patch, measured in a dedicated process. */
-export interface Making {
+export interface MakeCost {
   readonly patchBytes: number
   /** Size of the new contents; `sourceBytes` is the size of their sources. */
   readonly changedBytes: number
@@ -33,8 +33,8 @@ export async function measureMaking(job: {
   readonly old: string
   readonly now: string
   readonly patch: string
-}): Promise<Making> {
-  const disk = aloneDisk()
+}): Promise<MakeCost> {
+  const disk = blockingDisk()
   const from = { folder: job.old, manifest: await manifestOf(job.old) }
   const to = { folder: job.now, manifest: await manifestOf(job.now) }
   const delta = encodeDelta(from.manifest, to.manifest)
@@ -46,10 +46,10 @@ export async function measureMaking(job: {
   const rssBytes = peakRss() - idleRss
   if (patch === null) throw new Error('the patch exceeds the format limits')
   await writeFile(job.patch, patch.bytes)
-  const sides = decodePrefix(patch.bytes).windows.map(({ source, targetSize }) =>
+  const sides = decodePatchHeader(patch.bytes).windows.map(({ source, targetSize }) =>
     Math.max(source.end - source.start, targetSize)
   )
-  const target = new Joined(disk, job.now, delta.targets)
+  const target = new ConcatenatedFiles(disk, job.now, delta.targets)
   const isLarge = to.manifest.entries.reduce((sum, entry) => sum + sizeOf(entry), 0) >= minTimedBytes
   return {
     patchBytes: patch.bytes.byteLength,
@@ -60,13 +60,13 @@ export async function measureMaking(job: {
     windowBytes: Math.max(0, ...sides),
     cpuS,
     rssBytes,
-    speeds: isLarge ? await speedsOf(job.now, target) : null
+    speeds: isLarge ? await measureSpeeds(job.now, target) : null
   }
 }
 
 /** Returns the folder's sorted, validated manifest. */
 export async function manifestOf(folder: string): Promise<Manifest> {
-  return decodeManifest(encodeManifest(await scanTree(aloneDisk(), folder)))
+  return decodeManifest(encodeManifest(await scanTree(blockingDisk(), folder)))
 }
 
 function sizeOf(entry: { readonly tag: string; readonly size?: number }): number {

@@ -2,7 +2,7 @@
 import { access, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Failed, isInstalled, run } from './run.ts'
+import { CommandFailed, isInstalled, run } from './run.ts'
 import type { Pair } from './pairs.ts'
 
 export const cacheFolder = join(tmpdir(), 'upswell-bench-delta')
@@ -13,7 +13,7 @@ export type Trees =
   | { readonly tag: 'skip'; readonly why: string }
 
 /** Downloads and unpacks both releases unless they are cached. */
-export async function treesOf(pair: Pair): Promise<Trees> {
+export async function downloadPair(pair: Pair): Promise<Trees> {
   const unpack = pair.from === 'npm' ? fromNpm : fromDebian
   if (pair.from === 'debian' && !(isInstalled('apt-get') && isInstalled('dpkg-deb'))) {
     return { tag: 'skip', why: 'Debian packages need apt-get and dpkg-deb' }
@@ -22,7 +22,7 @@ export async function treesOf(pair: Pair): Promise<Trees> {
     const old = await downloadTree(pair, pair.old, unpack)
     return { tag: 'here', old, now: await downloadTree(pair, pair.now, unpack) }
   } catch (error) {
-    if (error instanceof Failed) return { tag: 'skip', why: error.message }
+    if (error instanceof CommandFailed) return { tag: 'skip', why: error.message }
     throw error
   }
 }
@@ -32,7 +32,7 @@ type Unpack = (spec: { name: string; version: string }, into: string, scratch: s
 async function downloadTree(pair: Pair, version: string, unpack: Unpack): Promise<string> {
   const name = `${pair.from}-${pair.name}@${version}`.replaceAll(/[/:]/g, '+')
   const folder = join(cacheFolder, 'trees', name)
-  if (await isThere(folder)) return folder
+  if (await pathExists(folder)) return folder
   await mkdir(join(cacheFolder, 'trees'), { recursive: true })
   const scratch = await mkdtemp(join(cacheFolder, 'get-'))
   try {
@@ -75,11 +75,11 @@ async function fromDebian(
 
 async function onlyFile(folder: string, suffix: string): Promise<string> {
   const name = (await readdir(folder)).find((file) => file.endsWith(suffix))
-  if (name === undefined) throw new Failed(`no *${suffix} file was downloaded`)
+  if (name === undefined) throw new CommandFailed(`no *${suffix} file was downloaded`)
   return name
 }
 
-export async function isThere(path: string): Promise<boolean> {
+export async function pathExists(path: string): Promise<boolean> {
   try {
     await access(path)
     return true

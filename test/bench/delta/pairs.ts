@@ -8,11 +8,11 @@ export interface Pair {
   readonly old: string
   readonly now: string
   readonly kind: string
-  readonly anchor?: Anchor
+  readonly anchor?: ReferenceSizes
 }
 
 /** Fixed reference sizes in bytes, recorded once. */
-export interface Anchor {
+export interface ReferenceSizes {
   /** The prototype's patch size (target T1). */
   readonly ours: number
   /** HDiffPatch 4.12.0, the smaller of whole-tar and per-file. */
@@ -24,10 +24,10 @@ export interface Anchor {
 const npm = (
   id: string,
   spec: string,
-  rest: { readonly kind: string; readonly anchor?: Anchor }
+  rest: { readonly kind: string; readonly anchor?: ReferenceSizes }
 ): Pair => ({ id, from: 'npm', ...parseSpec(spec), ...rest })
 
-const debian = (id: string, spec: string, rest: { kind: string; anchor: Anchor }): Pair => ({
+const debian = (id: string, spec: string, rest: { kind: string; anchor: ReferenceSizes }): Pair => ({
   id,
   from: 'debian',
   ...parseSpec(spec),
@@ -35,7 +35,7 @@ const debian = (id: string, spec: string, rest: { kind: string; anchor: Anchor }
 })
 
 /** The standard pairs and their reference sizes. */
-export const known: readonly Pair[] = [
+export const knownPairs: readonly Pair[] = [
   npm('P1', '@esbuild/linux-x64@0.28.1..0.28.2', {
     kind: 'Go',
     anchor: { ours: 468_927, hdiff: 455_984 }
@@ -98,9 +98,9 @@ const quick = ['P5', 'P6', 'P8', 'P10']
  * for anything else.
  */
 export function pairsFor(args: readonly string[], all: boolean): readonly Pair[] {
-  if (all) return known
-  if (args.length === 0) return known.filter(({ id }) => quick.includes(id))
-  return args.map((arg) => known.find(({ id }) => id === arg) ?? parsePair(arg))
+  if (all) return knownPairs
+  if (args.length === 0) return knownPairs.filter(({ id }) => quick.includes(id))
+  return args.map((arg) => knownPairs.find(({ id }) => id === arg) ?? parsePair(arg))
 }
 
 function parsePair(arg: string): Pair {

@@ -1,6 +1,6 @@
 /** Formats benchmark results as text tables. */
 import type { Row } from './rows.ts'
-import { bestOther, geometricMean, type Judged } from './targets.ts'
+import { bestOther, geometricMean, type TargetResult } from './targets.ts'
 
 type Cell = string | number | null
 
@@ -166,7 +166,7 @@ function overhead(wire: { down: number; up: number } | null, bytes: number | nul
   return ((100 * (wire.down + wire.up - bytes)) / bytes).toFixed(2)
 }
 
-export function targetTable(results: readonly Judged[]): string {
+export function targetTable(results: readonly TargetResult[]): string {
   const lines = results.map(({ id, what, isMet, figure }) => {
     const verdict = isMet === null ? '-' : isMet ? 'met' : 'NOT MET'
     return `${id.padEnd(4)} ${verdict.padEnd(8)} ${what}: ${figure}`

@@ -2,13 +2,13 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Applying } from './applying.ts'
+import type { ApplyCost } from './applying.ts'
 import type { Published } from './fetching.ts'
-import type { Making } from './making.ts'
-import { cacheFolder, isThere, treesOf } from './obtain.ts'
+import type { MakeCost } from './making.ts'
+import { cacheFolder, pathExists, downloadPair } from './obtain.ts'
 import type { Pair } from './pairs.ts'
-import { Failed, run } from './run.ts'
-import { yardsticksOf, type Yardsticks } from './yardsticks.ts'
+import { CommandFailed, run } from './run.ts'
+import { measureBaselines, type BaselineSizes } from './yardsticks.ts'
 
 /** A tree's digest and core key as computed by one Node version. */
 export interface Identity {
@@ -20,9 +20,9 @@ export interface Identity {
 /** All results for one pair. */
 export interface Row {
   readonly pair: Pair
-  readonly yard: Yardsticks
-  readonly making: Making
-  readonly applying: Applying
+  readonly yard: BaselineSizes
+  readonly making: MakeCost
+  readonly applying: ApplyCost
   /** Null with `--patch-only`. */
   readonly published: Published | null
   readonly identities: readonly Identity[]
@@ -51,18 +51,18 @@ export async function measure(
   pair: Pair,
   { isPatchOnly }: { readonly isPatchOnly: boolean }
 ): Promise<Row | string> {
-  const trees = await treesOf(pair)
+  const trees = await downloadPair(pair)
   if (trees.tag === 'skip') return trees.why
   const scratch = await mkdtemp(join(cacheFolder, 'ours-'))
   const patch = join(scratch, 'patch')
   const { old, now } = trees
   try {
-    const yard = await yardsticksOf(pair, trees)
-    const making = (await runWorker('make', [old, now, patch])) as Making
+    const yard = await measureBaselines(pair, trees)
+    const making = (await runWorker('make', [old, now, patch])) as MakeCost
     const isLarge = yard.tar >= largeFrom
     const into = join(scratch, 'applied')
     const base = await copyReadOnly(old, join(scratch, 'base'))
-    const applying = (await runWorker('apply', [base, now, patch, into])) as Applying
+    const applying = (await runWorker('apply', [base, now, patch, into])) as ApplyCost
     const published = isPatchOnly
       ? null
       : ((await runWorker('fetch', [
@@ -75,7 +75,7 @@ export async function measure(
     const identities = isSmall ? await identitiesOf(now, join(scratch, 'copy')) : []
     return { pair, yard, making, applying, published, identities }
   } catch (error) {
-    return error instanceof Failed ? error.message : String(error)
+    return error instanceof CommandFailed ? error.message : String(error)
   } finally {
     await run('chmod', ['-R', 'u+rwX', scratch])
     await rm(scratch, { recursive: true, force: true })
@@ -92,7 +92,7 @@ async function copyReadOnly(tree: string, base: string): Promise<string> {
 async function identitiesOf(tree: string, copy: string): Promise<readonly Identity[]> {
   await runWorker('copy', [tree, copy])
   const identities = [await runWorker('pack', [tree]), await runWorker('pack', [copy])]
-  if (await isThere(otherNode)) identities.push(await runWorker('pack', [copy], otherNode))
+  if (await pathExists(otherNode)) identities.push(await runWorker('pack', [copy], otherNode))
   return identities as Identity[]
 }
 

@@ -15,7 +15,7 @@ export function isInstalled(program: string): boolean {
 }
 
 /** A non-zero exit, with an excerpt of stderr. */
-export class Failed extends Error {}
+export class CommandFailed extends Error {}
 
 /** Runs a program and returns its stdout. Throws `CommandFailed`. */
 export async function run(
@@ -42,5 +42,5 @@ export async function run(
   if (code === 0) return stdout
   const lines = stderr.trim().split('\n')
   const last = lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? ''
-  throw new Failed(`${program} exited with ${code}: ${last}`)
+  throw new CommandFailed(`${program} exited with ${code}: ${last}`)
 }

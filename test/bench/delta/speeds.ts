@@ -1,19 +1,19 @@
 /** Measures scanning and compression throughput. */
 import { brotliCompressSync, constants } from 'node:zlib'
-import { packBytesHere } from '../../../lib/artifact/encoder.ts'
+import { compressOnThisThread } from '../../../lib/artifact/encoder.ts'
 import { scanTree } from '../../../lib/artifact/scan.ts'
 import { decodeManifest, encodeManifest } from '../../../lib/artifact/manifest.ts'
-import type { Joined } from '../../../lib/artifact/patch/joined.ts'
+import type { ConcatenatedFiles } from '../../../lib/artifact/patch/joined.ts'
 import { packStream } from '../../../lib/artifact/patch/stream-coder.ts'
-import { cutTree, sequenceOf, type Sequence } from '../../../lib/artifact/sequence.ts'
+import { chunkTree, buildContentSequence, type ContentSequence } from '../../../lib/artifact/sequence.ts'
 import type { Bytes } from '../../../lib/base/bytes.ts'
 import { MIB } from '../../../lib/base/units.ts'
-import { aloneDisk } from '../../../lib/host/alone.ts'
+import { blockingDisk } from '../../../lib/host/alone.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { cpuSeconds } from './cpu.ts'
 
 /** MB per CPU second for Upswell and for a baseline on the same input. */
-export interface Beside {
+export interface SpeedComparison {
   readonly ours: number
   readonly yardstick: number
 }
@@ -22,9 +22,9 @@ export interface Speeds {
   /** Reading, chunking and hashing, as when indexing a local tree. */
   readonly scan: number
   /** Chunk compression, compared with Node's brotli at the same parameters. */
-  readonly chunks: Beside
+  readonly chunks: SpeedComparison
   /** Patch stream compression; null if too little changed. */
-  readonly stream: Beside | null
+  readonly stream: SpeedComparison | null
 }
 
 const scannedBytes = 128 * MIB
@@ -32,9 +32,9 @@ const minRounds = 4
 const encodedBytes = 16 * MIB
 const streamBytes = 4 * MIB
 
-export async function speedsOf(folder: string, changed: Joined): Promise<Speeds> {
-  const manifest = decodeManifest(encodeManifest(await scanTree(aloneDisk(), folder)))
-  const sequence = sequenceOf(manifest)
+export async function measureSpeeds(folder: string, changed: ConcatenatedFiles): Promise<Speeds> {
+  const manifest = decodeManifest(encodeManifest(await scanTree(blockingDisk(), folder)))
+  const sequence = buildContentSequence(manifest)
   return {
     scan: await scanning(folder, sequence),
     chunks: await encoding(folder, sequence),
@@ -43,7 +43,7 @@ export async function speedsOf(folder: string, changed: Joined): Promise<Speeds>
 }
 
 /** The fastest of several rounds over the whole tree, after one warm-up round. */
-async function scanning(folder: string, sequence: Sequence): Promise<number> {
+async function scanning(folder: string, sequence: ContentSequence): Promise<number> {
   await scan(folder, sequence)
   const rounds = Math.max(minRounds, Math.ceil(scannedBytes / sequence.size))
   const seconds: number[] = []
@@ -55,22 +55,22 @@ async function scanning(folder: string, sequence: Sequence): Promise<number> {
   return sequence.size / Math.min(...seconds) / 1e6
 }
 
-async function scan(folder: string, sequence: Sequence): Promise<void> {
-  for await (const { raw } of cutTree(aloneDisk(), folder, sequence, { isChecked: false })) {
+async function scan(folder: string, sequence: ContentSequence): Promise<void> {
+  for await (const { raw } of chunkTree(blockingDisk(), folder, sequence, { isChecked: false })) {
     hash([raw])
   }
 }
 
-async function encoding(folder: string, sequence: Sequence): Promise<Beside> {
-  const race = new Race(packBytesHere, async (raw) => await brotli(raw, 5, 22))
-  for await (const { raw } of cutTree(aloneDisk(), folder, sequence)) {
+async function encoding(folder: string, sequence: ContentSequence): Promise<SpeedComparison> {
+  const race = new Race(compressOnThisThread, async (raw) => await brotli(raw, 5, 22))
+  for await (const { raw } of chunkTree(blockingDisk(), folder, sequence)) {
     if (race.bytes >= encodedBytes) break
     await race.run(raw)
   }
   return race.speeds
 }
 
-async function streaming(changed: Joined): Promise<Beside | null> {
+async function streaming(changed: ConcatenatedFiles): Promise<SpeedComparison | null> {
   const size = Math.min(streamBytes, changed.size)
   if (size < streamBytes / 4) return null
   const race = new Race(packStream, async (raw) => await brotli(raw, 11, 24))
@@ -118,7 +118,7 @@ class Race {
     this.bytes += raw.byteLength
   }
 
-  get speeds(): Beside {
+  get speeds(): SpeedComparison {
     const speed = (seconds: number): number => this.bytes / seconds / 1e6
     return { ours: speed(this.#seconds.ours), yardstick: speed(this.#seconds.yardstick) }
   }

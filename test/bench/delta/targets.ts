@@ -2,7 +2,7 @@ import type { Row } from './rows.ts'
 import { tools as otherTools } from './yardsticks.ts'
 
 /** The result of checking one benchmark target. */
-export interface Judged {
+export interface TargetResult {
   readonly id: string
   readonly what: string
   /** Null if not measured in this run. */
@@ -10,17 +10,17 @@ export interface Judged {
   readonly figure: string
 }
 
-type Measurement = Pick<Judged, 'isMet' | 'figure'>
+type Measurement = Pick<TargetResult, 'isMet' | 'figure'>
 
 const notMeasured: Measurement = { isMet: null, figure: 'not measured in this run' }
 const nativePairs = ['P1', 'P3', 'P4', 'P5', 'P11', 'D1', 'D2']
 
-function target(id: string, what: string, found: Measurement): Judged {
+function target(id: string, what: string, found: Measurement): TargetResult {
   return { id, what, ...found }
 }
 
 /** Size and reproducibility targets. They do not depend on the machine, so a miss fails the run. */
-export function judge(rows: readonly Row[]): readonly Judged[] {
+export function checkTargets(rows: readonly Row[]): readonly TargetResult[] {
   const listed = rows.filter(({ pair }) => pair.anchor !== undefined)
   const others = rows.filter(({ pair }) => pair.anchor === undefined)
   return [
@@ -113,7 +113,7 @@ function best(rows: readonly Row[]): Measurement {
 let missingTools: readonly string[] = []
 
 /** Records unavailable tools for the report. */
-export function without(absent: readonly string[]): void {
+export function setMissingTools(absent: readonly string[]): void {
   missingTools = absent.filter((name) => (otherTools as readonly string[]).includes(name))
 }
 

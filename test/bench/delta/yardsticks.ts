@@ -3,12 +3,12 @@ import { join } from 'node:path'
 import { scanTree } from '../../../lib/artifact/scan.ts'
 import { toHex } from '../../../lib/base/bytes.ts'
 import { realDisk } from '../../../lib/host/disk.ts'
-import { cacheFolder, isThere } from './obtain.ts'
+import { cacheFolder, pathExists } from './obtain.ts'
 import type { Pair } from './pairs.ts'
-import { Failed, isInstalled, run } from './run.ts'
+import { CommandFailed, isInstalled, run } from './run.ts'
 
 /** Bytes that other tools need for the same update; null where the tool is not installed. */
-export interface Yardsticks {
+export interface BaselineSizes {
   readonly tar: number
   /** The whole new release. */
   readonly zstd: number | null
@@ -27,14 +27,14 @@ export const tools = ['zstd', 'bsdiff', 'xdelta3'] as const
 const slowFrom = 64e6
 
 /** Results are deterministic, so they are cached per pair and tool set. */
-export async function yardsticksOf(
+export async function measureBaselines(
   pair: Pair,
   trees: { readonly old: string; readonly now: string }
-): Promise<Yardsticks> {
+): Promise<BaselineSizes> {
   const have = tools.filter(isInstalled)
   const name = `${pair.name}@${pair.old}..${pair.now} ${have.join(' ')}.json`
   const cacheFile = join(cacheFolder, 'yardsticks', name.replaceAll(/[/:]/g, '+'))
-  if (await isThere(cacheFile)) return JSON.parse(await readFile(cacheFile, 'utf8')) as Yardsticks
+  if (await pathExists(cacheFile)) return JSON.parse(await readFile(cacheFile, 'utf8')) as BaselineSizes
   await mkdir(join(cacheFolder, 'yardsticks'), { recursive: true })
   const scratch = await mkdtemp(join(cacheFolder, 'run-'))
   try {
@@ -59,7 +59,7 @@ interface Changed {
   readonly hasOld: boolean
 }
 
-async function measure(job: Job): Promise<Yardsticks> {
+async function measure(job: Job): Promise<BaselineSizes> {
   const changed = await changedFiles(job)
   const list = join(job.scratch, 'list')
   await writeFile(list, changed.map(({ path }) => `./${path}\n`).join(''))
@@ -115,7 +115,7 @@ async function tarOf(job: Job, name: string, members: readonly string[]): Promis
     await run('tar', ['--format=ustar', ...args])
   } catch (error) {
     // a path that does not fit into ustar
-    if (!(error instanceof Failed)) throw error
+    if (!(error instanceof CommandFailed)) throw error
     await run('tar', ['--format=gnu', ...args])
   }
   return path

@@ -1,16 +1,16 @@
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { SimDice } from '../../../lib/sim/dice.ts'
+import { SeededRandom } from '../../../lib/sim/dice.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
 import { FixedThreshold, MannWhitney, RepeatedZ, Upswell } from './judges.ts'
-import { play, type Judge, type Played, type Rates } from './model.ts'
+import { simulateRollout, type CanaryAnalysis, type RolloutResult, type Rates } from './model.ts'
 
 /** One benchmark scenario: a fleet size, failure rates and the analyses to compare. */
-export interface Cell {
+export interface GateScenario {
   /** `table/nodes/description`, such as `good/3000/1%`. */
   readonly id: string
   readonly nodes: number
   readonly rates: Rates
-  readonly judges: readonly JudgeName[]
+  readonly judges: readonly AnalysisName[]
 }
 
 /** Run counts for one analysis, and the median percentage of nodes exposed. */
@@ -21,15 +21,15 @@ export interface Outcome {
 }
 
 const analyses = {
-  upswell: (policy: Policy): Judge => new Upswell(policy),
-  'fixed 2 %': ({ plan }: Policy): Judge => new FixedThreshold(0.02, plan.nodes),
-  'fixed 10 %': ({ plan }: Policy): Judge => new FixedThreshold(0.1, plan.nodes),
-  'repeated z': (): Judge => new RepeatedZ(),
-  'Mann-Whitney': (): Judge => new MannWhitney()
+  upswell: (policy: Policy): CanaryAnalysis => new Upswell(policy),
+  'fixed 2 %': ({ plan }: Policy): CanaryAnalysis => new FixedThreshold(0.02, plan.nodes),
+  'fixed 10 %': ({ plan }: Policy): CanaryAnalysis => new FixedThreshold(0.1, plan.nodes),
+  'repeated z': (): CanaryAnalysis => new RepeatedZ(),
+  'Mann-Whitney': (): CanaryAnalysis => new MannWhitney()
 } as const
-export type JudgeName = keyof typeof analyses
-export const everyJudge = Object.keys(analyses) as readonly JudgeName[]
-const ours: readonly JudgeName[] = ['upswell']
+export type AnalysisName = keyof typeof analyses
+export const allAnalyses = Object.keys(analyses) as readonly AnalysisName[]
+const ours: readonly AnalysisName[] = ['upswell']
 
 const bases = [0.001, 0.01, 0.05]
 const fleets = [2_000, 3_000, 20_000, 1_000_000]
@@ -60,13 +60,13 @@ const troubles: readonly (readonly [number, number, number])[] = [
 
 const percent = (share: number) => `${Number((share * 100).toFixed(2))}%`
 
-export const cells: readonly Cell[] = [
+export const cells: readonly GateScenario[] = [
   ...[...smaller, ...fleets].flatMap((nodes) =>
     bases.map((base) => ({
       id: `good/${nodes}/${percent(base)}`,
       nodes,
       rates: { base, fresh: base },
-      judges: everyJudge
+      judges: allAnalyses
     }))
   ),
   ...[...smaller, ...fleets].flatMap((nodes) =>
@@ -74,7 +74,7 @@ export const cells: readonly Cell[] = [
       id: `bad/${nodes}/${what}`,
       nodes,
       rates,
-      judges: everyJudge
+      judges: allAnalyses
     }))
   ),
   ...[3_000, 1_000_000].flatMap((nodes) =>
@@ -95,20 +95,20 @@ export const cells: readonly Cell[] = [
 ]
 
 /** Runs a scenario under each analysis with the same seeds. */
-export function playCell(cell: Cell, runs: number): Readonly<Record<string, Outcome>> {
+export function runGateScenario(cell: GateScenario, runs: number): Readonly<Record<string, Outcome>> {
   const policy = compilePlan(cell.nodes < 2_000 ? 'short' : 'standard', { nodes: cell.nodes })
   return Object.fromEntries(
     cell.judges.map((name) => {
       const results = Array.from({ length: runs }, (_, seed) =>
-        play(policy, cell.rates, analyses[name](policy), new SimDice(seed + 1))
+        simulateRollout(policy, cell.rates, analyses[name](policy), new SeededRandom(seed + 1))
       )
       return [name, outcomeOf(results)]
     })
   )
 }
 
-function outcomeOf(results: readonly Played[]): Outcome {
-  const count = (ending: Played['ending']) => results.filter((run) => run.ending === ending).length
+function outcomeOf(results: readonly RolloutResult[]): Outcome {
+  const count = (ending: RolloutResult['ending']) => results.filter((run) => run.ending === ending).length
   const exposed = results
     .filter(({ ending }) => ending !== 'completed')
     .map(({ exposedPpm }) => exposedPpm)

@@ -1,8 +1,8 @@
 /** Measures the effect of counting pre-release history as control reports. */
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { SimDice } from '../../../lib/sim/dice.ts'
+import { SeededRandom } from '../../../lib/sim/dice.ts'
 import { Upswell } from './judges.ts'
-import { failures, play, type Judge } from './model.ts'
+import { failures, simulateRollout, type CanaryAnalysis } from './model.ts'
 
 /** Pre-release windows per node added to the controls. */
 const windows = 24
@@ -22,13 +22,13 @@ export const days: readonly Day[] = [
 ]
 
 /** Returns the share of runs halted without and with historical controls. */
-export function playDay(day: Day, nodes: number, runs: number): readonly [number, number] {
+export function runHistoryScenario(day: Day, nodes: number, runs: number): readonly [number, number] {
   const policy = compilePlan(nodes < 2_000 ? 'short' : 'standard', { nodes })
   const halted = (count: number): number => {
     let all = 0
     for (let seed = 1; seed <= runs; seed++) {
       const analysis = withHistory(new Upswell(policy), count, { past: day.past, seed })
-      if (play(policy, day, analysis, new SimDice(seed)).ending === 'halted') all++
+      if (simulateRollout(policy, day, analysis, new SeededRandom(seed)).ending === 'halted') all++
     }
     return all / runs
   }
@@ -36,11 +36,11 @@ export function playDay(day: Day, nodes: number, runs: number): readonly [number
 }
 
 function withHistory(
-  analysis: Judge,
+  analysis: CanaryAnalysis,
   count: number,
   { past, seed }: { readonly past: number; readonly seed: number }
-): Judge {
-  const random = new SimDice(100_000 + seed)
+): CanaryAnalysis {
+  const random = new SeededRandom(100_000 + seed)
   return {
     begin: (band, again) => analysis.begin(band, again),
     isSafe: (stepPpm) => analysis.isSafe(stepPpm),

@@ -2,7 +2,7 @@
 import type { Band } from '../../../lib/crowd/bands.ts'
 import { log2q, meanq, thresholdq, type Lg } from '../../../lib/crowd/kernel.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { both, combine, crashWeight } from '../../../lib/rollout/gate/combine.ts'
+import { minEvidence, combine, crashWeight } from '../../../lib/rollout/gate/combine.ts'
 import {
   absolute,
   liarBudget,
@@ -11,7 +11,7 @@ import {
   type Block
 } from '../../../lib/rollout/gate/evidence.ts'
 import { isSafe, riskPpb } from '../../../lib/rollout/gate/safe.ts'
-import type { Judge, Look } from './model.ts'
+import type { CanaryAnalysis, ReportBatch } from './model.ts'
 
 type Gate = Policy['gate']
 
@@ -20,7 +20,7 @@ const blockLgs = new Map<string, readonly Lg[]>()
 const absolutes = new Map<string, Lg>()
 
 /** Upswell's gate, evaluated incrementally one block at a time. */
-export class Upswell implements Judge {
+export class Upswell implements CanaryAnalysis {
   readonly #gate: Gate
   readonly #nodes: number
   readonly #budgetOf: (x: number, n: number) => number
@@ -45,7 +45,7 @@ export class Upswell implements Judge {
     this.#isAgain = again
   }
 
-  hear(block: Look): 'go' | 'hold' | 'halt' {
+  hear(block: ReportBatch): 'go' | 'hold' | 'halt' {
     if (!this.#isAgain) this.#nodesSeen += block.nT
     this.#x += block.x
     this.#n += block.nT
@@ -75,7 +75,7 @@ export class Upswell implements Judge {
       const cut = this.#lgsOf(least, lies)
       sums = sums.map((sum, i) => sum + (cut[i] ?? 0n) - (plain[i] ?? 0n))
     }
-    return both(meanq(sums), this.#absolute(this.#x - lies))
+    return minEvidence(meanq(sums), this.#absolute(this.#x - lies))
   }
 
   isSafe(stepPpm: number): boolean {
@@ -119,7 +119,7 @@ export class Upswell implements Judge {
 }
 
 /** hawkBit-like: halts where a stage has failed by more than a fixed share of its group. */
-export class FixedThreshold implements Judge {
+export class FixedThreshold implements CanaryAnalysis {
   readonly #share: number
   #x = 0
   #size = 0
@@ -135,7 +135,7 @@ export class FixedThreshold implements Judge {
     this.#size = Math.min(kT, Math.round((this.#nodes * widthPpm) / 1_000_000))
   }
 
-  hear({ x }: Look): 'go' | 'halt' {
+  hear({ x }: ReportBatch): 'go' | 'halt' {
     this.#x += x
     return this.#size > 0 && this.#x >= this.#share * this.#size && this.#x > 0 ? 'halt' : 'go'
   }
@@ -146,7 +146,7 @@ export class FixedThreshold implements Judge {
 }
 
 /** A pooled two-sample z-test, repeated after every batch at a nominal 1 %. */
-export class RepeatedZ implements Judge {
+export class RepeatedZ implements CanaryAnalysis {
   #x = 0
   #y = 0
   #nT = 0
@@ -156,7 +156,7 @@ export class RepeatedZ implements Judge {
     return
   }
 
-  hear({ x, y, nT, nC }: Look): 'go' | 'halt' {
+  hear({ x, y, nT, nC }: ReportBatch): 'go' | 'halt' {
     this.#x += x
     this.#y += y
     this.#nT += nT
@@ -173,8 +173,8 @@ export class RepeatedZ implements Judge {
  * Kayenta-like: a Mann–Whitney test at 98 % at the end of each stage. On binary data with tie
  * correction it equals the two-proportion z-test.
  */
-export class MannWhitney implements Judge {
-  #seen: Look[] = []
+export class MannWhitney implements CanaryAnalysis {
+  #seen: ReportBatch[] = []
   #left = 0
 
   begin(): void {
@@ -182,11 +182,11 @@ export class MannWhitney implements Judge {
     this.#left = 8
   }
 
-  hear(batch: Look): 'go' | 'halt' {
+  hear(batch: ReportBatch): 'go' | 'halt' {
     this.#seen.push(batch)
     this.#left--
     if (this.#left > 0) return 'go'
-    const sum = (pick: (item: Look) => number) => this.#seen.reduce((all, item) => all + pick(item), 0)
+    const sum = (pick: (item: ReportBatch) => number) => this.#seen.reduce((all, item) => all + pick(item), 0)
     const [x, y, nT, nC] = [sum((l) => l.x), sum((l) => l.y), sum((l) => l.nT), sum((l) => l.nC)]
     return uScore(x, nT, y, nC) > 2.326 ? 'halt' : 'go'
   }

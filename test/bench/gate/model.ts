@@ -1,7 +1,7 @@
 /** A statistical model of a staged rollout. */
-import { bandsOf, type Band } from '../../../lib/crowd/bands.ts'
+import { computeBands, type Band } from '../../../lib/crowd/bands.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { SimDice } from '../../../lib/sim/dice.ts'
+import type { SeededRandom } from '../../../lib/sim/dice.ts'
 
 /** Failure rates of controls (`base`) and of nodes on the new release (`fresh`). */
 export interface Rates {
@@ -12,7 +12,7 @@ export interface Rates {
 }
 
 /** New reports: `x` failures of `nT` treated nodes, `y` of `nC` controls. */
-export interface Look {
+export interface ReportBatch {
   readonly x: number
   readonly y: number
   readonly nT: number
@@ -24,15 +24,15 @@ export interface Verdict {
 }
 
 /** Consumes a rollout's report batches and returns a verdict after each. */
-export interface Judge {
+export interface CanaryAnalysis {
   /** Starts a stage; `again` repeats the bake with the same nodes. */
   begin(band: Band, again: boolean): void
-  hear(batch: Look): Verdict['word']
+  hear(batch: ReportBatch): Verdict['word']
   /** Whether the next step may be taken, once the reports of the stage are in. */
   isSafe(stepPpm: number): boolean
 }
 
-export interface Played {
+export interface RolloutResult {
   readonly ending: 'completed' | 'halted' | 'stalled'
   readonly stage: number
   readonly exposedPpm: number
@@ -48,10 +48,10 @@ const smallSampleNodes = 2_000
  * Simulates one rollout. Each stage draws min(k, arm size) reports in eight batches, with a verdict
  * after each. A held stage is repeated.
  */
-export function play(policy: Policy, rates: Rates, judge: Judge, dice: SimDice): Played {
-  const { list, nodes } = bandsOf(policy)
+export function simulateRollout(policy: Policy, rates: Rates, judge: CanaryAnalysis, dice: SeededRandom): RolloutResult {
+  const { list, nodes } = computeBands(policy)
   let failed = 0
-  const counting: Judge = {
+  const counting: CanaryAnalysis = {
     begin: (band, again) => judge.begin(band, again),
     hear: (batch) => {
       failed += batch.x
@@ -60,7 +60,7 @@ export function play(policy: Policy, rates: Rates, judge: Judge, dice: SimDice):
     isSafe: (stepPpm) => judge.isSafe(stepPpm)
   }
   for (const band of list) {
-    const context = { nodes, rates, judge: counting, dice, next: list[band.stage] }
+    const context = { nodes, rates, judge: counting, random: dice, next: list[band.stage] }
     const verdict = runStage(band, context)
     const isQuiet = failed === 0 && nodes < smallSampleNodes
     const ended = verdict === 'stalled' && isQuiet ? 'go' : verdict
@@ -73,8 +73,8 @@ export function play(policy: Policy, rates: Rates, judge: Judge, dice: SimDice):
 interface StageContext {
   readonly nodes: number
   readonly rates: Rates
-  readonly judge: Judge
-  readonly dice: SimDice
+  readonly judge: CanaryAnalysis
+  readonly random: SeededRandom
   readonly next: Band | undefined
 }
 
@@ -100,14 +100,14 @@ function part(whole: number, i: number): number {
   return Math.floor((whole * (i + 1)) / batches) - Math.floor((whole * i) / batches)
 }
 
-function drawBatch({ rates, dice }: StageContext, nT: number, nC: number): Look {
+function drawBatch({ rates, random }: StageContext, nT: number, nC: number): ReportBatch {
   const liars = rates.liars ?? 0
   const fresh = liars + (1 - liars) * Math.min(1, rates.fresh)
-  return { x: failures(nT, fresh, dice), y: failures(nC, rates.base, dice), nT, nC }
+  return { x: failures(nT, fresh, random), y: failures(nC, rates.base, random), nT, nC }
 }
 
 /** Samples a binomial from geometric gaps, using one random number per failure. */
-export function failures(n: number, rate: number, dice: SimDice): number {
+export function failures(n: number, rate: number, dice: SeededRandom): number {
   if (rate <= 0) return 0
   if (rate >= 1) return n
   const well = Math.log1p(-rate)

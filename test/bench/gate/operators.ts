@@ -1,20 +1,20 @@
-import { bandsOf } from '../../../lib/crowd/bands.ts'
+import { computeBands } from '../../../lib/crowd/bands.ts'
 import { thresholdq } from '../../../lib/crowd/kernel.ts'
 import { operatorCaps } from '../../../lib/crowd/sets/cap.ts'
-import { combine, both, crashWeight } from '../../../lib/rollout/gate/combine.ts'
+import { combine, minEvidence, crashWeight } from '../../../lib/rollout/gate/combine.ts'
 import { absolute, liarBudget, relative, share } from '../../../lib/rollout/gate/evidence.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { SimDice } from '../../../lib/sim/dice.ts'
+import { SeededRandom } from '../../../lib/sim/dice.ts'
 
 /** A good release for which the treated nodes of colluding operators report failure. */
-export interface Plot {
+export interface Collusion {
   readonly operators: number
   readonly colluding: number
   /** How many times as many nodes the first operator has as each other one. */
   readonly first: number
 }
 
-export const plots: readonly Plot[] = [
+export const collusions: readonly Collusion[] = [
   { operators: 5, colluding: 1, first: 1 },
   { operators: 5, colluding: 2, first: 1 },
   { operators: 5, colluding: 3, first: 1 },
@@ -31,8 +31,8 @@ interface Failure {
 }
 
 /** Returns the share of runs halted and their median exposure in percent. */
-export function playPlot(
-  scenario: Plot,
+export function runCollusion(
+  scenario: Collusion,
   { runs, base }: { readonly runs: number; readonly base: number }
 ): { readonly halted: number; readonly exposed: number } {
   const exposed = Array.from({ length: runs }, (_, seed) => exposureAtHalt(scenario, base, seed + 1))
@@ -45,10 +45,10 @@ export function playPlot(
 /**
  * Runs the standard plan, evaluating after each stage. Returns ppm exposed at the halt, or null.
  */
-function exposureAtHalt({ operators, colluding, first }: Plot, base: number, seed: number): number | null {
+function exposureAtHalt({ operators, colluding, first }: Collusion, base: number, seed: number): number | null {
   const policy = compilePlan('standard', { nodes: 20_000 })
   const { gate } = policy
-  const random = new SimDice(seed)
+  const random = new SeededRandom(seed)
   const whole = operators - 1 + first
   const draw = (): number => Math.max(0, Math.floor(random.next() * whole) - first + 1)
   const counts = Array.from({ length: operators }, (_, i) => ({
@@ -59,7 +59,7 @@ function exposureAtHalt({ operators, colluding, first }: Plot, base: number, see
     controlsFailed: 0
   }))
   const failures: Record<'treated' | 'controls', Failure[]> = { treated: [], controls: [] }
-  const bands = bandsOf(policy).list
+  const bands = computeBands(policy).list
   for (const [block, band] of bands.entries()) {
     for (const arm of ['treated', 'controls'] as const) {
       for (let i = 0; i < (arm === 'treated' ? band.kT : band.kC); i++) {
@@ -90,7 +90,7 @@ function exposureAtHalt({ operators, colluding, first }: Plot, base: number, see
       .map(({ kT, kC }, i) => ({ x: x[i] ?? 0, y: y[i] ?? 0, nT: kT, nC: kC }))
     const [failed, n] = [blocks.reduce((all, item) => all + item.x, 0), sumOf(counts)]
     const lies = liarBudget(failed, n, gate.liarBudgetPpm)
-    const lg = both(
+    const lg = minEvidence(
       relative(blocks, share(gate.rho0, 1_000), lies),
       absolute(failed - lies, n, share(gate.epsilonPpm, 1_000_000))
     )

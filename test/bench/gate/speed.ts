@@ -1,12 +1,12 @@
-import { bandsOf } from '../../../lib/crowd/bands.ts'
+import { computeBands } from '../../../lib/crowd/bands.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { relative, share } from '../../../lib/rollout/gate/evidence.ts'
-import { SimDice } from '../../../lib/sim/dice.ts'
+import { SeededRandom } from '../../../lib/sim/dice.ts'
 
 /** Median time of one verdict over 136 blocks of which one is new, in ms. */
 export function verdictMs(): number {
-  const bands = bandsOf(compilePlan('standard', { nodes: 1_000_000 })).list
-  const random = new SimDice(1)
+  const bands = computeBands(compilePlan('standard', { nodes: 1_000_000 })).list
+  const random = new SeededRandom(1)
   const blocks = Array.from({ length: 136 }, (_, i) => ({
     x: Math.floor(random.next() * 3),
     y: Math.floor(random.next() * 4),

@@ -52,13 +52,13 @@ export class OpenLoop {
   }
 
   async #measure(atMs: number, kept: boolean): Promise<void> {
-    const lost = await ask(this.#port, kept ? this.#agent : false)
+    const lost = await sendRequest(this.#port, kept ? this.#agent : false)
     this.samples.push({ ms: performance.now() - atMs, atMs, kept, lost })
   }
 }
 
 /** Sends one request. Returns the error, or null for a complete 200 response. */
-export async function ask(port: number, agent: Agent | false = false): Promise<string | null> {
+export async function sendRequest(port: number, agent: Agent | false = false): Promise<string | null> {
   return await new Promise((resolve) => {
     const request = get(
       { port, host: '127.0.0.1', agent, path: '/', timeout: 20_000 },

@@ -5,7 +5,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { later } from '../../host/rig.ts'
-import { ask, OpenLoop } from './load.ts'
+import { sendRequest, OpenLoop } from './load.ts'
 import type { Outcome } from './rounds.ts'
 
 /** An equivalent Node server for the plain restart. */
@@ -43,7 +43,7 @@ export async function nginxReload(
   writeFileSync(file, nginxConfig(folder, port))
   const args = ['-p', folder, '-c', file]
   if (spawnSync('nginx', args).status !== 0) return null
-  while ((await ask(port)) !== null) await later(50)
+  while ((await sendRequest(port)) !== null) await later(50)
   const load = new OpenLoop(port, perSecond)
   for (let round = 0; round < count; round++) {
     await later(500)

@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { SlotName } from '../../../lib/cutover/state.ts'
-import { later, Rig, type Change } from '../../host/rig.ts'
-import { ask, OpenLoop, type Sample } from './load.ts'
+import { later, LauncherRig, type OtaOverrides } from '../../host/rig.ts'
+import { sendRequest, OpenLoop, type Sample } from './load.ts'
 
 const releases = { a: '1'.repeat(52), b: '2'.repeat(52) } as const
 const spares = 40
@@ -15,8 +15,8 @@ export interface Outcome {
 }
 
 /** Starts a launcher with two versions of a level 2 app installed and the first serving. */
-export async function openRig(folder: string, app: string, change: Change = {}): Promise<Rig> {
-  const rig = await Rig.open(folder)
+export async function openRig(folder: string, app: string, change: OtaOverrides = {}): Promise<LauncherRig> {
+  const rig = await LauncherRig.open(folder)
   for (const slot of ['a', 'b'] as const) {
     const start = ['node', 'server.mjs', slot]
     const listen = [{ name: 'http', default: '127.0.0.1:0', spares }]
@@ -27,7 +27,7 @@ export async function openRig(folder: string, app: string, change: Change = {}):
 }
 
 /** Runs consecutive handovers under load, fully draining each old version. */
-export async function overlapped(rig: Rig, count: number, perSecond: number): Promise<Outcome> {
+export async function overlapped(rig: LauncherRig, count: number, perSecond: number): Promise<Outcome> {
   const load = new OpenLoop(await rig.port(), perSecond)
   for (let round = 0; round < count; round++) {
     const [from, to] = slots(round)
@@ -39,27 +39,27 @@ export async function overlapped(rig: Rig, count: number, perSecond: number): Pr
 }
 
 /** The baseline: load without handovers. */
-export async function undisturbed(rig: Rig, ms: number, perSecond: number): Promise<Outcome> {
+export async function undisturbed(rig: LauncherRig, ms: number, perSecond: number): Promise<Outcome> {
   const load = new OpenLoop(await rig.port(), perSecond)
   await later(ms)
   return { samples: await load.stop(), rounds: 0 }
 }
 
 /** Measures ms from killing the new version to the first response after the launcher rolls back. */
-export async function takeBacks(rig: Rig, count: number): Promise<readonly number[]> {
+export async function measureRollbacks(rig: LauncherRig, count: number): Promise<readonly number[]> {
   const times: number[] = []
   const port = await rig.port()
   const from = await serving(rig)
   const to = other(from)
   for (let round = 0; round < count; round++) {
     await rig.overlap(to, releases[to])
-    await rig.do({ tag: 'arm', on: to, to: from })
+    await rig.perform({ tag: 'arm', on: to, to: from })
     const pid = await rig.pid(to)
     const begun = performance.now()
     process.kill(pid, 'SIGKILL')
-    while ((await ask(port)) !== null);
+    while ((await sendRequest(port)) !== null);
     times.push(performance.now() - begun)
-    await rig.told('exited', to)
+    await rig.waitFor('exited', to)
     await end(rig, to)
   }
   return times
@@ -73,7 +73,7 @@ export interface Exclusive extends Outcome {
 
 /** Hand-overs of an app that only one process may run, behind its socket or a holding proxy. */
 export async function exclusive(
-  rig: Rig,
+  rig: LauncherRig,
   { count, perSecond, hold }: { count: number; perSecond: number; hold: boolean }
 ): Promise<Exclusive> {
   const [lockMs, pauseMs]: [number[], number[]] = [[], []]
@@ -81,16 +81,16 @@ export async function exclusive(
   for (let round = 0; round < count; round++) {
     const [from, to] = slots(round)
     await rig.start(to, releases[to], 'wait')
-    await rig.told('healthy', to)
-    if (hold) await rig.do({ tag: 'route', slot: null })
+    await rig.waitFor('healthy', to)
+    if (hold) await rig.perform({ tag: 'route', slot: null })
     const begun = performance.now()
-    await rig.do({ tag: 'release', slot: from })
-    await rig.told('released', from)
+    await rig.perform({ tag: 'release', slot: from })
+    await rig.waitFor('released', from)
     const releasedMs = Date.now()
-    await rig.do({ tag: 'takeover', slot: to })
-    await rig.told('primary', to)
+    await rig.perform({ tag: 'takeover', slot: to })
+    await rig.waitFor('primary', to)
     pauseMs.push(performance.now() - begun)
-    await rig.do({ tag: 'route', slot: to })
+    await rig.perform({ tag: 'route', slot: to })
     const { slots: seen } = await rig.view()
     lockMs.push(lockedMs(seen[to]?.word?.status ?? '') - releasedMs)
     await later(restMs)
@@ -100,25 +100,25 @@ export async function exclusive(
 }
 
 /** The ota.json overrides for the store app. */
-export function storeChange(hold: boolean, peerPort: number): Change {
+export function storeChange(hold: boolean, peerPort: number): OtaOverrides {
   const env = { MODULES: resolve('node_modules'), PEER_PORT: String(peerPort) }
   return { env, ...(hold ? { handover: { proxy: 'hold' } } : {}) }
 }
 
-export function leftOver(rig: Rig): { readonly descriptors: number; readonly children: number } {
+export function countResources(rig: LauncherRig): { readonly descriptors: number; readonly children: number } {
   const pid = rig.launcher.pid ?? 0
   const descriptors = readdirSync(`/proc/${pid}/fd`).length
   const tasks = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim()
   return { descriptors, children: tasks === '' ? 0 : tasks.split(' ').length }
 }
 
-async function serving(rig: Rig): Promise<SlotName> {
+async function serving(rig: LauncherRig): Promise<SlotName> {
   return (await rig.view()).slots.a?.word?.state === 'primary' ? 'a' : 'b'
 }
 
-async function end(rig: Rig, slot: SlotName): Promise<void> {
-  await rig.do({ tag: 'end', slot, drain: true })
-  await rig.told('ended', slot)
+async function end(rig: LauncherRig, slot: SlotName): Promise<void> {
+  await rig.perform({ tag: 'end', slot, drain: true })
+  await rig.waitFor('ended', slot)
 }
 
 function lockedMs(status: string): number {

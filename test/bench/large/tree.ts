@@ -1,7 +1,7 @@
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { concat, fromText, type Bytes } from '../../../lib/base/bytes.ts'
-import { Dice } from '../../fuzz/dice.ts'
+import { FuzzRandom } from '../../fuzz/dice.ts'
 
 /** File kinds, with their share of the tree and size range in bytes. */
 const kinds = {
@@ -34,13 +34,13 @@ export async function writeLargeTree(
     version
   }: { readonly seed: string; readonly files: number; readonly version: 1 | 2 }
 ): Promise<void> {
-  const corpus = createCorpus(new Dice(seed, -1))
+  const corpus = createCorpus(new FuzzRandom(seed, -1))
   await write(join(folder, 'ota.json'), fromText(`{"version":"${version}.0.0"}`), 0o644)
   for (let i = 0; i < files; i += 1) {
-    const random = new Dice(seed, i)
+    const random = new FuzzRandom(seed, i)
     const kind = kindAt(i, files)
     const path = `${kind}/${random.pick(syllables)}${random.below(40)}/${words(random, 1)}-${i}`
-    const changes = new Dice(`${seed} fate`, i)
+    const changes = new FuzzRandom(`${seed} fate`, i)
     const isChanged = changes.below(100) < changedOf100[kind]
     // Per 1,000 source files, five are removed, five added and five moved.
     const lot = kind === 'source' ? changes.below(1_000) : 1_000
@@ -57,14 +57,14 @@ function kindAt(index: number, files: number): FileKind {
   return index < programs ? 'program' : index < programs + bundles ? 'bundle' : 'source'
 }
 
-function content(kind: FileKind, random: Dice, corpus: Corpus, change: Dice | null): Bytes {
+function content(kind: FileKind, random: FuzzRandom, corpus: Corpus, change: FuzzRandom | null): Bytes {
   const [from, to] = kinds[kind].sizes
   const size = from + random.below(to - from)
   if (kinds[kind].text) return text(size, random, corpus, change)
   return program(size, random, corpus, change)
 }
 
-function text(size: number, random: Dice, { lines }: Corpus, change: Dice | null): Bytes {
+function text(size: number, random: FuzzRandom, { lines }: Corpus, change: FuzzRandom | null): Bytes {
   const parts: Bytes[] = []
   for (let made = 0; made < size;) {
     const line = random.chance(2, 3) ? random.pick(lines) : fromText(`${words(random, 6)};\n`)
@@ -76,7 +76,7 @@ function text(size: number, random: Dice, { lines }: Corpus, change: Dice | null
 }
 
 /** Generates snippets that refer to each other, so an insertion shifts all later addresses. */
-function program(size: number, random: Dice, { snippets }: Corpus, change: Dice | null): Bytes {
+function program(size: number, random: FuzzRandom, { snippets }: Corpus, change: FuzzRandom | null): Bytes {
   const out = new Uint8Array(size + 4_096)
   const view = new DataView(out.buffer)
   const packed = random.bytes(size >> 4)
@@ -101,7 +101,7 @@ function program(size: number, random: Dice, { snippets }: Corpus, change: Dice 
   return out.subarray(0, at)
 }
 
-function createCorpus(random: Dice): Corpus {
+function createCorpus(random: FuzzRandom): Corpus {
   const lines = Array.from({ length: 6_000 }, () =>
     fromText(`${' '.repeat(2 * random.below(4))}${words(random, 3 + random.below(6))}\n`)
   )
@@ -111,7 +111,7 @@ function createCorpus(random: Dice): Corpus {
 
 const syllables = 'ar be con di er fo get im let map no on put re set ti un val wi ex'.split(' ')
 
-function words(random: Dice, count: number): string {
+function words(random: FuzzRandom, count: number): string {
   return Array.from({ length: count }, () =>
     Array.from({ length: 1 + random.below(4) }, () => random.pick(syllables)).join('')
   ).join(' ')

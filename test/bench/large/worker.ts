@@ -5,12 +5,12 @@ import { readBlockFile } from '../../../lib/artifact/block-file.ts'
 import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
 import { verifyTree } from '../../../lib/artifact/verify.ts'
 import { assert } from '../../../lib/base/assert.ts'
-import { Store } from '../../../lib/feed/store.ts'
+import { ReleaseStore } from '../../../lib/feed/store.ts'
 import { realClock } from '../../../lib/host/clock.ts'
-import { realDice } from '../../../lib/host/dice.ts'
+import { realRandom } from '../../../lib/host/dice.ts'
 import { realDisk } from '../../../lib/host/disk.ts'
 import { makePatches } from '../../../lib/host/maker/make.ts'
-import { workAside } from '../../../lib/host/work/aside.ts'
+import { threadedTreeWork } from '../../../lib/host/work/aside.ts'
 import { windowBits } from '../../../lib/host/work/memory.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 
@@ -52,7 +52,7 @@ export type Job =
     }
   | { readonly do: 'verify'; readonly artifact: Artifact; readonly folder: string }
 
-export interface Done {
+export interface JobResult {
   readonly seconds: number
   readonly cpuS: number
   /** Peak resident memory. */
@@ -68,7 +68,7 @@ export interface Done {
 const disk = realDisk()
 const platform = 'linux-x64'
 
-async function work(job: Job): Promise<Partial<Done>> {
+async function work(job: Job): Promise<Partial<JobResult>> {
   switch (job.do) {
     case 'rest':
       break
@@ -94,7 +94,7 @@ async function work(job: Job): Promise<Partial<Done>> {
 }
 
 /** Creates patches in a child process, as the publisher does, and measures that child. */
-async function patch(job: Extract<Job, { do: 'patch' }>): Promise<Partial<Done>> {
+async function patch(job: Extract<Job, { do: 'patch' }>): Promise<Partial<JobResult>> {
   const [to, from] = [
     await packTree(disk, job.to, platform),
     await packTree(disk, job.from, platform)
@@ -142,7 +142,7 @@ function children(): readonly number[] {
   return readFileSync(path, 'utf8').split(' ').filter(Boolean).map(Number)
 }
 
-async function serve(job: Extract<Job, { do: 'serve' }>): Promise<Partial<Done>> {
+async function serve(job: Extract<Job, { do: 'serve' }>): Promise<Partial<JobResult>> {
   const { store } = await openStore(job.store)
   const artifacts: Artifact[] = []
   for (const { folder, patches, artifact } of job.releases) {
@@ -162,7 +162,7 @@ async function serve(job: Extract<Job, { do: 'serve' }>): Promise<Partial<Done>>
   return { port: address.port, artifacts }
 }
 
-async function fetch(job: Extract<Job, { do: 'fetch' }>): Promise<Partial<Done>> {
+async function fetch(job: Extract<Job, { do: 'fetch' }>): Promise<Partial<JobResult>> {
   const { store, log } = await openStore(job.store)
   const socket = connect(job.port, '127.0.0.1')
   await new Promise((resolve) => socket.once('connect', resolve))
@@ -177,14 +177,14 @@ async function fetch(job: Extract<Job, { do: 'fetch' }>): Promise<Partial<Done>>
 
 async function openStore(folder: string) {
   const log = { route: '' }
-  const store = new Store(
+  const store = new ReleaseStore(
     realClock(),
-    realDice(),
+    realRandom(),
     (event, facts) => {
       if (event === 'fetched') log.route = String(facts?.['route'])
       if (event === 'PATCH_FAILED') process.stderr.write(`${JSON.stringify(facts)}\n`)
     },
-    { disk, folder, stallMs: 60_000, work: workAside(disk), lgwinMax: windowBits() }
+    { disk, folder, stallMs: 60_000, work: threadedTreeWork(disk), lgwinMax: windowBits() }
   )
   await store.ready()
   return { store, log }
@@ -195,7 +195,7 @@ interface Stream extends Socket {
   readonly noiseStream: { on(event: 'error', fn: () => void): void }
 }
 
-function attach(store: Store, socket: Socket, isInitiator: boolean): void {
+function attach(store: ReleaseStore, socket: Socket, isInitiator: boolean): void {
   const stream = Hypercore.createProtocolStream(isInitiator) as Stream
   for (const end of [socket, stream, stream.noiseStream]) end.on('error', () => undefined)
   socket.pipe(stream).pipe(socket)
@@ -235,7 +235,7 @@ async function runAndReport(job: Job): Promise<void> {
   const { user, system } = process.cpuUsage(cpu)
   const seconds = (performance.now() - startedMs) / 1_000
   const own = { seconds, cpuS: (user + system) / 1e6, peakBytes: peakBytes(process.pid) }
-  const done: Done = { ...own, ...result }
+  const done: JobResult = { ...own, ...result }
   process.send?.(done)
   if (job.do !== 'serve') process.disconnect()
 }

@@ -1,5 +1,5 @@
 /** A discrete-event queue ordered by whole millisecond, then by insertion. */
-export class Calendar<T> {
+export class EventQueue<T> {
   readonly #buckets: (T[] | undefined)[] = []
   #nowMs = 0
 

@@ -1,4 +1,4 @@
-import type { Dice } from '../../../lib/base/ports.ts'
+import type { Random } from '../../../lib/base/ports.ts'
 import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
 
 /** The connection graph: neighbours of node i are `links[starts[i] .. starts[i + 1])`. */
@@ -15,7 +15,7 @@ export const dialled = peersOutMax - 4
  * Adds nodes one at a time. Each dials twelve random earlier nodes, skipping any with 32 inbound
  * connections.
  */
-export function growGraph(nodes: number, random: Dice): Graph {
+export function growGraph(nodes: number, random: Random): Graph {
   const [from, to] = [new Int32Array(nodes * dialled), new Int32Array(nodes * dialled)]
   const inbound = new Uint8Array(nodes)
   const degree = new Int32Array(nodes + 1)

@@ -1,6 +1,6 @@
-import type { Dice } from '../../../lib/base/ports.ts'
+import type { Random } from '../../../lib/base/ports.ts'
 import { FANOUT } from '../../../lib/gossip/fanout.ts'
-import { Calendar } from './calendar.ts'
+import { EventQueue } from './calendar.ts'
 import type { Graph } from './graph.ts'
 import { hopMs, type Outcome } from './outcome.ts'
 
@@ -18,7 +18,7 @@ interface Message {
 }
 
 /** Fractions of dead nodes and lost messages. */
-export interface Weather {
+export interface NetworkFaults {
   readonly deadShare: number
   readonly lostShare: number
 }
@@ -28,13 +28,13 @@ export interface Weather {
  * `FANOUT` and request an announced statement once. Anti-entropy is omitted, so misses are never
  * repaired.
  */
-export function playModel(
+export function runGossipModel(
   graph: Graph,
-  random: Dice,
-  options: { readonly spread: 'eager' | 'lazy'; readonly sizes: Sizes; readonly weather?: Weather }
+  random: Random,
+  options: { readonly spread: 'eager' | 'lazy'; readonly sizes: Sizes; readonly weather?: NetworkFaults }
 ): Outcome {
   const { deadShare, lostShare } = options.weather ?? { deadShare: 0, lostShare: 0 }
-  const queue = new Calendar<Message>()
+  const queue = new EventQueue<Message>()
   const arrivedMs = new Float64Array(graph.nodes).fill(Infinity)
   const hops = new Int32Array(graph.nodes)
   const asked = new Uint8Array(graph.nodes)
@@ -90,7 +90,7 @@ function sum(marks: Uint8Array): number {
 /** Picks up to `count` distinct random neighbours. */
 function neighbours(
   { starts, links }: Graph,
-  random: Dice,
+  random: Random,
   { node, not, count }: { node: number; not: number; count: number }
 ): number[] {
   const [from, to] = [starts[node] ?? 0, starts[node + 1] ?? 0]

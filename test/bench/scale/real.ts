@@ -1,14 +1,14 @@
 import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import type { Clock, Dice } from '../../../lib/base/ports.ts'
-import type { EvidencePool, Offer, SetRef, SetView } from '../../../lib/crowd/ports.ts'
-import { dispatch, type Parts } from '../../../lib/gossip/dispatch.ts'
+import type { Clock, Random } from '../../../lib/base/ports.ts'
+import type { EvidencePool, OfferResult, SetRef, SetView } from '../../../lib/crowd/ports.ts'
+import { dispatchFrame, type FrameHandlers } from '../../../lib/gossip/dispatch.ts'
 import type { Peer } from '../../../lib/gossip/peer.ts'
-import type { Hub } from '../../../lib/gossip/ports.ts'
-import { Spread } from '../../../lib/gossip/spread.ts'
-import { Walk } from '../../../lib/gossip/walk/walk.ts'
+import type { GossipContext } from '../../../lib/gossip/ports.ts'
+import { Broadcast } from '../../../lib/gossip/spread.ts'
+import { AntiEntropy } from '../../../lib/gossip/walk/walk.ts'
 import { FRAME, type FrameNumber } from '../../../lib/records/frames/index.ts'
 import { hash128 } from '../../../lib/trust/hash.ts'
-import { Calendar } from './calendar.ts'
+import { EventQueue } from './calendar.ts'
 import type { Graph } from './graph.ts'
 import { hopMs, type Outcome } from './outcome.ts'
 
@@ -29,7 +29,7 @@ class OnePool implements EvidencePool {
     this.#onAccept = onAccept
   }
 
-  offer(wire: Bytes): Offer {
+  offer(wire: Bytes): OfferResult {
     this.offers += 1
     const id = idOf(wire)
     if (this.held !== null) return { answer: 'duplicate', id, ref, spread: 'none' }
@@ -53,7 +53,7 @@ class OnePool implements EvidencePool {
   }
 }
 
-export interface Play {
+export interface GossipRunOptions {
   /** The statement the first node publishes; null for an idle network. */
   readonly item: Bytes | null
   readonly spread: 'eager' | 'lazy'
@@ -68,8 +68,8 @@ export interface Play {
  * Propagates one statement through the real `Broadcast` and `AntiEntropy`, in memory and in
  * simulated time. Every frame is encoded, counted and decoded.
  */
-export function playReal(graph: Graph, dice: Dice, options: Play): Outcome {
-  const queue = new Calendar<() => void>()
+export function runRealGossip(graph: Graph, dice: Random, options: GossipRunOptions): Outcome {
+  const queue = new EventQueue<() => void>()
   const clock = clockOf(queue)
   const arrivedMs = new Float64Array(graph.nodes).fill(Infinity)
   const hops = new Int32Array(graph.nodes)
@@ -81,12 +81,12 @@ export function playReal(graph: Graph, dice: Dice, options: Play): Outcome {
       hops[node] = sender < 0 ? 0 : (hops[sender] ?? 0) + 1
     })
     const hub = hubOf(clock, dice, pool)
-    const spread = new Spread(hub, (_peer, reason) => {
+    const spread = new Broadcast(hub, (_peer, reason) => {
       throw new Error(reason)
     })
-    const walk = new Walk(hub, spread)
+    const walk = new AntiEntropy(hub, spread)
     // Cast: evidence frames use only these handlers.
-    return { pool, spread, walk, parts: { spread, walk, pull } as unknown as Parts }
+    return { pool, spread, walk, parts: { spread, walk, pull } as unknown as FrameHandlers }
   })
   const ends = Array.from({ length: graph.nodes }, () => new Map<number, Peer>())
   const deliver = (from: number, to: number, frame: Frame): void => {
@@ -96,7 +96,7 @@ export function playReal(graph: Graph, dice: Dice, options: Play): Outcome {
       sender = from
       const peer = ends[to]?.get(from)
       const parts = nodes[to]?.parts
-      if (peer !== undefined && parts !== undefined) dispatch(parts, peer, frame)
+      if (peer !== undefined && parts !== undefined) dispatchFrame(parts, peer, frame)
     })
   }
   for (let node = 0; node < graph.nodes; node++) {
@@ -132,7 +132,7 @@ interface Frame {
 }
 
 /** A clock driven by an event queue. */
-export function clockOf(queue: Calendar<() => void>): Clock {
+export function clockOf(queue: EventQueue<() => void>): Clock {
   return {
     wallMs: () => 1_760_000_000_000 + queue.nowMs,
     steadyMs: () => queue.nowMs,
@@ -147,10 +147,10 @@ export function clockOf(queue: Calendar<() => void>): Clock {
 }
 
 /** A minimal gossip context for evidence. */
-export function hubOf(clock: Clock, dice: Dice, pool: EvidencePool): Hub {
+export function hubOf(clock: Clock, dice: Random, pool: EvidencePool): GossipContext {
   const hub = {
     clock,
-    dice,
+    random: dice,
     pool,
     log: () => undefined,
     scaled: (ms: number) => ms,
@@ -158,7 +158,7 @@ export function hubOf(clock: Clock, dice: Dice, pool: EvidencePool): Hub {
     authority: { heads: () => ({ trustVersion: 1, digest: alloc(32) }) }
   }
   // Cast: the other members serve only authority statements.
-  return hub as unknown as Hub
+  return hub as unknown as GossipContext
 }
 
 /** A fake connection from `node` to `other` that passes frames to `send`. */

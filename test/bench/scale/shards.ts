@@ -1,7 +1,7 @@
 import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { peersInMax } from '../../../lib/base/limits.ts'
-import type { Dice } from '../../../lib/base/ports.ts'
-import { meetingsFor } from '../../../lib/gossip/door/shards.ts'
+import type { Random } from '../../../lib/base/ports.ts'
+import { topicsForNode } from '../../../lib/gossip/door/shards.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { dialled, graphOf, type Graph } from './graph.ts'
 
@@ -11,7 +11,7 @@ const network = alloc(32).fill(3)
  * Builds a graph with sharded discovery: each node dials twelve peers announced under its topics.
  * `bitsOf` gives each node's shard bits, which vary with its own census.
  */
-export function growShards(nodes: number, random: Dice, bitsOf: (node: number) => number): Graph {
+export function growShards(nodes: number, random: Random, bitsOf: (node: number) => number): Graph {
   const [from, to] = [new Int32Array(nodes * dialled), new Int32Array(nodes * dialled)]
   const inbound = new Uint8Array(nodes)
   const degree = new Int32Array(nodes)
@@ -19,7 +19,7 @@ export function growShards(nodes: number, random: Dice, bitsOf: (node: number) =
   const announced = new Map<string, number[]>()
   for (let node = 0; node < nodes; node++) {
     const turn = Math.floor(random.next() * 65_536)
-    const meetings = meetingsFor(network, keyOf(node), { bits: bitsOf(node), turn })
+    const meetings = topicsForNode(network, keyOf(node), { bits: bitsOf(node), turn })
     const lookups = meetings.map(({ topic, announces }) => {
       const name = toHex(topic)
       const there = announced.get(name) ?? []

@@ -1,6 +1,6 @@
 /** Settings and measurements shared by all distribution methods. */
 import type { Net } from './net.ts'
-import type { Proc } from './proc.ts'
+import type { NamespaceProcess } from './proc.ts'
 
 /** One run: a file is sent to `receivers` hosts with equal uplinks. */
 export interface Setting {
@@ -35,12 +35,12 @@ export const limitMs = 290_000
 /** Counters of all uplinks and processes. */
 export class Meter {
   readonly #net: Net
-  readonly #procs: readonly Proc[]
+  readonly #procs: readonly NamespaceProcess[]
   #sent: readonly number[] = []
   #cpuS = 0
   #startedMs = 0
 
-  constructor(net: Net, procs: readonly Proc[]) {
+  constructor(net: Net, procs: readonly NamespaceProcess[]) {
     this.#net = net
     this.#procs = procs
   }

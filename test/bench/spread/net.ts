@@ -1,19 +1,19 @@
 /** Builds an isolated network of Linux namespaces. */
-import { isInstalled, run, Failed } from '../delta/run.ts'
+import { isInstalled, run, CommandFailed } from '../delta/run.ts'
 
 /** A simulated host with a capped uplink. */
-export interface Place {
+export interface NamespaceHost {
   readonly namespace: string
   readonly address: string
 }
 
 export interface Net {
   /** Hosts the DHT or tracker; its uplink is not capped. */
-  readonly hub: Place
-  readonly places: readonly Place[]
+  readonly hub: NamespaceHost
+  readonly places: readonly NamespaceHost[]
   readonly delayed: boolean
   /** Bytes sent by a host, including headers. */
-  sent(host: Place): Promise<number>
+  sent(host: NamespaceHost): Promise<number>
   close(): Promise<void>
 }
 
@@ -27,12 +27,12 @@ const burst = ['burst', '32kb', 'latency', '200ms']
 const delayMs = 10
 
 /** Returns the reason namespaces are unavailable, or null. */
-export async function whyNoNet(): Promise<string | null> {
+export async function checkNamespaceSupport(): Promise<string | null> {
   if (process.platform !== 'linux') return 'network namespaces need Linux'
   if (process.getuid?.() !== 0) return 'network namespaces need root'
   for (const tool of ['ip', 'tc']) if (!isInstalled(tool)) return `${tool} is not installed`
   const net = await makeNet(1, 10).catch((error: unknown) => error)
-  if (net instanceof Failed) return `no capped namespace can be made here: ${net.message}`
+  if (net instanceof CommandFailed) return `no capped namespace can be made here: ${net.message}`
   if (net instanceof Error) throw net
   await (net as Net).close()
   return null
@@ -77,12 +77,12 @@ async function addNamespace(namespace: string, created: string[]): Promise<void>
   await run('ip', ['-n', namespace, 'link', 'set', 'lo', 'up'])
 }
 
-async function ip({ namespace }: Place, command: string): Promise<string> {
+async function ip({ namespace }: NamespaceHost, command: string): Promise<string> {
   return await run('ip', ['-n', namespace, ...command.split(' ')])
 }
 
 /** Caps the uplink and adds latency. Returns false if the kernel lacks netem. */
-async function cap({ namespace }: Place, uplinkMbit: number): Promise<boolean> {
+async function cap({ namespace }: NamespaceHost, uplinkMbit: number): Promise<boolean> {
   const add = ['-n', namespace, 'qdisc', 'add', 'dev', 'eth0']
   const rate = ['tbf', 'rate', `${uplinkMbit}mbit`, ...burst]
   await run('tc', [...add, 'root', 'handle', '1:', ...rate])
@@ -90,12 +90,12 @@ async function cap({ namespace }: Place, uplinkMbit: number): Promise<boolean> {
     await run('tc', [...add, 'parent', '1:1', 'netem', 'delay', `${delayMs}ms`])
     return true
   } catch (error) {
-    if (error instanceof Failed) return false
+    if (error instanceof CommandFailed) return false
     throw error
   }
 }
 
-async function sentBy(host: Place): Promise<number> {
+async function sentBy(host: NamespaceHost): Promise<number> {
   const text = await ip(host, '-s -j link show eth0')
   const [found] = JSON.parse(text) as { readonly stats64: { readonly tx: { bytes: number } } }[]
   return found?.stats64.tx.bytes ?? 0

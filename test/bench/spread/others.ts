@@ -2,7 +2,7 @@ import { mkdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { limitMs, Meter, type Outcome, type Setting } from './contest.ts'
-import { Proc } from './proc.ts'
+import { NamespaceProcess } from './proc.ts'
 import { torrentOf } from './torrent.ts'
 
 const plain = fileURLToPath(new URL('./plain.js', import.meta.url))
@@ -14,18 +14,18 @@ export async function runHttp(setting: Setting, file: string): Promise<Outcome> 
   const { net, scratch } = setting
   const [seedHost, ...hosts] = net.places
   if (seedHost === undefined) throw new Error('no host for the server')
-  const procs = [new Proc(seedHost, [process.execPath, plain, 'serve', file])]
+  const procs = [new NamespaceProcess(seedHost, [process.execPath, plain, 'serve', file])]
   try {
     await procs[0]?.next(startMs)
     for (const [i, host] of hosts.entries()) {
       const url = `http://${seedHost.address}:8080/`
-      procs.push(new Proc(host, [process.execPath, plain, 'get', url, join(scratch, `got-${i}`)]))
+      procs.push(new NamespaceProcess(host, [process.execPath, plain, 'get', url, join(scratch, `got-${i}`)]))
     }
     const clients = procs.slice(1)
     for (const client of clients) await client.next(startMs)
     const meter = new Meter(net, procs)
     await meter.start()
-    for (const client of clients) client.tell('go')
+    for (const client of clients) client.send('go')
     const doneS = await Promise.all(
       clients.map(async (client) => {
         const message = (await client.next(limitMs)) as { readonly failed?: string }
@@ -50,11 +50,11 @@ export async function runAria2(setting: Setting, file: string): Promise<Outcome>
   await writeFile(torrent, torrentOf(basename(file), content, tracker))
   const hook = join(scratch, 'done.sh')
   await writeFile(hook, '#!/bin/sh\n: > "$BENCH_DONE"\n', { mode: 0o755 })
-  const tracking = new Proc(net.hub, [process.execPath, plain, 'track', `${trackerPort}`])
-  const procs: Proc[] = []
+  const tracking = new NamespaceProcess(net.hub, [process.execPath, plain, 'track', `${trackerPort}`])
+  const procs: NamespaceProcess[] = []
   try {
     await tracking.next(startMs)
-    procs.push(new Proc(seedHost, aria2(dirname(file), torrent, ['--check-integrity=true'])))
+    procs.push(new NamespaceProcess(seedHost, aria2(dirname(file), torrent, ['--check-integrity=true'])))
     await new Promise((resolve) => setTimeout(resolve, 3_000))
     const folders = hosts.map((_, i) => join(scratch, `aria-${i}`))
     for (const folder of folders) await mkdir(folder)
@@ -64,7 +64,7 @@ export async function runAria2(setting: Setting, file: string): Promise<Outcome>
     for (const [i, host] of hosts.entries()) {
       const hooked = [`--on-bt-download-complete=${hook}`]
       const env = { BENCH_DONE: flags[i] ?? '' }
-      procs.push(new Proc(host, aria2(folders[i] ?? '', torrent, hooked), env))
+      procs.push(new NamespaceProcess(host, aria2(folders[i] ?? '', torrent, hooked), env))
     }
     const doneS = await Promise.all(
       flags.map(async (flag) => {

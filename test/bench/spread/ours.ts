@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { daemonFlags } from '../../../lib/host/launcher/run.ts'
 import { limitMs, Meter, type Outcome, type Setting } from './contest.ts'
-import type { Told } from './peer.ts'
-import { Proc } from './proc.ts'
+import type { ArtifactJson } from './peer.ts'
+import { NamespaceProcess } from './proc.ts'
 
 const bootstrapPort = 49_737
 const startMs = 60_000
@@ -16,7 +16,7 @@ const peerScript = fileURLToPath(new URL('./peer.js', import.meta.url))
  * Distributes a tree between real nodes that connect through a private DHT. `off` disables data
  * connections.
  */
-export async function runOurs(
+export async function runUpswell(
   setting: Setting,
   tree: string,
   dataPort: 'any' | 'off' = 'any'
@@ -26,24 +26,24 @@ export async function runOurs(
   if (seedHost === undefined) throw new Error('no host for the seed')
   const { address } = net.hub
   const node = [process.execPath, ...daemonFlags]
-  const dht = new Proc(net.hub, [...node, meetingScript, address, `${bootstrapPort}`])
-  const procs: Proc[] = []
+  const dht = new NamespaceProcess(net.hub, [...node, meetingScript, address, `${bootstrapPort}`])
+  const procs: NamespaceProcess[] = []
   const env = { BENCH_DATA_PORT: dataPort }
   const peer = (folder: string): string[] => [...node, peerScript, join(scratch, folder), at]
   const at = `${address}:${bootstrapPort}`
   try {
     await dht.next(startMs)
-    const seed = new Proc(seedHost, [...peer('seed'), tree], env)
+    const seed = new NamespaceProcess(seedHost, [...peer('seed'), tree], env)
     procs.push(seed)
-    const published = (await seed.next(startMs)) as { readonly published: Told }
+    const published = (await seed.next(startMs)) as { readonly published: ArtifactJson }
     for (const [i, host] of hosts.entries()) {
-      procs.push(new Proc(host, peer(`node-${i}`), env))
+      procs.push(new NamespaceProcess(host, peer(`node-${i}`), env))
     }
     for (const proc of procs.slice(1)) await proc.next(startMs)
     await Promise.all(procs.map(async (proc) => await waitForPeers(proc, Math.min(minPeers, receivers))))
     const meter = new Meter(net, procs)
     await meter.start()
-    for (const proc of procs.slice(1)) proc.tell(published.published)
+    for (const proc of procs.slice(1)) proc.send(published.published)
     const ends = await Promise.all(
       procs.slice(1).map(async (proc) => ({ came: await waitForDownload(proc), doneS: meter.seconds }))
     )
@@ -56,7 +56,7 @@ export async function runOurs(
   }
 }
 
-async function waitForPeers(proc: Proc, min: number): Promise<void> {
+async function waitForPeers(proc: NamespaceProcess, min: number): Promise<void> {
   const endMs = performance.now() + startMs
   for (;;) {
     const message = (await proc.next(startMs)) as { readonly peers?: number }
@@ -68,7 +68,7 @@ async function waitForPeers(proc: Proc, min: number): Promise<void> {
 }
 
 /** Waits for the download and returns the bytes received. */
-async function waitForDownload(proc: Proc): Promise<number> {
+async function waitForDownload(proc: NamespaceProcess): Promise<number> {
   for (;;) {
     const message = (await proc.next(limitMs)) as { readonly came?: number; readonly failed?: string }
     if (message.failed !== undefined) throw new Error(message.failed)

@@ -6,10 +6,10 @@ import { fromHex, toHex } from '../../../lib/base/bytes.ts'
 import type { Clock } from '../../../lib/base/ports.ts'
 import { SECOND } from '../../../lib/base/units.ts'
 import { Pool } from '../../../lib/crowd/pool.ts'
-import { Store } from '../../../lib/feed/store.ts'
-import { Wire } from '../../../lib/gossip/wire.ts'
+import { ReleaseStore } from '../../../lib/feed/store.ts'
+import { GossipNetwork } from '../../../lib/gossip/wire.ts'
 import { realClock } from '../../../lib/host/clock.ts'
-import { realDice } from '../../../lib/host/dice.ts'
+import { realRandom } from '../../../lib/host/dice.ts'
 import { realDisk } from '../../../lib/host/disk.ts'
 import { compileLess } from '../../../lib/host/engine.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
@@ -43,25 +43,25 @@ const clock: Clock = {
 }
 
 /** An artifact as JSON, sent in place of a signed release. */
-export interface Told {
+export interface ArtifactJson {
   readonly digest: string
   readonly entries: number
   readonly bytes: number
   readonly core: { readonly key: string; readonly blocks: number; readonly bytes: number }
 }
 
-function serialize(artifact: Artifact): Told {
+function serialize(artifact: Artifact): ArtifactJson {
   const { treeDigest, entries, bytes, tree: core } = artifact
   return { digest: toHex(treeDigest), entries, bytes, core: { ...core, key: toHex(core.key) } }
 }
 
-function deserialize({ digest, entries, bytes, core }: Told): Artifact {
+function deserialize({ digest, entries, bytes, core }: ArtifactJson): Artifact {
   const ref = { ...core, key: fromHex(core.key) }
   const id = { component: '', platform, treeDigest: fromHex(digest) }
   return { ...id, entries, bytes, tree: ref, patch: null }
 }
 
-async function openWire(): Promise<Wire> {
+async function openWire(): Promise<GossipNetwork> {
   const network = foundNetwork()
   const disk = realDisk()
   const authority = await Authority.open(disk, noop, {
@@ -71,9 +71,9 @@ async function openWire(): Promise<Wire> {
   })
   await authority.intake(bytesOf(network.first), 'the bench')
   const [host = '', port = ''] = bootstrap.split(':')
-  const wire = new Wire(clock, realDice(), noop, {
+  const wire = new GossipNetwork(clock, realRandom(), noop, {
     authority,
-    pool: new Pool(authority.believed),
+    pool: new Pool(authority.trustState),
     options: {
       network: network.id,
       keyPair: null,
@@ -91,9 +91,9 @@ async function openWire(): Promise<Wire> {
   return wire
 }
 
-async function openStore(wire: Wire): Promise<Store> {
+async function openStore(wire: GossipNetwork): Promise<ReleaseStore> {
   const options = { disk: realDisk(), folder: join(folder, 'store'), cache: true }
-  const store = new Store(clock, realDice(), noop, options)
+  const store = new ReleaseStore(clock, realRandom(), noop, options)
   await store.ready()
   wire.onStream((stream, info) => {
     streams.push(stream as (typeof streams)[number])
@@ -108,7 +108,7 @@ function receivedBytes(): number {
 }
 
 /** Reports the peer count every second. */
-function countPeers(wire: Wire): void {
+function countPeers(wire: GossipNetwork): void {
   report({ peers: wire.peers().length })
   clock.after(SECOND, () => countPeers(wire))
 }
@@ -127,7 +127,7 @@ if (tree !== undefined) {
 }
 countPeers(wire)
 createInterface({ input: process.stdin }).on('line', (line) => {
-  const artifact = deserialize(JSON.parse(line) as Told)
+  const artifact = deserialize(JSON.parse(line) as ArtifactJson)
   const before = receivedBytes()
   store
     .fetchTree(artifact, { into: join(folder, 'tree') })

@@ -2,21 +2,21 @@ import { spawn, type ChildProcessByStdio } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import type { Readable, Writable } from 'node:stream'
 import { createInterface } from 'node:readline'
-import type { Place } from './net.ts'
+import type { NamespaceHost } from './net.ts'
 
 /** Ticks of the counters of /proc per second. */
 const ticksPerSecond = 100
 
 /** A process in a network namespace that exchanges JSON lines over stdio. */
-export class Proc {
-  readonly place: Place
+export class NamespaceProcess {
+  readonly place: NamespaceHost
   readonly #child: ChildProcessByStdio<Writable, Readable, null>
   readonly #messages: unknown[] = []
   readonly #waits: { resolve(value: unknown): void; reject(error: Error): void }[] = []
   #end: string | null = null
 
   constructor(
-    place: Place,
+    place: NamespaceHost,
     command: readonly string[],
     env: Readonly<Record<string, string>> = {}
   ) {
@@ -33,7 +33,7 @@ export class Proc {
     })
   }
 
-  tell(value: unknown): void {
+  send(value: unknown): void {
     this.#child.stdin.write(`${JSON.stringify(value)}\n`)
   }
 

@@ -2,17 +2,17 @@
  * Demonstrates an era on five real nodes. Scheduling is refused while two lack support; after they
  * upgrade, all switch at the same block. `npm run demo:eras -- [--json] [--keep]`.
  */
-import { Show } from '../show.ts'
-import { onStage } from '../stage.ts'
-import { eraRows, EraStory } from './story.ts'
+import { DemoReporter } from '../show.ts'
+import { runDemo } from '../stage.ts'
+import { eraRows, EraScenario } from './story.ts'
 import { readFlags } from '../../tools/flags.ts'
 
 const { values } = readFlags({
   options: { json: { type: 'boolean', default: false }, keep: { type: 'boolean', default: false } }
 })
-const reporter = new Show(values.json)
+const reporter = new DemoReporter(values.json)
 const options = { name: 'demo-eras', keep: values.keep }
-process.exitCode = await onStage(reporter, options, async ({ root, bootstrap }) => {
-  const outcome = await new EraStory(root, bootstrap, reporter).run()
+process.exitCode = await runDemo(reporter, options, async ({ root, bootstrap }) => {
+  const outcome = await new EraScenario(root, bootstrap, reporter).run()
   return { outcome, rows: (seconds) => eraRows(outcome, seconds) }
 })

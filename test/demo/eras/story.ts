@@ -7,7 +7,7 @@ import { Fleet, type Member } from '../fleet.ts'
 import { environment, start, stop, tryPublish } from '../proc.ts'
 import type { Shipped } from '../releases.ts'
 import { plan } from '../rollout.ts'
-import type { Show } from '../show.ts'
+import type { DemoReporter } from '../show.ts'
 
 const era = 'mesh-2'
 const timeoutMs = 120_000
@@ -43,16 +43,16 @@ export interface EraOutcome {
 }
 
 /** One era from its announcement to the block at which five nodes switch. */
-export class EraStory {
+export class EraScenario {
   readonly #root: string
   readonly #bootstrap: string
-  readonly #reporter: Show
+  readonly #reporter: DemoReporter
   readonly #genesisMs = Date.now()
   /** Duration of the earlier publish commands, used to choose a reachable date. */
   #tookMs = 0
   fleet: Fleet | null = null
 
-  constructor(root: string, bootstrap: string, reporter: Show) {
+  constructor(root: string, bootstrap: string, reporter: DemoReporter) {
     this.#root = root
     this.#bootstrap = bootstrap
     this.#reporter = reporter
@@ -61,7 +61,7 @@ export class EraStory {
   async run(): Promise<EraOutcome> {
     const [old, supporting] = [await this.#writeRelease('1.0.0', []), await this.#writeRelease('1.1.0', [era])]
     this.#report('creating a network: three nodes run 1.1.0, two run 1.0.0 without era support')
-    const ceremony = await Ceremony.found(this.#root, this.#bootstrap)
+    const ceremony = await Ceremony.create(this.#root, this.#bootstrap)
     await ceremony.invite(nodes)
     await ceremony.release(old, { plan, seeds: 0 })
     await ceremony.release(supporting, { plan, seeds: 0, channel: 'early' })
@@ -80,7 +80,7 @@ export class EraStory {
     const refused = await this.#timed(async () => await this.#refusal(ceremony))
     this.#report(`scheduling refused: ${refused}`)
     await ceremony.release(supporting, { plan, seeds: 1 })
-    await this.#until('upgrade of the two', () => fleet.on('1.1.0') === nodes)
+    await this.#until('upgrade of the two', () => fleet.countRunning('1.1.0') === nodes)
     await this.#until('a share of all', () => shareOf(fleet) === 100)
     const shareAfter = shareOf(fleet)
     this.#report(`remaining nodes upgraded: ${shareAfter} % support the era`)
@@ -127,7 +127,7 @@ export class EraStory {
       })
     })
     this.fleet = fleet
-    await this.#until('first installs', () => isDone((label) => fleet.on(label)))
+    await this.#until('first installs', () => isDone((label) => fleet.countRunning(label)))
     await stop(seeder, 8_000)
     return fleet
   }

@@ -4,9 +4,9 @@
  */
 import { Ceremony } from '../ceremony.ts'
 import { Fleet } from '../fleet.ts'
-import { Show } from '../show.ts'
-import { onStage } from '../stage.ts'
-import { paramsRows, ParamsStory } from './story.ts'
+import { DemoReporter } from '../show.ts'
+import { runDemo } from '../stage.ts'
+import { paramsRows, ParamsScenario } from './story.ts'
 import { readFlags } from '../../tools/flags.ts'
 
 const { values } = readFlags({
@@ -21,14 +21,14 @@ if (!Number.isInteger(nodes) || nodes < 2 || nodes > 20) {
   process.stderr.write(`demo-params: error: --nodes needs a whole number from 2 to 20\n`)
   process.exit(2)
 }
-const reporter = new Show(values.json)
+const reporter = new DemoReporter(values.json)
 const options = { name: 'demo-params', keep: values.keep }
-process.exitCode = await onStage(reporter, options, async ({ root, bootstrap }) => {
+process.exitCode = await runDemo(reporter, options, async ({ root, bootstrap }) => {
   reporter.step('creating a network with three signers, 2 of 3', { phase: 'ceremony' })
-  const ceremony = await Ceremony.found(root, bootstrap)
+  const ceremony = await Ceremony.create(root, bootstrap)
   await ceremony.invite(nodes)
-  const fleet = await Fleet.lay({ root, nodes, inviteFile: ceremony.inviteFile, bootstrap })
+  const fleet = await Fleet.prepare({ root, nodes, inviteFile: ceremony.inviteFile, bootstrap })
   const world = { root, bootstrap, ceremony, fleet }
-  const outcome = await new ParamsStory(world, (text, facts) => reporter.step(text, facts)).run()
+  const outcome = await new ParamsScenario(world, (text, facts) => reporter.step(text, facts)).run()
   return { outcome, rows: (seconds) => paramsRows(outcome, seconds) }
 })

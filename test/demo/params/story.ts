@@ -6,9 +6,9 @@ import {
   phaseOf,
   plan as quickPlan,
   until,
-  type World
+  type TestFleet
 } from '../../e2e/world.ts'
-import { ask } from '../../host/load.ts'
+import { httpGet } from '../../host/load.ts'
 import { makeTree } from '../../host/rig.ts'
 import type { Member } from '../fleet.ts'
 import { Load } from '../load.ts'
@@ -21,7 +21,7 @@ const plan = {
 }
 
 /** The result of one parameter release. */
-export interface ParamsSeen {
+export interface ParamsResult {
   /** Apps using the expected parameters. */
   readonly inForce: number
   /** Apps that restarted; expected to be 0. */
@@ -32,9 +32,9 @@ export interface ParamsSeen {
 export interface ParamsOutcome {
   readonly ok: boolean
   readonly nodes: number
-  readonly good: ParamsSeen
+  readonly good: ParamsResult
   /** `exposed`: nodes that ever had the bad value. */
-  readonly bad: ParamsSeen & { readonly exposed: number; readonly halted: boolean }
+  readonly bad: ParamsResult & { readonly exposed: number; readonly halted: boolean }
   readonly lost: number
 }
 
@@ -44,15 +44,15 @@ type ReportStep = (text: string, facts: { readonly phase: string }) => void
 const withinMs = 180_000
 
 /** Publishes good and then bad parameters to a serving fleet, without restarting any app. */
-export class ParamsStory {
-  readonly #world: World
+export class ParamsScenario {
+  readonly #world: TestFleet
   readonly #report: ReportStep
   #pids: readonly number[] = []
   /** Label and greeting of the last good release. */
   #label = ''
   #greeting = ''
 
-  constructor(world: World, report: ReportStep) {
+  constructor(world: TestFleet, report: ReportStep) {
     this.#world = world
     this.#report = report
   }
@@ -84,7 +84,7 @@ export class ParamsStory {
     this.#report(`${members.length} nodes run 1.0.0 and answer "hello"`, { phase: 'installed' })
   }
 
-  async #good(): Promise<ParamsSeen> {
+  async #good(): Promise<ParamsResult> {
     const shipped = await this.#writeRelease('1.1.0', 'good day', 1)
     const { ceremony, fleet } = this.#world
     const begun = performance.now()
@@ -125,10 +125,10 @@ export class ParamsStory {
   }
 
   /** Queries the apps directly rather than trusting node status. */
-  async #collectResult(begunMs: number): Promise<ParamsSeen> {
+  async #collectResult(begunMs: number): Promise<ParamsResult> {
     const { members } = this.#world.fleet
     const answers = await Promise.all(
-      members.map(async ({ port }) => JSON.parse(await ask(port)) as AppResponse)
+      members.map(async ({ port }) => JSON.parse(await httpGet(port)) as AppResponse)
     )
     return {
       inForce: answers.filter(({ greeting }) => greeting === this.#greeting).length,

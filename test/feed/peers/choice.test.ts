@@ -1,19 +1,19 @@
 /** Block selection, request windows, hedging, caching and announcements. */
 import test from 'brittle'
 import { MIB } from '../../../lib/base/units.ts'
-import { Ahead } from '../../../lib/feed/peers/ahead.ts'
-import { hedged } from '../../../lib/feed/peers/hedge.ts'
-import { Missing } from '../../../lib/feed/peers/missing.ts'
-import { Proofs } from '../../../lib/feed/peers/proofs.ts'
-import { rarest, type Fellow } from '../../../lib/feed/peers/rarest.ts'
-import { Shelf } from '../../../lib/feed/peers/shelf.ts'
-import { runsOf, Showing, type Run } from '../../../lib/feed/peers/showing.ts'
+import { RequestWindow } from '../../../lib/feed/peers/ahead.ts'
+import { decideHedge } from '../../../lib/feed/peers/hedge.ts'
+import { MissingBlocks } from '../../../lib/feed/peers/missing.ts'
+import { ProofOverlap } from '../../../lib/feed/peers/proofs.ts'
+import { pickRarestBlock, type Downloader } from '../../../lib/feed/peers/rarest.ts'
+import { BlockCache } from '../../../lib/feed/peers/shelf.ts'
+import { toBlockRuns, HaveBatcher, type BlockRun } from '../../../lib/feed/peers/showing.ts'
 import { drivenClock } from '../driven.ts'
 
 const blocks = Array.from({ length: 300 }, (_, i) => i)
 
-function downloader(lot: number, held: readonly number[] = []): Fellow {
-  return { lot, has: (block) => held.includes(block) }
+function downloader(lot: number, held: readonly number[] = []): Downloader {
+  return { id: lot, has: (block) => held.includes(block) }
 }
 
 const repeated = (): number => 0
@@ -21,14 +21,14 @@ const whole = { isWhole: true, repeated }
 const part = { isWhole: false, repeated }
 
 test('a lone downloader reads in order; concurrent ones pick different blocks', (t) => {
-  t.is(rarest(blocks, { lot: 1, fellows: [] }, whole), 0)
+  t.is(pickRarestBlock(blocks, { id: 1, downloaders: [] }, whole), 0)
   const lots = [11, 222, 3_333, 44_444]
   const taken = lots.map((lot) => {
     const fellows = lots.filter((other) => other !== lot).map((other) => downloader(other))
     const own = new Set<number>()
     for (let i = 0; i < 40; i += 1) {
       const open = blocks.filter((block) => !own.has(block))
-      own.add(rarest(open, { lot, fellows }, whole) ?? -1)
+      own.add(pickRarestBlock(open, { id: lot, downloaders: fellows }, whole) ?? -1)
     }
     return own
   })
@@ -38,14 +38,14 @@ test('a lone downloader reads in order; concurrent ones pick different blocks', 
 
 test('the rarest block is requested first', (t) => {
   const fellows = [downloader(2, [0, 1, 2, 3]), downloader(3, [0, 1, 2, 5])]
-  t.is(rarest([0, 1, 2, 3, 5], { lot: 1, fellows }, part), 3)
-  t.is(rarest([0, 1, 2, 4], { lot: 1, fellows }, whole), 4)
-  t.is(rarest([0], { lot: 1, fellows }, whole), 0, 'falls back to common blocks')
-  t.is(rarest([], { lot: 1, fellows }, whole), null)
+  t.is(pickRarestBlock([0, 1, 2, 3, 5], { id: 1, downloaders: fellows }, part), 3)
+  t.is(pickRarestBlock([0, 1, 2, 4], { id: 1, downloaders: fellows }, whole), 4)
+  t.is(pickRarestBlock([0], { id: 1, downloaders: fellows }, whole), 0, 'falls back to common blocks')
+  t.is(pickRarestBlock([], { id: 1, downloaders: fellows }, whole), null)
 })
 
 test('proof overlap between in-flight blocks is counted', (t) => {
-  const proofs = new Proofs()
+  const proofs = new ProofOverlap()
   t.is(proofs.repeated(0, []), 0, 'nothing is on its way')
   t.ok(proofs.repeated(1, [0]) > proofs.repeated(128, [0]), 'far apart they share less')
   proofs.add(0)
@@ -59,15 +59,15 @@ test('proof overlap between in-flight blocks is counted', (t) => {
 
 test('twenty parallel requests need few more hashes than sequential ones', (t) => {
   const [hashes, order] = [new Set<string>(), [] as number[]]
-  const proofs = new Proofs()
+  const proofs = new ProofOverlap()
   const open = new Set(blocks)
   let count = 0
   const inFlight: number[] = []
   while (open.size + inFlight.length > 0) {
     while (inFlight.length < Math.min(20, 1 + order.length) && open.size > 0) {
-      const alone = { lot: 1, fellows: [] }
+      const alone = { id: 1, downloaders: [] }
       const again = (block: number): number => proofs.repeated(block, inFlight)
-      const next = rarest(open, alone, { isWhole: true, repeated: again }) ?? -1
+      const next = pickRarestBlock(open, alone, { isWhole: true, repeated: again }) ?? -1
       count += unknown(next, hashes).length
       open.delete(next)
       inFlight.push(next)
@@ -88,13 +88,13 @@ function unknown(block: number, hashes: ReadonlySet<string>): readonly string[] 
 }
 
 test('a quick peer is asked for many blocks ahead, a slow one for two', (t) => {
-  const quick = new Ahead(32)
+  const quick = new RequestWindow(32)
   t.is(quick.window, 2)
-  for (let i = 0; i < 40; i += 1) quick.answered(20, quick.window)
+  for (let i = 0; i < 40; i += 1) quick.recordResponse(20, quick.window)
   t.is(quick.window, 32)
-  const slow = new Ahead(32)
+  const slow = new RequestWindow(32)
   // It gives a block in two seconds, however many it is asked for.
-  for (let i = 0; i < 40; i += 1) slow.answered(2_000 * slow.window, slow.window)
+  for (let i = 0; i < 40; i += 1) slow.recordResponse(2_000 * slow.window, slow.window)
   t.ok(slow.window <= 3, `${slow.window}`)
   t.ok((slow.answerMs ?? 0) >= 2_000)
 })
@@ -102,26 +102,26 @@ test('a quick peer is asked for many blocks ahead, a slow one for two', (t) => {
 test('a request is hedged when it is late or no other block remains', (t) => {
   const quick = { answerMs: 100 }
   const first = { answerMs: 500, elapsedMs: 1_900, tries: 0 }
-  t.is(hedged(first, quick, false), 'no')
-  t.is(hedged({ ...first, elapsedMs: 2_100 }, quick, false), 'beside')
-  t.is(hedged({ ...first, elapsedMs: 2_100, tries: 1 }, quick, false), 'no', 'backs off')
-  t.is(hedged({ ...first, elapsedMs: 2_100 }, { answerMs: null }, false), 'beside')
+  t.is(decideHedge(first, quick, false), 'no')
+  t.is(decideHedge({ ...first, elapsedMs: 2_100 }, quick, false), 'beside')
+  t.is(decideHedge({ ...first, elapsedMs: 2_100, tries: 1 }, quick, false), 'no', 'backs off')
+  t.is(decideHedge({ ...first, elapsedMs: 2_100 }, { answerMs: null }, false), 'beside')
   const slow = { answerMs: 5_000, elapsedMs: 2_100, tries: 0 }
-  t.is(hedged(slow, quick, false), 'no', 'as promised')
-  t.is(hedged(slow, quick, true), 'instead')
-  t.is(hedged(slow, { answerMs: null }, true), 'no', 'nothing is known of it')
-  t.is(hedged({ ...slow, answerMs: 1_100, elapsedMs: 0 }, quick, true), 'no', 'not worth it')
+  t.is(decideHedge(slow, quick, false), 'no', 'as promised')
+  t.is(decideHedge(slow, quick, true), 'instead')
+  t.is(decideHedge(slow, { answerMs: null }, true), 'no', 'nothing is known of it')
+  t.is(decideHedge({ ...slow, answerMs: 1_100, elapsedMs: 0 }, quick, true), 'no', 'not worth it')
 })
 
 test('bounded scans cover every missing block and always include the first', (t) => {
-  const missing = new Missing()
+  const missing = new MissingBlocks()
   missing.reset(Array.from({ length: 5_000 }, (_, i) => 2 * i))
   for (let i = 0; i < 100; i += 1) t.ok(missing.delete(2 * i))
   t.absent(missing.delete(2), 'once')
   const seen = new Set<number>()
   let max = 0
   for (let i = 0; i < 12; i += 1) {
-    const near = [...missing.near()]
+    const near = [...missing.candidates()]
     t.is(near[0], 200)
     max = Math.max(max, near.length)
     for (const block of near) seen.add(block)
@@ -129,11 +129,11 @@ test('bounded scans cover every missing block and always include the first', (t)
   t.is(seen.size, 4_900)
   t.ok(max <= 1_024, 'each scan is bounded')
   missing.reset([])
-  t.alike([...missing.near()], [])
+  t.alike([...missing.candidates()], [])
 })
 
 test('recent blocks are served from a bounded cache', (t) => {
-  const cache = new Shelf()
+  const cache = new BlockCache()
   for (let i = 0; i < 12; i += 1) cache.put(i, new Uint8Array(MIB).fill(i))
   t.is(cache.read(11), null, 'those read last are left to the disk')
   t.is(cache.read(8), null)
@@ -141,22 +141,22 @@ test('recent blocks are served from a bounded cache', (t) => {
   t.is(cache.read(3)?.[0], 3, 'the last one read is read again')
   t.is(cache.read(4)?.[0], 4)
   t.is(cache.read(3), null)
-  cache.wasRead(9, new Uint8Array([9]))
+  cache.setLastRead(9, new Uint8Array([9]))
   t.is(cache.read(9)?.[0], 9)
 })
 
 test('block announcements are batched', async (t) => {
-  t.alike(runsOf([7, 3, 4, 9, 5]), [
+  t.alike(toBlockRuns([7, 3, 4, 9, 5]), [
     { start: 3, length: 3 },
     { start: 7, length: 1 },
     { start: 9, length: 1 }
   ])
   const clock = drivenClock()
-  const announced: (readonly Run[])[] = []
-  const batcher = new Showing(clock, (runs) => announced.push(runs))
+  const announced: (readonly BlockRun[])[] = []
+  const batcher = new HaveBatcher(clock, (runs) => announced.push(runs))
   for (const start of [2, 1, 8]) batcher.add({ start, length: 1 })
   t.is(announced.length, 0)
-  await clock.pass(100)
+  await clock.advance(100)
   t.alike(announced, [
     [
       { start: 1, length: 2 },
@@ -164,7 +164,7 @@ test('block announcements are batched', async (t) => {
     ]
   ])
   batcher.add({ start: 3, length: 2 })
-  batcher.now()
-  await clock.pass(1_000)
+  batcher.flush()
+  await clock.advance(1_000)
   t.is(announced.length, 2, 'once')
 })

@@ -4,7 +4,7 @@ import { packTree } from '../../../lib/artifact/pack.ts'
 import { verifyTree } from '../../../lib/artifact/verify.ts'
 import { fetchPeersMax } from '../../../lib/base/limits.ts'
 import { KIB, MIB } from '../../../lib/base/units.ts'
-import type { Progress } from '../../../lib/feed/progress.ts'
+import type { DownloadProgress } from '../../../lib/feed/progress.ts'
 import { artifactOf, disk, noise, writeTree } from '../../artifact/trees.ts'
 import { link, openStore, type Link, type TestStore } from '../stores.ts'
 
@@ -51,8 +51,8 @@ test('a download uses at most eight peers', { timeout }, async (t) => {
     await seed.store.buildTreeCore(pack)
     link(t, seed, node)
   }
-  const seen: Progress[] = []
-  const options = { into: `${top}/into`, onProgress: (progress: Progress) => seen.push(progress) }
+  const seen: DownloadProgress[] = []
+  const options = { into: `${top}/into`, onProgress: (progress: DownloadProgress) => seen.push(progress) }
   await node.store.fetchTree(artifactOf(pack), options)
   await verifyTree(disk, `${top}/into`, artifactOf(pack))
   const max = Math.max(...seen.map(({ peers }) => peers))

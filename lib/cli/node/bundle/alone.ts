@@ -4,25 +4,25 @@ import { takeLock } from '../../../host/files/lock.ts'
 import { EvidenceStore } from '../../../replica/evidence-store.ts'
 import { trackAuthority } from '../../../replica/replication.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import { Parts, readGround, storeOf } from '../ground.ts'
-import type { Shelf } from './ports.ts'
-import { shelfOf } from './shelf.ts'
+import { ResourceGroup, openDaemonContext, createNodeStore } from '../ground.ts'
+import type { BundleStorage } from './ports.ts'
+import { createHomeStorage } from './shelf.ts'
 
 /**
  * Locks and opens a home while no daemon runs, calls `action`, then closes it. The daemon picks up
  * the changes when it next starts. Throws `LOCKED` if a daemon or seeder is using the home.
  */
-export async function onShelf<T>(
+export async function withLockedHome<T>(
   home: string,
   config: NodeConfig,
-  action: (storage: Shelf, config: NodeConfig) => Promise<T>
+  action: (storage: BundleStorage, config: NodeConfig) => Promise<T>
 ): Promise<T> {
   const results: T[] = []
-  const resources = new Parts(async (own) => {
+  const resources = new ResourceGroup(async (own) => {
     const { realDisk } = await import('../../../host/disk.ts')
     await realDisk().makeFolder(home, 0o711)
     own(await takeLock(join(home, 'lock')))
-    const context = await readGround(home, config, noop)
+    const context = await openDaemonContext(home, config, noop)
     const { authority, clock, disk, pool } = context
     own(trackAuthority(pool, authority))
     const evidence = await EvidenceStore.open(disk, noop, {
@@ -30,9 +30,9 @@ export async function onShelf<T>(
       pool,
       nowMs: clock.wallMs()
     })
-    const store = own(storeOf(context))
+    const store = own(createNodeStore(context))
     await store.ready()
-    const storage = shelfOf(context, store, (bytes) => pool.offer(bytes, clock.wallMs()))
+    const storage = createHomeStorage(context, store, (bytes) => pool.offer(bytes, clock.wallMs()))
     results.push(await action(storage, config))
     await evidence.write()
   })

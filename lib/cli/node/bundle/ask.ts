@@ -4,20 +4,20 @@ import { resolve } from 'node:path'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import { HOUR } from '../../../base/units.ts'
 import { callDaemon } from '../../../control/client.ts'
-import type { Value } from '../../frame/output.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { OutputValue } from '../../frame/output.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { readConfig } from '../config/read.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import { configFileOf, controlSocket, homeOf } from '../home.ts'
-import type { ExportView } from './export.ts'
-import type { ImportView } from './import.ts'
-import type { MirrorView } from './mirror.ts'
-import { outputOf } from './output.ts'
+import { resolveConfigFile, controlSocket, resolveHome } from '../home.ts'
+import type { ExportSummary } from './export.ts'
+import type { ImportSummary } from './import.ts'
+import type { MirrorSummary } from './mirror.ts'
+import { resolveBundleOutput } from './output.ts'
 
 /** Generous, because a bundle can be several gigabytes. */
 const withinMs = 6 * HOUR
 
-export async function importFile(context: Context): Promise<Outcome> {
+export async function importFile(context: CommandContext): Promise<CommandResult> {
   const { args, flags, out } = context
   const file = await resolveBundlePath(args[0] ?? '')
   const config = await loadConfig(context)
@@ -25,34 +25,34 @@ export async function importFile(context: Context): Promise<Outcome> {
   const all = flags.has('all')
   out.progress('importing', file)
   let isOffline = false
-  const view = await callDaemonOr<ImportView>(
+  const view = await callDaemonOr<ImportSummary>(
     context,
     { word: 'import', args: { file, all: String(all) } },
     async () => {
       isOffline = true
-      const { onShelf } = await import('./alone.ts')
+      const { withLockedHome } = await import('./alone.ts')
       const { importBundle } = await import('./import.ts')
       const { platform } = await import('./shelf.ts')
-      return await onShelf(homeOf(context), config, async (storage) => {
+      return await withLockedHome(resolveHome(context), config, async (storage) => {
         const options = { file, platform: all ? null : platform, signal: context.signal }
         return await importBundle(storage, options)
       })
     }
   )
-  const { refusedLines } = await import('./import.ts')
-  for (const line of refusedLines(view)) out.note(line)
-  const data = view as unknown as Value // The view is plain JSON.
+  const { formatRejections } = await import('./import.ts')
+  for (const line of formatRejections(view)) out.note(line)
+  const data = view as unknown as OutputValue // The view is plain JSON.
   out.result('import', data, view.message)
   const isNew = view.statements.new + view.evidence + view.cores.new > 0
   const next = isOffline
     ? 'it takes effect at the next start: ota-node run'
     : 'see what happens next: ota-node why'
-  if (isNew) out.note(out.typed(next))
+  if (isNew) out.note(out.withHomeFlags(next))
   return { data }
 }
 
 /** Checks only the file's integrity. `ota-node verify` validates its statements. */
-async function dryRunImport({ out }: Context, file: string, config: NodeConfig): Promise<Outcome> {
+async function dryRunImport({ out }: CommandContext, file: string, config: NodeConfig): Promise<CommandResult> {
   const { realDisk } = await import('../../../host/disk.ts')
   const { readBundle } = await import('../../../feed/bundle/read.ts')
   const { parseJoin } = await import('../../../trust/join.ts')
@@ -67,7 +67,7 @@ async function dryRunImport({ out }: Context, file: string, config: NodeConfig):
   return { data }
 }
 
-export async function exportFile(context: Context): Promise<Outcome> {
+export async function exportFile(context: CommandContext): Promise<CommandResult> {
   const { args, flags, out } = context
   const mirror = flags.text('mirror')
   if (mirror !== null && flags.text('output') !== null) {
@@ -75,26 +75,26 @@ export async function exportFile(context: Context): Promise<Outcome> {
       hint: 'give either -o FILE or --mirror DIR'
     })
   }
-  const file = mirror === null ? outputOf(flags.text('output')) : resolve(mirror)
+  const file = mirror === null ? resolveBundleOutput(flags.text('output')) : resolve(mirror)
   const release = args[0] ?? ''
   const config = await loadConfig(context)
   if (context.dryRun) return { message: `would write ${file}` }
   out.progress('exporting', file)
   const request = { file, release, mirror: String(mirror !== null) }
-  const view = await callDaemonOr<ExportView | MirrorView>(
+  const view = await callDaemonOr<ExportSummary | MirrorSummary>(
     context,
     { word: 'export', args: request },
     async () => {
-      const { onShelf } = await import('./alone.ts')
-      const { exportBundle, wishedRelease } = await import('./export.ts')
+      const { withLockedHome } = await import('./alone.ts')
+      const { exportBundle, selectExportRelease } = await import('./export.ts')
       const { platform } = await import('./shelf.ts')
       const { channel } = config
-      return await onShelf(homeOf(context), config, async (storage) => {
-        const selected = wishedRelease(storage.authority.believed, release)
+      return await withLockedHome(resolveHome(context), config, async (storage) => {
+        const selected = selectExportRelease(storage.authority.trustState, release)
         if (mirror !== null) {
-          const { exportMirror, mirrorWish } = await import('./mirror.ts')
-          const { believed } = storage.authority
-          const all = mirrorWish(believed, { folder: file, release: selected, channel })
+          const { exportMirror, selectMirrorReleases } = await import('./mirror.ts')
+          const { trustState } = storage.authority
+          const all = selectMirrorReleases(trustState, { folder: file, release: selected, channel })
           return await exportMirror(storage, { ...all, signal: context.signal })
         }
         const options = { file, release: selected, channel, platform, signal: context.signal }
@@ -102,7 +102,7 @@ export async function exportFile(context: Context): Promise<Outcome> {
       })
     }
   )
-  const data = view as unknown as Value // The view is plain JSON.
+  const data = view as unknown as OutputValue // The view is plain JSON.
   out.result(mirror === null ? 'export' : 'mirror', data, [view.message, `join    ${view.join}`])
   return { data }
 }
@@ -114,7 +114,7 @@ interface BundleCommand {
 
 /** Sends the command to the daemon, or calls `fallback` if none answers. */
 async function callDaemonOr<T extends object>(
-  context: Context,
+  context: CommandContext,
   { word, args }: BundleCommand,
   fallback: () => Promise<T>
 ): Promise<T> {
@@ -130,8 +130,8 @@ async function callDaemonOr<T extends object>(
   return await fallback()
 }
 
-async function loadConfig(context: Context): Promise<NodeConfig> {
-  const { file, named } = configFileOf(context)
+async function loadConfig(context: CommandContext): Promise<NodeConfig> {
+  const { file, named } = resolveConfigFile(context)
   const { env } = context.terminal
   return (await readConfig({ file, named, env, flags: {} })).config
 }

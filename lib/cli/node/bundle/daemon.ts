@@ -1,29 +1,29 @@
 import { OtaError } from '../../../base/errors.ts'
-import type { ExportView } from './export.ts'
-import type { ImportView } from './import.ts'
-import type { MirrorView } from './mirror.ts'
-import type { Shelf } from './ports.ts'
+import type { ExportSummary } from './export.ts'
+import type { ImportSummary } from './import.ts'
+import type { MirrorSummary } from './mirror.ts'
+import type { BundleStorage } from './ports.ts'
 import { platform } from './shelf.ts'
 
 type Args = Readonly<Record<string, string>>
 
-export interface BundlesOptions {
+export interface BundleServiceOptions {
   readonly channel: string
   /** Called with the releases whose content was imported, so that downloads can stop waiting. */
-  readonly came: (releases: readonly string[]) => Promise<void>
+  readonly onImported: (releases: readonly string[]) => Promise<void>
 }
 
 /**
  * Runs bundle imports and exports inside the daemon, one at a time. They are rare, so the code is
  * loaded on demand.
  */
-export class Bundles {
-  readonly #storage: Shelf
-  readonly #options: BundlesOptions
+export class BundleService {
+  readonly #storage: BundleStorage
+  readonly #options: BundleServiceOptions
   #open: () => void = () => undefined
   #tail: Promise<unknown>
 
-  constructor(storage: Shelf, options: BundlesOptions) {
+  constructor(storage: BundleStorage, options: BundleServiceOptions) {
     this.#storage = storage
     this.#options = options
     this.#tail = new Promise<void>((resolve) => {
@@ -36,28 +36,28 @@ export class Bundles {
     this.#open()
   }
 
-  async take(args: Args): Promise<ImportView> {
+  async importBundle(args: Args): Promise<ImportSummary> {
     const file = requireAbsolute(args['file'])
     return await this.#enqueue(async () => {
       const { importBundle } = await import('./import.ts')
       const options = { file, platform: args['all'] === 'true' ? null : platform }
       const view = await importBundle(this.#storage, options)
-      await this.#options.came(view.releases)
+      await this.#options.onImported(view.releases)
       return view
     })
   }
 
-  async give(args: Args): Promise<ExportView | MirrorView> {
+  async exportBundle(args: Args): Promise<ExportSummary | MirrorSummary> {
     const isMirror = args['mirror'] === 'true'
     const file = requireAbsolute(args['file'])
     return await this.#enqueue(async () => {
-      const { exportBundle, wishedRelease } = await import('./export.ts')
-      const release = wishedRelease(this.#storage.authority.believed, args['release'] ?? '')
+      const { exportBundle, selectExportRelease } = await import('./export.ts')
+      const release = selectExportRelease(this.#storage.authority.trustState, args['release'] ?? '')
       const { channel } = this.#options
       if (isMirror) {
-        const { exportMirror, mirrorWish } = await import('./mirror.ts')
-        const { believed } = this.#storage.authority
-        const options = mirrorWish(believed, { folder: file, release, channel })
+        const { exportMirror, selectMirrorReleases } = await import('./mirror.ts')
+        const { trustState } = this.#storage.authority
+        const options = selectMirrorReleases(trustState, { folder: file, release, channel })
         return await exportMirror(this.#storage, options)
       }
       return await exportBundle(this.#storage, { file, release, channel, platform })

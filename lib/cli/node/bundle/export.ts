@@ -3,22 +3,22 @@ import { equal, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { packTree } from '../../../artifact/pack.ts'
-import { writeBundle, type Carried } from '../../../feed/bundle/write.ts'
+import { writeBundle, type CoreSource } from '../../../feed/bundle/write.ts'
 import type { Artifact, CoreRef } from '../../../records/authority/release.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { admittedReleases } from '../../../trust/belief/order.ts'
 import { formatJoin } from '../../../trust/join.ts'
-import { toName, toShortName } from '../../../trust/names.ts'
-import { releaseNamed } from '../../../node/operator/words.ts'
+import { toZ32, toShortZ32 } from '../../../trust/names.ts'
+import { resolveRelease } from '../../../node/operator/words.ts'
 import { formatSize } from '../../../base/units.ts'
-import { checkOutput } from '../../frame/place.ts'
-import { amount, escapeText } from '../../frame/text.ts'
-import { papersOf } from './papers.ts'
-import type { Shelf } from './ports.ts'
+import { checkOutputPath } from '../../frame/place.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
+import { selectRecords } from './papers.ts'
+import type { BundleStorage } from './ports.ts'
 
 /** Summary of an export. Ids are z-base-32. */
-export interface ExportView {
+export interface ExportSummary {
   readonly file: string
   /** The latest join string, with its checkpoint. A node needs only this and the file. */
   readonly join: string
@@ -30,7 +30,7 @@ export interface ExportView {
   readonly message: string
 }
 
-export interface ExportWish {
+export interface BundleExportOptions {
   /** Absolute path. */
   readonly file: string
   readonly release: KnownRelease | null
@@ -46,28 +46,28 @@ export interface ExportWish {
  * Writes the known statements and the content of the selected releases to one file. Throws
  * `INCOMPLETE` if a tree is missing locally. Patches are included only if complete.
  */
-export async function exportBundle(storage: Shelf, options: ExportWish): Promise<ExportView> {
+export async function exportBundle(storage: BundleStorage, options: BundleExportOptions): Promise<ExportSummary> {
   const { authority, disk } = storage
-  const { believed } = authority
-  await checkOutput(disk, options.file)
-  const releases = options.release === null ? latestReleases(believed, options.channel) : [options.release]
-  const records = papersOf(storage, options.release)
-  const cores: Carried[] = []
+  const { trustState } = authority
+  await checkOutputPath(disk, options.file)
+  const releases = options.release === null ? latestReleases(trustState, options.channel) : [options.release]
+  const records = selectRecords(storage, options.release)
+  const cores: CoreSource[] = []
   for (const release of releases) {
-    cores.push(...(await coresOf(storage, release, { platform: options.platform, partial: false })))
+    cores.push(...(await collectCores(storage, release, { platform: options.platform, partial: false })))
   }
-  const { network } = believed
+  const { network } = trustState
   const { file, signal, onBytes } = options
   const optional = { ...(signal && { signal }), ...(onBytes && { onBytes }) }
   await writeBundle(disk, file, { network, papers: records, cores, ...optional })
   const bytes = cores.reduce((sum, { core }) => sum + core.bytes, 0)
   const labels = releases.map(({ body }) => `"${escapeText(body.label)}"`).join(', ')
   const contents = releases.length === 0 ? 'no release' : labels
-  const counts = `${amount(records.length, 'statement')}, ${amount(cores.length, 'core')}`
+  const counts = `${pluralize(records.length, 'statement')}, ${pluralize(cores.length, 'core')}`
   return {
     file,
-    join: newestJoin(believed),
-    releases: releases.map(({ id }) => toName(id)),
+    join: newestJoin(trustState),
+    releases: releases.map(({ id }) => toZ32(id)),
     papers: records.length,
     cores: cores.length,
     bytes,
@@ -76,7 +76,7 @@ export async function exportBundle(storage: Shelf, options: ExportWish): Promise
 }
 
 /** Returns the join string with the current trust as its checkpoint. */
-export function newestJoin({ network, trust, checkpoint }: Believed): string {
+export function newestJoin({ network, trust, checkpoint }: TrustState): string {
   const newest = trust === null ? checkpoint : { version: trust.body.version, id: trust.id }
   return formatJoin(network, newest)
 }
@@ -85,21 +85,21 @@ export function newestJoin({ network, trust, checkpoint }: Believed): string {
  * Finds an admitted release by label or id prefix. Returns null for an empty query, which selects
  * the latest releases. Throws `USAGE` unless exactly one matches.
  */
-export function wishedRelease(believed: Believed, query: string): KnownRelease | null {
+export function selectExportRelease(believed: TrustState, query: string): KnownRelease | null {
   if (query === '') return null
-  const id = releaseNamed(believed, query)
+  const id = resolveRelease(believed, query)
   const release = believed.releases.find((candidate) => equal(candidate.id, id))
   if (release !== undefined) return release
   throw new OtaError(
     'USAGE',
-    `release ${toShortName(id)} is not in force and cannot be exported`,
+    `release ${toShortZ32(id)} is not in force and cannot be exported`,
     {
       hint: 'it lacks signatures from current keys, or its number is duplicated: see ota-node why'
     }
   )
 }
 
-function latestReleases(believed: Believed, channel: string | null): readonly KnownRelease[] {
+function latestReleases(believed: TrustState, channel: string | null): readonly KnownRelease[] {
   const all = channel === null ? believed.releases.map(({ body }) => body.channel) : [channel]
   return [...new Set(all)].flatMap((name) => admittedReleases(believed, name).slice(0, 1))
 }
@@ -108,14 +108,14 @@ function latestReleases(believed: Believed, channel: string | null): readonly Kn
  * Collects a release's local cores for `platform` (null: all platforms). A missing tree is skipped
  * if `partial` is set, and throws `INCOMPLETE` otherwise.
  */
-export async function coresOf(
-  storage: Shelf,
+export async function collectCores(
+  storage: BundleStorage,
   release: KnownRelease,
   { platform, partial }: { readonly platform: string | null; readonly partial: boolean }
-): Promise<readonly Carried[]> {
+): Promise<readonly CoreSource[]> {
   const { body } = release
   const wanted = body.artifacts.filter((artifact) => platform === null || artifact.platform === platform)
-  const cores: Carried[] = []
+  const cores: CoreSource[] = []
   for (const artifact of wanted) {
     const tree = await loadTreeCore(storage, release.id, artifact)
     if (tree === null && partial) continue
@@ -136,12 +136,12 @@ export async function coresOf(
 
 /** Reads the tree core from the store, or repacks the installed files if they reproduce it. */
 async function loadTreeCore(
-  { store, disk, versionOf }: Shelf,
+  { store, disk, versionFolder }: BundleStorage,
   release: Bytes,
   { tree, treeDigest, platform }: Artifact
-): Promise<Carried | null> {
+): Promise<CoreSource | null> {
   if (await store.hasWhole(tree)) return storedCore({ store }, tree)
-  const folder = versionOf(release)
+  const folder = versionFolder(release)
   if (folder === null || !(await isFolder(disk, folder))) return null
   const pack = await packTree(disk, folder, platform)
   const isSame = equal(pack.treeDigest, treeDigest) && equal(pack.core.key, tree.key)
@@ -152,6 +152,6 @@ async function isFolder(disk: Disk, path: string): Promise<boolean> {
   return (await disk.stat(path))?.type === 'folder'
 }
 
-function storedCore({ store }: Pick<Shelf, 'store'>, core: CoreRef): Carried {
+function storedCore({ store }: Pick<BundleStorage, 'store'>, core: CoreRef): CoreSource {
   return { core, blocks: () => store.blocks(core) }
 }

@@ -4,22 +4,22 @@ import type { Code } from '../../../base/codes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { diskMarginBytes } from '../../../base/limits.ts'
 import { readBundle, type Bundle } from '../../../feed/bundle/read.ts'
-import type { Carried } from '../../../feed/bundle/write.ts'
+import type { CoreSource } from '../../../feed/bundle/write.ts'
 import type { CoreRef } from '../../../records/authority/release.ts'
 import { decodeStatement } from '../../../records/authority/statement.ts'
-import type { Paper } from '../../../records/bundle.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { SignedRecord } from '../../../records/bundle.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import { walkOn } from '../../../trust/belief/settle.ts'
-import { admit, type Verdict } from '../../../trust/intake/admit.ts'
-import { toName } from '../../../trust/names.ts'
+import { advanceChain } from '../../../trust/belief/settle.ts'
+import { admit, type AdmissionVerdict } from '../../../trust/intake/admit.ts'
+import { toZ32 } from '../../../trust/names.ts'
 import { formatSize } from '../../../base/units.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { newestJoin } from './export.ts'
-import type { Shelf } from './ports.ts'
+import type { BundleStorage } from './ports.ts'
 
 /** Summary of an import. Ids are z-base-32. */
-export interface ImportView {
+export interface ImportSummary {
   readonly network: string
   readonly join: string
   readonly statements: { readonly new: number; readonly known: number; readonly refused: number }
@@ -29,17 +29,17 @@ export interface ImportView {
   readonly cores: { readonly new: number; readonly known: number; readonly left: number }
   /** Releases whose content is in the bundle and now stored. */
   readonly releases: readonly string[]
-  readonly refused: readonly RefusedView[]
+  readonly refused: readonly RejectedStatement[]
   readonly message: string
 }
 
-export interface RefusedView {
+export interface RejectedStatement {
   readonly id: string | null
   readonly code: Code
   readonly text: string
 }
 
-export interface ImportWish {
+export interface BundleImportOptions {
   /** Absolute path. */
   readonly file: string
   /** Null: the cores of all platforms. */
@@ -58,12 +58,12 @@ const maxRounds = 4
  * Throws the errors of `readBundle`, `NO_SPACE`, or the first rejection's code if nothing in the
  * file is usable.
  */
-export async function importBundle(storage: Shelf, options: ImportWish): Promise<ImportView> {
+export async function importBundle(storage: BundleStorage, options: BundleImportOptions): Promise<ImportSummary> {
   const { authority, disk } = storage
-  const { network } = authority.believed
+  const { network } = authority.trustState
   const { file, signal } = options
   const bundle = await readBundle(disk, file, { network, ...(signal && { signal }) })
-  const after = simulateAdmission(authority.believed, bundle.papers, storage.nowMs())
+  const after = simulateAdmission(authority.trustState, bundle.papers, storage.nowMs())
   const wanted = selectCores(bundle, after, options.platform)
   const cores = await storeCores(
     storage,
@@ -74,11 +74,11 @@ export async function importBundle(storage: Shelf, options: ImportWish): Promise
   await dropUnreferenced(storage, cores.stored)
   const left = bundle.cores.length - wanted.length
   const releases = wanted.map(({ release }) => release)
-  return summarize(authority.believed, { verdicts, evidence, cores, left, releases })
+  return summarize(authority.trustState, { verdicts, evidence, cores, left, releases })
 }
 
 /** Computes the trust state after the import, without side effects. */
-function simulateAdmission(start: Believed, records: readonly Paper[], nowMs: number): Believed {
+function simulateAdmission(start: TrustState, records: readonly SignedRecord[], nowMs: number): TrustState {
   const statements = records.flatMap(({ tag, bytes }) =>
     tag === 'statement' ? [decodeStatement(bytes)] : []
   )
@@ -87,21 +87,21 @@ function simulateAdmission(start: Believed, records: readonly Paper[], nowMs: nu
     const before = believed
     for (const statement of statements) {
       const verdict = admit(believed, statement, nowMs)
-      if ('believed' in verdict && verdict.believed !== null) believed = verdict.believed
+      if ('trustState' in verdict && verdict.trustState !== null) believed = verdict.trustState
     }
-    believed = walkOn(believed) ?? believed
+    believed = advanceChain(believed) ?? believed
     if (believed === before) break
   }
   return believed
 }
 
 interface SelectedCore {
-  readonly carried: Carried
+  readonly carried: CoreSource
   readonly release: KnownRelease
 }
 
 /** Content is accepted only for releases that have a quorum on this node (S31, S33). */
-function selectCores(bundle: Bundle, { releases }: Believed, platform: string | null): SelectedCore[] {
+function selectCores(bundle: Bundle, { releases }: TrustState, platform: string | null): SelectedCore[] {
   return bundle.cores.flatMap((carried) => {
     const release = releases.find((candidate) => referencedCores(candidate, platform).some(matchesCore(carried.core)))
     return release === undefined ? [] : [{ carried, release }]
@@ -123,8 +123,8 @@ interface Cores {
   readonly known: number
 }
 
-async function storeCores(storage: Shelf, all: readonly Carried[]): Promise<Cores> {
-  const missing: Carried[] = []
+async function storeCores(storage: BundleStorage, all: readonly CoreSource[]): Promise<Cores> {
+  const missing: CoreSource[] = []
   for (const carried of all) {
     if (!(await storage.store.hasWhole(carried.core))) missing.push(carried)
   }
@@ -144,7 +144,7 @@ async function storeCores(storage: Shelf, all: readonly Carried[]): Promise<Core
 }
 
 /** Requires twice the size of the blocks, for the temporary copy made while writing (S75). */
-async function checkSpace({ disk, home }: Shelf, missing: readonly Carried[]): Promise<void> {
+async function checkSpace({ disk, home }: BundleStorage, missing: readonly CoreSource[]): Promise<void> {
   const bytes = missing.reduce((sum, { core }) => sum + core.bytes, 0)
   if (bytes === 0) return
   const [have, need] = [await disk.freeBytes(home), 2 * bytes + diskMarginBytes]
@@ -159,22 +159,22 @@ async function checkSpace({ disk, home }: Shelf, missing: readonly Carried[]): P
   )
 }
 
-async function importStatements(storage: Shelf, records: readonly Paper[]): Promise<Verdict[]> {
-  const verdicts: Verdict[] = []
+async function importStatements(storage: BundleStorage, records: readonly SignedRecord[]): Promise<AdmissionVerdict[]> {
+  const verdicts: AdmissionVerdict[] = []
   for (const { tag, bytes } of records) {
     if (tag === 'statement') verdicts.push(await storage.authority.intake(bytes, 'bundle'))
   }
   return verdicts
 }
 
-function importEvidence({ hear }: Shelf, records: readonly Paper[]): number {
-  const offers = records.filter(({ tag }) => tag === 'evidence').map(({ bytes }) => hear(bytes))
+function importEvidence({ offerEvidence }: BundleStorage, records: readonly SignedRecord[]): number {
+  const offers = records.filter(({ tag }) => tag === 'evidence').map(({ bytes }) => offerEvidence(bytes))
   return offers.filter(({ answer }) => answer === 'accepted').length
 }
 
 /** Removes the stored cores of releases that were not admitted after all. */
-async function dropUnreferenced({ authority, store }: Shelf, stored: readonly CoreRef[]): Promise<void> {
-  const { releases } = authority.believed
+async function dropUnreferenced({ authority, store }: BundleStorage, stored: readonly CoreRef[]): Promise<void> {
+  const { releases } = authority.trustState
   for (const core of stored) {
     if (releases.some((candidate) => referencedCores(candidate, null).some(matchesCore(core)))) continue
     await store.drop(core)
@@ -182,14 +182,14 @@ async function dropUnreferenced({ authority, store }: Shelf, stored: readonly Co
 }
 
 interface ImportResults {
-  readonly verdicts: readonly Verdict[]
+  readonly verdicts: readonly AdmissionVerdict[]
   readonly evidence: number
   readonly cores: Cores
   readonly left: number
   readonly releases: readonly KnownRelease[]
 }
 
-function summarize(believed: Believed, results: ImportResults): ImportView {
+function summarize(believed: TrustState, results: ImportResults): ImportSummary {
   const { verdicts, evidence, cores, left } = results
   const refused = verdicts.flatMap(toRejection)
   const known = verdicts.filter(({ tag }) => tag === 'known' || tag === 'improved').length
@@ -205,12 +205,12 @@ function summarize(believed: Believed, results: ImportResults): ImportView {
     })
   }
   return {
-    network: toName(believed.network),
+    network: toZ32(believed.network),
     join: newestJoin(believed),
     statements: { new: fresh, known, refused: refused.length },
     evidence,
     cores: { new: stored, known: cores.known, left },
-    releases: releases.map(({ id }) => toName(id)),
+    releases: releases.map(({ id }) => toZ32(id)),
     refused,
     message: formatSummary({ fresh, evidence, stored }, releases)
   }
@@ -224,18 +224,18 @@ function formatSummary(
   const labels = releases.map(({ body }) => `"${escapeText(body.label)}"`).join(', ')
   if (fresh + evidence + stored === 0) return 'nothing new to import'
   const parts = [
-    ...(fresh === 0 ? [] : [amount(fresh, 'new statement')]),
-    ...(evidence === 0 ? [] : [amount(evidence, 'evidence record')]),
+    ...(fresh === 0 ? [] : [pluralize(fresh, 'new statement')]),
+    ...(evidence === 0 ? [] : [pluralize(evidence, 'evidence record')]),
     ...(stored === 0 ? [] : [`the content of ${labels}`])
   ]
   const suffix = releases.length === 0 ? '; the bundle has no content for this machine' : ''
   return `imported ${parts.join(', ')}${suffix}`
 }
 
-function toRejection(verdict: Verdict): readonly RefusedView[] {
+function toRejection(verdict: AdmissionVerdict): readonly RejectedStatement[] {
   if (verdict.tag !== 'refused' && verdict.tag !== 'pending') return []
   const { id, code, message } = verdict
-  return [{ id: id === null ? null : toName(id), code, text: message }]
+  return [{ id: id === null ? null : toZ32(id), code, text: message }]
 }
 
 function uniqueReleases(all: readonly KnownRelease[]): readonly KnownRelease[] {
@@ -244,7 +244,7 @@ function uniqueReleases(all: readonly KnownRelease[]): readonly KnownRelease[] {
 }
 
 /** Formats one line per rejected statement. */
-export function refusedLines({ refused }: Pick<ImportView, 'refused'>): readonly string[] {
+export function formatRejections({ refused }: Pick<ImportSummary, 'refused'>): readonly string[] {
   return refused.map(({ id, code, text }) => {
     const name = id === null ? 'a statement' : id.slice(0, 8)
     return `${name} not imported: ${code}: ${escapeText(text)}`

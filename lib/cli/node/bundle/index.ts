@@ -1,7 +1,7 @@
 import type { Command } from '../../frame/program.ts'
 
 /** Help and flags of `import` and `export`. */
-export const bundles: readonly Command[] = [
+export const bundleCommands: readonly Command[] = [
   {
     name: 'import',
     usage: `Usage: ota-node import FILE [--all] [--home DIR] [--json]

@@ -1,21 +1,21 @@
 /** Exports to a mirror: a folder that nodes read from a web server or file share. */
-import type { Carried } from '../../../feed/bundle/write.ts'
+import type { CoreSource } from '../../../feed/bundle/write.ts'
 import { writeMirror } from '../../../feed/mirror/write.ts'
 import type { CoreRef } from '../../../records/authority/release.ts'
 import { decodeEvidence } from '../../../records/evidence/envelope.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { admittedReleases } from '../../../trust/belief/order.ts'
 import { evidenceId } from '../../../trust/ids.ts'
-import { toName } from '../../../trust/names.ts'
+import { toZ32 } from '../../../trust/names.ts'
 import { formatSize } from '../../../base/units.ts'
-import { amount } from '../../frame/text.ts'
-import { coresOf, newestJoin } from './export.ts'
-import { evidenceOf } from './papers.ts'
-import type { Shelf } from './ports.ts'
+import { pluralize } from '../../frame/text.ts'
+import { collectCores, newestJoin } from './export.ts'
+import { selectEvidence } from './papers.ts'
+import type { BundleStorage } from './ports.ts'
 
 /** The mirror's contents after an export. Ids are z-base-32. */
-export interface MirrorView {
+export interface MirrorSummary {
   readonly folder: string
   readonly join: string
   readonly releases: readonly string[]
@@ -26,7 +26,7 @@ export interface MirrorView {
   readonly message: string
 }
 
-export interface MirrorWish {
+export interface MirrorExportOptions {
   /** Absolute path. */
   readonly folder: string
   /** Releases whose cores are written, if available locally. */
@@ -41,34 +41,34 @@ export interface MirrorWish {
 const maxReleases = 10
 
 /** Selects the releases a node exports: the given one, or the latest of its channel. */
-export function mirrorWish(
-  believed: Believed,
+export function selectMirrorReleases(
+  believed: TrustState,
   options: {
     readonly folder: string
     readonly release: KnownRelease | null
     readonly channel: string
   }
-): MirrorWish {
+): MirrorExportOptions {
   const kept = admittedReleases(believed, options.channel).slice(0, maxReleases)
   const releases = options.release === null ? kept : [options.release]
   return { folder: options.folder, releases, kept: [...kept, ...releases] }
 }
 
 /** Creates or updates the mirror folder. */
-export async function exportMirror(storage: Shelf, options: MirrorWish): Promise<MirrorView> {
+export async function exportMirror(storage: BundleStorage, options: MirrorExportOptions): Promise<MirrorSummary> {
   const { authority, disk } = storage
-  const { believed } = authority
+  const { trustState } = authority
   const { folder, releases, signal, onBytes } = options
-  const cores: Carried[] = []
+  const cores: CoreSource[] = []
   for (const release of releases) {
-    cores.push(...(await coresOf(storage, release, { platform: null, partial: true })))
+    cores.push(...(await collectCores(storage, release, { platform: null, partial: true })))
   }
   const statements = authority.list().flatMap((id) => {
     const bytes = authority.read(id.id)
     return bytes === null ? [] : [{ id, bytes }]
   })
-  const { network } = believed
-  const evidence = evidenceOf(storage).map((bytes) => {
+  const { network } = trustState
+  const evidence = selectEvidence(storage).map((bytes) => {
     return { id: evidenceId(decodeEvidence(bytes, network)), bytes }
   })
   const result = await writeMirror(disk, folder, {
@@ -80,11 +80,11 @@ export async function exportMirror(storage: Shelf, options: MirrorWish): Promise
     ...(signal && { signal }),
     ...(onBytes && { onBytes })
   })
-  const counts = `${amount(statements.length, 'statement')}, ${amount(result.cores.length, 'core')}`
+  const counts = `${pluralize(statements.length, 'statement')}, ${pluralize(result.cores.length, 'core')}`
   return {
     folder,
-    join: newestJoin(believed),
-    releases: releases.map(({ id }) => toName(id)),
+    join: newestJoin(trustState),
+    releases: releases.map(({ id }) => toZ32(id)),
     statements: statements.length,
     cores: result.cores.length,
     written: result.written,

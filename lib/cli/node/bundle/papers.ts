@@ -1,9 +1,9 @@
 /** Selects the signed records that go into a bundle or mirror. */
 import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { compareOrder } from '../../../trust/belief/order.ts'
-import type { Shelf } from './ports.ts'
+import type { BundleStorage } from './ports.ts'
 
 /** First byte of encoded evidence. The pool also persists other kinds of record. */
 const evidenceByte = 0x01
@@ -16,32 +16,32 @@ const evidenceByte = 0x01
  * With `release`, newer releases and other channels are excluded too: the importing node would wait
  * for content it cannot get.
  */
-export function papersOf(
-  { authority, pool }: Pick<Shelf, 'authority' | 'pool'>,
+export function selectRecords(
+  { authority, pool }: Pick<BundleStorage, 'authority' | 'pool'>,
   release: KnownRelease | null
 ): readonly Bytes[] {
-  const { believed } = authority
-  const excluded = release === null ? new Set<string>() : excludedReleases(believed, release)
+  const { trustState } = authority
+  const excluded = release === null ? new Set<string>() : excludedReleases(trustState, release)
   const statements = authority
     .list()
     .filter(({ id }) => !excluded.has(toHex(id)))
     .flatMap(({ id }) => authority.read(id) ?? [])
-  return [...statements, ...evidenceOf({ pool })]
+  return [...statements, ...selectEvidence({ pool })]
 }
 
 /** Returns the persisted attestations, brakes and beacons. */
-export function evidenceOf({ pool }: Pick<Shelf, 'pool'>): readonly Bytes[] {
+export function selectEvidence({ pool }: Pick<BundleStorage, 'pool'>): readonly Bytes[] {
   const records = pool.kept().map(({ wire }) => wire)
   return records.filter((wire) => wire[0] === evidenceByte && wire.byteLength > 1)
 }
 
-function excludedReleases({ held }: Believed, release: KnownRelease): ReadonlySet<string> {
+function excludedReleases({ held }: TrustState, release: KnownRelease): ReadonlySet<string> {
   const { channel } = release.body
-  const others = [...held.values()].flatMap(({ any }) => {
-    if (any.tag !== 'release' || equal(any.known.id, release.id)) return []
+  const others = [...held.values()].flatMap(({ parsed }) => {
+    if (parsed.tag !== 'release' || equal(parsed.known.id, release.id)) return []
     const isOlder =
-      any.known.body.channel === channel && compareOrder(any.known.body, release.body) < 0
-    return isOlder ? [] : [toHex(any.known.id)]
+      parsed.known.body.channel === channel && compareOrder(parsed.known.body, release.body) < 0
+    return isOlder ? [] : [toHex(parsed.known.id)]
   })
   return new Set(others)
 }

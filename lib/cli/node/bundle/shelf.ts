@@ -1,18 +1,18 @@
 import { join } from 'node:path'
-import type { Offer } from '../../../crowd/ports.ts'
-import type { Store } from '../../../feed/store.ts'
-import { toName } from '../../../trust/names.ts'
-import type { Ground } from '../ground.ts'
-import type { Shelf } from './ports.ts'
+import type { OfferResult } from '../../../crowd/ports.ts'
+import type { ReleaseStore } from '../../../feed/store.ts'
+import { toZ32 } from '../../../trust/names.ts'
+import type { DaemonContext } from '../ground.ts'
+import type { BundleStorage } from './ports.ts'
 
 export const platform = `${process.platform}-${process.arch}`
 
 /** Adapts a home for import and export. `offerEvidence` may also forward evidence to peers. */
-export function shelfOf(
-  { authority, clock, disk, home, pool }: Ground,
-  store: Store,
-  offerEvidence: (bytes: Uint8Array) => Offer
-): Shelf {
+export function createHomeStorage(
+  { authority, clock, disk, home, pool }: DaemonContext,
+  store: ReleaseStore,
+  offerEvidence: (bytes: Uint8Array) => OfferResult
+): BundleStorage {
   return {
     disk,
     home,
@@ -20,7 +20,7 @@ export function shelfOf(
     pool,
     store,
     nowMs: () => clock.wallMs(),
-    hear: offerEvidence,
-    versionOf: (release) => join(home, 'versions', toName(release))
+    offerEvidence,
+    versionFolder: (release) => join(home, 'versions', toZ32(release))
   }
 }

@@ -1,7 +1,7 @@
 /** Reads the app's environment variables from `[app] envFile`. */
 import { readFile } from 'node:fs/promises'
 import type { Bytes } from '../../../base/bytes.ts'
-import { typedText } from '../../../base/typed.ts'
+import { decodeUserText } from '../../../base/typed.ts'
 import { KIB } from '../../../base/units.ts'
 import { isReservedEnv } from '../../../records/ota-json/argv.ts'
 
@@ -32,7 +32,7 @@ export async function readEnvFile(path: string): Promise<EnvFile> {
  * lines and cut a password at `#`, both silently.
  */
 export function parseEnvFile(bytes: Bytes): EnvFile {
-  const text = typedText(bytes)
+  const text = decodeUserText(bytes)
   if (typeof text !== 'string') return failure(text.line, `${text.reason}; ${text.hint}`)
   const lines = text.split('\n')
   const env = new Map<string, string>()

@@ -1,7 +1,7 @@
 import type { Command } from '../../frame/program.ts'
 
 /** Help and flags of `config show` and `config check`. Neither needs a daemon. */
-export const configs: readonly Command[] = [
+export const configCommands: readonly Command[] = [
   {
     name: 'config show',
     usage: `Usage: ota-node config show [--home DIR] [--config FILE] [--json]

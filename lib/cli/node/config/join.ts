@@ -7,30 +7,30 @@ import type { InviteFile } from '../../../records/people.ts'
 import { createHome } from '../../../host/rights/access.ts'
 import { checkInvite } from '../../../trust/invites.ts'
 import { formatJoin, parseJoin, type Join } from '../../../trust/join.ts'
-import { toShortName } from '../../../trust/names.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import type { NodeConfig } from './schema.ts'
-import { configFileOf, homeOf } from '../home.ts'
+import { resolveConfigFile, resolveHome } from '../home.ts'
 import { realDisk } from '../../../host/disk.ts'
 import { joinOfInvite, readInvite } from '../invite.ts'
-import { networkOf } from '../offline/belief.ts'
+import { readHomeNetwork } from '../offline/belief.ts'
 import { readConfig } from './read.ts'
 
 interface JoinRequest {
-  readonly told: Join
+  readonly requested: Join
   readonly invite: { readonly file: InviteFile; readonly path: string } | null
   readonly slot: number | null
 }
 
-export async function run(context: Context): Promise<Outcome> {
+export async function run(context: CommandContext): Promise<CommandResult> {
   const disk = realDisk()
   const request = await parseRequest(context, disk)
-  const { file } = configFileOf(context)
-  const { network, checkpoint } = request.told
+  const { file } = resolveConfigFile(context)
+  const { network, checkpoint } = request.requested
   const joinText = formatJoin(network, checkpoint)
   const slot = request.slot
   const data = { network: joinText, config: file, invite: request.invite?.path ?? null, slot }
-  const short = toShortName(network)
+  const short = toShortZ32(network)
   await checkHomeNetwork(context, disk, network)
   const exists = (await disk.stat(file)) !== null
   if (exists) {
@@ -54,11 +54,11 @@ export async function run(context: Context): Promise<Outcome> {
   return { data }
 }
 
-function runCommandLine({ home }: Context): string {
+function runCommandLine({ home }: CommandContext): string {
   return home === null ? 'ota-node run' : `ota-node run --home ${home}`
 }
 
-async function parseRequest(context: Context, disk: Disk): Promise<JoinRequest> {
+async function parseRequest(context: CommandContext, disk: Disk): Promise<JoinRequest> {
   const argument = context.args[0] ?? ''
   const named = context.flags.text('invite')
   const isFile = (await disk.stat(resolve(argument)))?.type === 'file'
@@ -70,7 +70,7 @@ async function parseRequest(context: Context, disk: Disk): Promise<JoinRequest> 
   const path = isFile ? resolve(argument) : named === null ? null : resolve(named)
   const slot = context.flags.count('slot', 0, 65_535)
   if (path === null) {
-    if (slot === null) return { told: parseJoinArgument(argument), invite: null, slot }
+    if (slot === null) return { requested: parseJoinArgument(argument), invite: null, slot }
     throw new OtaError('USAGE', '--slot needs an invite', {
       hint: 'give the invite file in place of the join string, or with --invite FILE'
     })
@@ -79,9 +79,9 @@ async function parseRequest(context: Context, disk: Disk): Promise<JoinRequest> 
   checkInvite(file, { slot, nowMs: Date.now() })
   const inviteJoin = joinOfInvite(file)
   const requested = isFile ? inviteJoin : parseJoin(argument)
-  if (equal(requested.network, inviteJoin.network)) return { told: requested, invite: { file, path }, slot }
-  throw new OtaError('WRONG_NETWORK', `${path} is an invite for network ${toShortName(inviteJoin.network)}`, {
-    hint: `ask for an invite for network ${toShortName(requested.network)}`
+  if (equal(requested.network, inviteJoin.network)) return { requested, invite: { file, path }, slot }
+  throw new OtaError('WRONG_NETWORK', `${path} is an invite for network ${toShortZ32(inviteJoin.network)}`, {
+    hint: `ask for an invite for network ${toShortZ32(requested.network)}`
   })
 }
 
@@ -99,17 +99,17 @@ function parseJoinArgument(argument: string): Join {
 }
 
 /** A home that holds statements of one network cannot join another. */
-async function checkHomeNetwork(context: Context, disk: Disk, network: Bytes): Promise<void> {
-  const existing = await networkOf(disk, homeOf(context))
+async function checkHomeNetwork(context: CommandContext, disk: Disk, network: Bytes): Promise<void> {
+  const existing = await readHomeNetwork(disk, resolveHome(context))
   if (existing === null || equal(existing, network)) return
-  throw new OtaError('CONFIG_INVALID', `this home belongs to network ${toShortName(existing)}`, {
+  throw new OtaError('CONFIG_INVALID', `this home belongs to network ${toShortZ32(existing)}`, {
     hint: 'use a separate home for each network: --home DIR'
   })
 }
 
 /** An existing configuration is never rewritten, so it must already match the request. */
-async function checkExistingConfig(context: Context, { told: requested, invite, slot }: JoinRequest): Promise<void> {
-  const { file, named } = configFileOf(context)
+async function checkExistingConfig(context: CommandContext, { requested, invite, slot }: JoinRequest): Promise<void> {
+  const { file, named } = resolveConfigFile(context)
   const { config } = await readConfig({ file, named, env: {}, flags: {} })
   const existing = config.network === null ? null : parseJoin(config.network)
   if (existing === null || !equal(existing.network, requested.network)) {
@@ -118,7 +118,7 @@ async function checkExistingConfig(context: Context, { told: requested, invite, 
       hint: 'use a separate home for each network (--home DIR), or remove that file'
     })
   }
-  const missing = findMissingLine(config, { path: invite?.path ?? null, slot, told: requested, held: existing })
+  const missing = findMissingLine(config, { path: invite?.path ?? null, slot, requested, existing })
   if (missing === null) return
   throw new OtaError('CONFIG_INVALID', `${file} already exists and lacks ${missing}`, {
     hint: 'add that line, or remove the file and join again'
@@ -128,12 +128,12 @@ async function checkExistingConfig(context: Context, { told: requested, invite, 
 interface ExpectedSettings {
   readonly path: string | null
   readonly slot: number | null
-  readonly told: Join
-  readonly held: Join
+  readonly requested: Join
+  readonly existing: Join
 }
 
 /** Returns a requested line that the configuration lacks. An older checkpoint does not count. */
-function findMissingLine(config: NodeConfig, { path, slot, told: requested, held: existing }: ExpectedSettings): string | null {
+function findMissingLine(config: NodeConfig, { path, slot, requested, existing }: ExpectedSettings): string | null {
   if (path !== null && config.invite !== path) return `invite = ${JSON.stringify(path)}`
   if (slot !== null && config.slot !== slot) return `slot = ${slot}`
   const requestedVersion = requested.checkpoint?.version ?? 0

@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { readToml } from '../../frame/toml.ts'
-import type { Fault } from './read.ts'
+import type { ConfigError } from './read.ts'
 
 /** A partial configuration as nested plain values. */
-export type Layer = Readonly<Record<string, unknown>>
+export type ConfigLayer = Readonly<Record<string, unknown>>
 
 /** A layer and its origin. */
-export interface Source {
-  readonly layer: Layer
+export interface ConfigSource {
+  readonly layer: ConfigLayer
   readonly origin: string
   /** The source text, for finding line numbers. Empty for flags and the environment. */
   readonly text: string
@@ -21,12 +21,12 @@ export interface Source {
  * Reads the file and its drop-ins in numeric order. Syntax errors are returned in `broken`. Throws
  * `CONFIG_INVALID` if a file is unreadable.
  */
-export async function readFiles(
+export async function readConfigFiles(
   file: string,
   required: boolean
-): Promise<{ readonly sources: readonly Source[]; readonly broken: readonly Fault[] }> {
-  const sources: Source[] = []
-  const broken: Fault[] = []
+): Promise<{ readonly sources: readonly ConfigSource[]; readonly broken: readonly ConfigError[] }> {
+  const sources: ConfigSource[] = []
+  const broken: ConfigError[] = []
   const addFile = (path: string, bytes: Bytes): void => {
     const parsed = parseFile(bytes, path)
     if ('key' in parsed) broken.push(parsed)
@@ -81,7 +81,7 @@ async function defaultIfMissing<T>(value: T, read: () => Promise<T>): Promise<T>
   }
 }
 
-function parseFile(bytes: Bytes, origin: string): Source | Fault {
+function parseFile(bytes: Bytes, origin: string): ConfigSource | ConfigError {
   const parsed = readToml(bytes)
   if ('values' in parsed) return { layer: parsed.values, origin, text: parsed.text }
   const { line, reason, hint } = parsed
@@ -92,14 +92,14 @@ function parseFile(bytes: Bytes, origin: string): Source | Fault {
  * Reads variables such as `OTA_NODE_LEVEL=stage` and `OTA_NODE_SWARM_PORT=49737`. Lists are
  * comma-separated; an empty string is an empty list.
  */
-export function readEnv(env: Readonly<Record<string, string | undefined>>): Layer {
+export function readEnv(env: Readonly<Record<string, string | undefined>>): ConfigLayer {
   const layer: Record<string, unknown> = {}
   for (const [section, key, parse] of ENV_KEYS) {
     const name = ['OTA_NODE', ...(section === null ? [] : [section]), key].join('_').toUpperCase()
     const text = env[name]
     if (text === undefined) continue
     if (section === null) layer[key] = parse(text)
-    else layer[section] = { ...(layer[section] as Layer | undefined), [key]: parse(text) }
+    else layer[section] = { ...(layer[section] as ConfigLayer | undefined), [key]: parse(text) }
   }
   return layer
 }
@@ -160,9 +160,9 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
 ]
 
 /** Deep-merges `layer` into `target` and records the origin of each key. */
-export function merge(
+export function mergeLayer(
   target: Record<string, unknown>,
-  layer: Layer,
+  layer: ConfigLayer,
   tracking: { origin: string; origins: Map<string, string>; path: string }
 ): void {
   for (const [key, value] of Object.entries(layer)) {
@@ -170,7 +170,7 @@ export function merge(
     const path = tracking.path === '' ? key : `${tracking.path}.${key}`
     if (isTable(value)) {
       const nested = isTable(target[key]) ? { ...target[key] } : {}
-      merge(nested, value, { ...tracking, path })
+      mergeLayer(nested, value, { ...tracking, path })
       target[key] = nested
     } else {
       target[key] = value

@@ -2,7 +2,7 @@
  * Maps each dotted key in a TOML text, such as `policy.windows.1.tz`, to its line number. This is a
  * heuristic for error messages, not a parser.
  */
-export function linesOf(text: string): ReadonlyMap<string, number> {
+export function indexKeyLines(text: string): ReadonlyMap<string, number> {
   const lines = new Map<string, number>()
   const counts = new Map<string, number>()
   let header = ''
@@ -24,7 +24,7 @@ export function linesOf(text: string): ReadonlyMap<string, number> {
 }
 
 /** Returns the line of `path` or of its nearest parent, or null if neither appears. */
-export function lineOf(lines: ReadonlyMap<string, number>, path: string): number | null {
+export function findKeyLine(lines: ReadonlyMap<string, number>, path: string): number | null {
   for (let prefix = path; prefix !== ''; prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))) {
     const line = lines.get(prefix)
     if (line !== undefined) return line

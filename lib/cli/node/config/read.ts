@@ -5,18 +5,18 @@ import { OtaError } from '../../../base/errors.ts'
 import { showHidden } from '../../../base/typed.ts'
 import { suggest } from '../../frame/suggest.ts'
 import { readEnvFile } from './env-file.ts'
-import { isTable, merge, readEnv, readFiles, type Layer, type Source } from './layers.ts'
-import { lineOf, linesOf } from './lines.ts'
+import { isTable, mergeLayer, readEnv, readConfigFiles, type ConfigLayer, type ConfigSource } from './layers.ts'
+import { findKeyLine, indexKeyLines } from './lines.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
 
 /** The configuration, and the origin of each explicitly set key. */
-export interface Configured {
+export interface LoadedConfig {
   readonly config: NodeConfig
   readonly origins: ReadonlyMap<string, string>
 }
 
 /** A configuration error and its location. */
-export interface Fault {
+export interface ConfigError {
   /** A dotted key such as `swarm.port`, or "" if the error concerns the whole file. */
   readonly key: string
   /** Path of a file, `environment` or `flag`. */
@@ -25,18 +25,18 @@ export interface Fault {
   readonly text: string
 }
 
-export interface ConfigFrom {
+export interface ConfigInputs {
   readonly file: string
   /** The file was given with `--config`, so it must exist. */
   readonly named: boolean
   readonly env: Readonly<Record<string, string | undefined>>
-  readonly flags: Layer
+  readonly flags: ConfigLayer
 }
 
-export interface Judged {
+export interface ConfigValidation {
   /** Null if there are errors. */
-  readonly found: Configured | null
-  readonly faults: readonly Fault[]
+  readonly loaded: LoadedConfig | null
+  readonly errors: readonly ConfigError[]
 }
 
 /**
@@ -44,12 +44,12 @@ export interface Judged {
  * (`FILE.d/NN-*.toml`, highest number first), the file, defaults. Throws `CONFIG_INVALID` with the
  * first error's key and origin, or if the `--config` file is missing.
  */
-export async function readConfig(inputs: ConfigFrom): Promise<Configured> {
-  const { found: loaded, faults: errors } = await judgeConfig(inputs)
+export async function readConfig(inputs: ConfigInputs): Promise<LoadedConfig> {
+  const { loaded, errors } = await validateConfig(inputs)
   if (loaded !== null) return loaded
   const more = errors.length === 1 ? '' : ` (and ${errors.length - 1} more)`
   const [first] = errors
-  const text = first === undefined ? 'the configuration cannot be read' : faultText(first)
+  const text = first === undefined ? 'the configuration cannot be read' : formatConfigError(first)
   throw new OtaError('CONFIG_INVALID', `${text}${more}`, {
     hint:
       errors.length === 1
@@ -59,59 +59,59 @@ export async function readConfig(inputs: ConfigFrom): Promise<Configured> {
 }
 
 /** Like `readConfig`, but returns all validation errors instead of throwing. */
-export async function judgeConfig(inputs: ConfigFrom): Promise<Judged> {
-  const { sources, broken } = await readFiles(inputs.file, inputs.named)
+export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValidation> {
+  const { sources, broken } = await readConfigFiles(inputs.file, inputs.named)
   const origins = new Map<string, string>()
   const merged: Record<string, unknown> = {}
-  const all: readonly Source[] = [
+  const all: readonly ConfigSource[] = [
     ...sources,
     { layer: readEnv(inputs.env), origin: 'environment', text: '' },
     { layer: inputs.flags, origin: 'flag', text: '' }
   ]
-  const errors: Fault[] = [...broken]
+  const errors: ConfigError[] = [...broken]
   for (const source of all) {
     errors.push(...findUnknownKeys(source))
-    merge(merged, dropUnknownKeys(source.layer), { origin: source.origin, origins, path: '' })
+    mergeLayer(merged, dropUnknownKeys(source.layer), { origin: source.origin, origins, path: '' })
   }
   const result = v.safeParse(schema, merged)
   if (!result.success) {
     for (const issue of result.issues) errors.push(toConfigError(issue, { origins, sources: all }))
   }
-  if (errors.length > 0 || !result.success) return { found: null, faults: errors }
+  if (errors.length > 0 || !result.success) return { loaded: null, errors }
   return await withEnvFile({ config: result.output, origins }, dirname(inputs.file))
 }
 
 /** Merges `app.envFile`, resolved against `folder`, over `app.env`. */
-async function withEnvFile(loaded: Configured, folder: string): Promise<Judged> {
+async function withEnvFile(loaded: LoadedConfig, folder: string): Promise<ConfigValidation> {
   const { app } = loaded.config
-  if (app.envFile === null) return { found: loaded, faults: [] }
+  if (app.envFile === null) return { loaded, errors: [] }
   const origin = resolve(folder, app.envFile)
   const { env, errors: envErrors } = await readEnvFile(origin)
   const errors = envErrors.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
-  if (errors.length > 0) return { found: null, faults: errors }
+  if (errors.length > 0) return { loaded: null, errors }
   const config = { ...loaded.config, app: { ...app, env: { ...app.env, ...env } } }
   const inline = originOf('app.env', loaded.origins)
   const origins = new Map(loaded.origins).set(
     'app.env',
     inline === null ? origin : `${inline}, ${origin}`
   )
-  return { found: { config, origins }, faults: errors }
+  return { loaded: { config, origins }, errors }
 }
 
 /** Formats as `swarm.port (/etc/x.toml:12): message`. */
-export function faultText({ key, origin, line, text }: Fault): string {
+export function formatConfigError({ key, origin, line, text }: ConfigError): string {
   const where = line === null ? origin : `${origin}:${line}`
   return key === '' ? `${where} ${text}` : `${key} (${where}): ${text}`
 }
 
 function toConfigError(
   issue: v.BaseIssue<unknown>,
-  context: { readonly origins: ReadonlyMap<string, string>; readonly sources: readonly Source[] }
-): Fault {
+  context: { readonly origins: ReadonlyMap<string, string>; readonly sources: readonly ConfigSource[] }
+): ConfigError {
   const key = v.getDotPath(issue) ?? ''
   const origin = originOf(key, context.origins) ?? 'configuration'
   const source = context.sources.findLast((item) => item.origin === origin)
-  const line = source === undefined ? null : lineOf(linesOf(source.text), key)
+  const line = source === undefined ? null : findKeyLine(indexKeyLines(source.text), key)
   const text = issueText(issue)
   const isSecret = key === 'app.env' || key.startsWith('app.env.')
   return { key, origin, line, text: isSecret ? text.replace(/, got .*/s, '') : text }
@@ -159,10 +159,10 @@ export function originOf(key: string, origins: ReadonlyMap<string, string>): str
   return [...origins].find(([name]) => name.startsWith(`${key}.`))?.[1] ?? null
 }
 
-function findUnknownKeys({ layer, origin, text }: Source): readonly Fault[] {
-  const lines = linesOf(text)
-  const errors: Fault[] = []
-  const visit = (section: string, table: Layer): void => {
+function findUnknownKeys({ layer, origin, text }: ConfigSource): readonly ConfigError[] {
+  const lines = indexKeyLines(text)
+  const errors: ConfigError[] = []
+  const visit = (section: string, table: ConfigLayer): void => {
     const known = knownKeys[section] ?? []
     for (const [key, value] of Object.entries(table)) {
       const path = section === '' ? key : `${section}.${key}`
@@ -172,7 +172,7 @@ function findUnknownKeys({ layer, origin, text }: Source): readonly Fault[] {
         continue
       }
       const message = `unknown key${suggestKey(key, known)}`
-      errors.push({ key: path, origin, line: lineOf(lines, path), text: message })
+      errors.push({ key: path, origin, line: findKeyLine(lines, path), text: message })
     }
   }
   visit('', layer)
@@ -188,7 +188,7 @@ function suggestKey(key: string, known: readonly string[]): string {
   return suggestion === null ? '' : `, did you mean "${suggestion}"?`
 }
 
-function dropUnknownKeys(layer: Layer): Layer {
+function dropUnknownKeys(layer: ConfigLayer): ConfigLayer {
   const entries = Object.entries(layer).filter(([key]) => knownKeys['']?.includes(key) === true)
   return Object.fromEntries(
     entries.map(([key, value]) => {

@@ -11,7 +11,7 @@ import {
   probes,
   size,
   windows,
-  word
+  trimmedString
 } from './values.ts'
 
 /** `name=tcp:host:port`, which overrides a listen address of `ota.json`. */
@@ -44,10 +44,10 @@ const channelName = v.pipe(
 const app = v.strictObject({
   command: orNull(argv),
   // The app's user, as NAME or UID:GID. Requires a launcher that runs as root.
-  user: orNull(word),
+  user: orNull(trimmedString),
   env: v.optional(environment, {}),
   // NAME=value lines, merged into `env` when the configuration is read.
-  envFile: orNull(word),
+  envFile: orNull(trimmedString),
   listen: v.optional(v.array(listenText), []),
   // Allowlist of HOST:PORT addresses the launcher may bind. Unset allows any.
   addresses: orNull(v.array(v.string())),
@@ -84,7 +84,7 @@ const policy = v.strictObject({
 })
 
 const swarm = v.strictObject({
-  host: orNull(word),
+  host: orNull(trimmedString),
   port: v.optional(integer(0, portMax), 0),
   // TCP port for data connections, which transfer releases with less CPU.
   dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), integer(1, portMax)]), 'any'),
@@ -131,7 +131,7 @@ const hooks = v.strictObject({
 // The self-update network. Only its signers, not the app's, can release a daemon.
 const self = v.strictObject({
   network: orNull(joinText),
-  invite: orNull(word),
+  invite: orNull(trimmedString),
   slot: orNull(integer(0, portMax)),
   level: v.optional(v.picklist(['auto', 'stage', 'notify']), 'auto'),
   channel: v.optional(channelName, 'stable'),
@@ -142,7 +142,7 @@ const self = v.strictObject({
 /** Unknown keys are errors. Every key has a default, so an empty file is valid. */
 export const schema = v.strictObject({
   network: orNull(joinText),
-  invite: orNull(word),
+  invite: orNull(trimmedString),
   slot: orNull(integer(0, portMax)),
   level: v.optional(v.picklist(['auto', 'stage', 'notify']), 'auto'),
   channel: v.optional(channelName, 'stable'),

@@ -1,15 +1,15 @@
 /** `ota-node config show` and `config check`. */
 import { withoutLogin } from '../../../records/mirror-place.ts'
 import { formatDuration } from '../../frame/units.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { configFileOf } from '../home.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { resolveConfigFile } from '../home.ts'
 import { dropInWarnings } from './layers.ts'
-import { faultText, judgeConfig, originOf, readConfig, type Fault } from './read.ts'
+import { formatConfigError, validateConfig, originOf, readConfig, type ConfigError } from './read.ts'
 import type { NodeConfig } from './schema.ts'
 import { windowText } from './values.ts'
 
-export async function show(context: Context): Promise<Outcome> {
-  const { file, named } = configFileOf(context)
+export async function show(context: CommandContext): Promise<CommandResult> {
+  const { file, named } = resolveConfigFile(context)
   for (const warning of await dropInWarnings(file)) context.out.warn(warning)
   const inputs = { file, named, env: context.terminal.env, flags: {} }
   const { config: values, origins } = await readConfig(inputs)
@@ -41,10 +41,10 @@ function windowsText({ policy }: NodeConfig): string {
   return `[${policy.windows.map(windowText).join(', ')}]`
 }
 
-export async function check(context: Context): Promise<Outcome> {
-  const { file, named } = configFileOf(context)
+export async function check(context: CommandContext): Promise<CommandResult> {
+  const { file, named } = resolveConfigFile(context)
   for (const warning of await dropInWarnings(file)) context.out.warn(warning)
-  const { found: loaded, faults: errors } = await judgeConfig({ file, named, env: context.terminal.env, flags: {} })
+  const { loaded, errors } = await validateConfig({ file, named, env: context.terminal.env, flags: {} })
   for (const error of errors) printError(context, error)
   if (errors.length === 0) {
     const isEmpty = loaded?.origins.size === 0
@@ -56,8 +56,8 @@ export async function check(context: Context): Promise<Outcome> {
   return { data: { faults: errors.length }, code: 'CONFIG_INVALID', message: `${count} in ${file}` }
 }
 
-function printError({ out }: Context, error: Fault): void {
-  out.result('fault', { ...error }, faultText(error))
+function printError({ out }: CommandContext, error: ConfigError): void {
+  out.result('fault', { ...error }, formatConfigError(error))
 }
 
 const durations = new Set([

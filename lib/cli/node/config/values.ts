@@ -3,10 +3,10 @@ import * as v from 'valibot'
 import { isOtaError } from '../../../base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts'
 import type { Window } from '../../../records/authority/policy.ts'
-import { mirrorPlace } from '../../../records/mirror-place.ts'
+import { parseMirrorLocation } from '../../../records/mirror-place.ts'
 import { isReservedEnv } from '../../../records/ota-json/argv.ts'
 import type { Probe } from '../../../records/ota-json/types.ts'
-import { dayNames, daysOf, minuteOf } from '../../../rollout/plan/weekly.ts'
+import { dayNames, parseWeekdays, parseTimeOfDay } from '../../../rollout/plan/weekly.ts'
 import { parseJoin } from '../../../trust/join.ts'
 import { parseDuration, parseSize } from '../../frame/units.ts'
 import { zoneOffset } from './zone.ts'
@@ -41,7 +41,7 @@ export const size = v.union(
 )
 
 /** A name, address or path. Leading or trailing whitespace is always a mistake. */
-export const word = v.pipe(
+export const trimmedString = v.pipe(
   v.string(),
   v.regex(/^\S(?:.*\S)?$/s, 'the value is empty, or starts or ends with a space')
 )
@@ -65,7 +65,7 @@ export const peers = v.array(
 export const joinText = parsedString((text) => (parseJoin(text), text))
 
 /** A mirror URL or path, validated but kept as text. */
-export const mirrorText = parsedString((text) => (mirrorPlace(text), text))
+export const mirrorText = parsedString((text) => (parseMirrorLocation(text), text))
 
 /** The app's variables. Names that the node sets itself, or that load code, are rejected. */
 export const environment = v.pipe(
@@ -104,8 +104,8 @@ const window = v.pipe(
   }),
   v.rawTransform(({ dataset, addIssue, NEVER }): Window => {
     const { days: text, start, length: lengthMs, tz } = dataset.value
-    const days = daysOf(text)
-    const startMinute = minuteOf(start)
+    const days = parseWeekdays(text)
+    const startMinute = parseTimeOfDay(start)
     const errors = [
       days === null ? `days must be like "sat,sun", "mon-fri" or "daily", got "${text}"` : null,
       startMinute === null ? `start must be a time of day like "02:00", got "${start}"` : null,

@@ -1,26 +1,26 @@
 import { realDisk } from '../../../host/disk.ts'
-import { examine } from '../../../host/doctor/examine.ts'
-import { finding, judgeMachine, type Finding } from '../../../host/doctor/findings.ts'
+import { inspectMachine } from '../../../host/doctor/examine.ts'
+import { finding, diagnoseMachine, type Finding } from '../../../host/doctor/findings.ts'
 import { checkJailedNode } from '../../../host/doctor/jailed-node.ts'
 import { SourceBuilder } from '../../../host/source/builder.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { callDaemon } from '../../../control/client.ts'
-import type { Context } from '../../frame/program.ts'
+import type { CommandContext } from '../../frame/program.ts'
 import { dropInWarnings } from '../config/layers.ts'
-import { faultText, judgeConfig } from '../config/read.ts'
-import { configFileOf, controlSocket, homeOf } from '../home.ts'
+import { formatConfigError, validateConfig } from '../config/read.ts'
+import { resolveConfigFile, controlSocket, resolveHome } from '../home.ts'
 import type { NodeStatus } from '../node-status.ts'
-import { readBelief } from '../offline/belief.ts'
-import { judgeNetwork } from './network.ts'
+import { readHomeAuthority } from '../offline/belief.ts'
+import { diagnoseNetwork } from './network.ts'
 
 /** Checks the configuration, the machine, the home and the network. */
-export async function examineAll(context: Context): Promise<readonly Finding[]> {
-  const home = homeOf(context)
+export async function runChecks(context: CommandContext): Promise<readonly Finding[]> {
+  const home = resolveHome(context)
   const disk = realDisk()
-  const { file, named } = configFileOf(context)
-  const { found: loaded, faults: errors } = await judgeConfig({ file, named, env: context.terminal.env, flags: {} })
+  const { file, named } = resolveConfigFile(context)
+  const { loaded, errors } = await validateConfig({ file, named, env: context.terminal.env, flags: {} })
   const configFindings = errors.map((error) =>
-    finding('config', 'fail', faultText(error), 'fix that line, then run: ota-node config check')
+    finding('config', 'fail', formatConfigError(error), 'fix that line, then run: ota-node config check')
   )
   if (loaded === null) return configFindings
   const { config } = loaded
@@ -31,14 +31,14 @@ export async function examineAll(context: Context): Promise<readonly Finding[]> 
   }
   const { user } = config.app
   const { shadow, phoneHome } = config.policy
-  const facts = await examine(disk, home)
+  const facts = await inspectMachine(disk, home)
   const { jail } = facts.capabilities
   const jailed = jail === null ? [] : [await checkJailedNode(jail, shadow)]
-  const machine = judgeMachine(facts, { user, shadow, phoneHome })
+  const machine = diagnoseMachine(facts, { user, shadow, phoneHome })
   const builds = config.policy.build ? [await checkBuildTools()] : []
   const { status, feeds } = await queryDaemon(context)
-  const believed = (await readBelief(disk, home))?.believed ?? null
-  const network = judgeNetwork({ nowMs: Date.now(), status, feeds, believed, config })
+  const believed = (await readHomeAuthority(disk, home))?.trustState ?? null
+  const network = diagnoseNetwork({ nowMs: Date.now(), status, feeds, trustState: believed, config })
   const ignored = (await dropInWarnings(file)).map((text) =>
     finding('config', 'warn', text, 'rename or remove the file')
   )
@@ -63,7 +63,7 @@ interface DaemonReport {
 }
 
 /** Returns a null status if no daemon is running. */
-async function queryDaemon(context: Context): Promise<DaemonReport> {
+async function queryDaemon(context: CommandContext): Promise<DaemonReport> {
   const socket = await controlSocket(context)
   try {
     const status = await callDaemon(socket, { method: 'GET', path: '/status' })

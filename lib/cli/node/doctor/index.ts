@@ -1,7 +1,7 @@
 import type { Command } from '../../frame/program.ts'
 
 /** Help and flags of `doctor`. */
-export const doctor: Command = {
+export const doctorCommand: Command = {
   name: 'doctor',
   usage: `Usage: ota-node doctor [--home DIR] [--config FILE] [--json]
 

@@ -1,8 +1,8 @@
 /** The `doctor` checks of daemon, clock, trust, feeds, peers, mirrors and slot. */
 import { DAY, HOUR, MINUTE } from '../../../base/units.ts'
-import { skewMs as aheadMsMax } from '../../../crowd/answers.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../../crowd/answers.ts'
 import { finding, type Finding } from '../../../host/doctor/findings.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import { signedDateMs } from '../../../trust/views/signed-date.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration } from '../../frame/units.ts'
@@ -18,7 +18,7 @@ export interface NetworkFacts {
   /** Empty if no daemon is running. */
   readonly feeds: readonly { readonly key: string; readonly state: string }[]
   /** Null: the home holds no statements. */
-  readonly believed: Believed | null
+  readonly trustState: TrustState | null
   readonly config: NodeConfig
 }
 
@@ -27,7 +27,7 @@ const renewMs = 60 * DAY
 const skewWarnMs = MINUTE
 
 /** Returns the findings in a fixed order. */
-export function judgeNetwork(facts: NetworkFacts): readonly Finding[] {
+export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
   return [
     checkDaemon(facts),
     checkClock(facts),
@@ -58,8 +58,8 @@ function checkDaemon({ status }: NetworkFacts): Finding {
   return finding('daemon', 'warn', text, remedy)
 }
 
-function checkClock({ status, believed, nowMs }: NetworkFacts): Finding {
-  const signedMs = believed === null ? 0 : signedDateMs(believed)
+function checkClock({ status, trustState, nowMs }: NetworkFacts): Finding {
+  const signedMs = trustState === null ? 0 : signedDateMs(trustState)
   if (nowMs < signedMs) {
     const text = `the clock reads ${formatTime(nowMs)}, before the newest signed date`
     return finding('clock', 'fail', text, 'synchronise the clock: timedatectl set-ntp true')
@@ -73,8 +73,8 @@ function checkClock({ status, believed, nowMs }: NetworkFacts): Finding {
   return finding('clock', state, text, 'synchronise the clock: timedatectl set-ntp true')
 }
 
-function checkTrust({ believed, nowMs, config }: NetworkFacts): Finding {
-  const newest = believed?.trust ?? null
+function checkTrust({ trustState, nowMs, config }: NetworkFacts): Finding {
+  const newest = trustState?.trust ?? null
   if (newest === null) {
     const hasNoInvite = config.invite === null
     const inviteHint = hasNoInvite ? '; a members-only network needs: ota-node join INVITE-FILE' : ''
@@ -82,7 +82,7 @@ function checkTrust({ believed, nowMs, config }: NetworkFacts): Finding {
     return finding('trust', 'warn', 'no trust received yet', remedy)
   }
   const { version, expiresMs } = newest.body
-  if (believed !== null && believed.fork.length > 0) {
+  if (trustState !== null && trustState.fork.length > 0) {
     const text = `trust ${version} conflicts with another: installs are blocked`
     return finding('trust', 'fail', text, 'ask the signers for a trust that both sides sign')
   }

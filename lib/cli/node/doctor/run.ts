@@ -1,17 +1,17 @@
 import type { Finding } from '../../../host/doctor/findings.ts'
 import { checkPackages } from '../../../host/doctor/packages.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
 
 /** `ota-node doctor`: prints the findings, and fails with `FAULTS_FOUND` if any check failed. */
-export async function run(context: Context): Promise<Outcome> {
+export async function run(context: CommandContext): Promise<CommandResult> {
   const packages = await checkPackages()
   // The other checks import the addons, so a broken one would crash this process.
   const findings = packages.some(({ state }) => state === 'fail')
     ? packages
-    : [...(await (await import('./checks.ts')).examineAll(context)), ...packages]
+    : [...(await (await import('./checks.ts')).runChecks(context)), ...packages]
   for (const finding of findings) {
-    const next = finding.next === null ? null : context.out.typed(finding.next)
+    const next = finding.next === null ? null : context.out.withHomeFlags(finding.next)
     context.out.result('finding', { ...finding, next }, formatFinding({ ...finding, next }))
   }
   const countByState = (state: Finding['state']): number =>

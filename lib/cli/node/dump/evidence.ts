@@ -1,33 +1,33 @@
 /** The sections of the trust dump that come from beacons, brakes and attestations. */
 import { toHex } from '../../../base/bytes.ts'
 import { ROLE } from '../../../records/authority/roles.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { toName } from '../../../trust/names.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { toZ32 } from '../../../trust/names.ts'
 import type { DumpInput } from './input.ts'
 import type { AttestationState, BrakeState, ClaimState, FreshnessState } from './types.ts'
 
-type EvidenceInput = Pick<DumpInput, 'believed' | 'pool' | 'nowMs'>
+type EvidenceInput = Pick<DumpInput, 'trustState' | 'pool' | 'nowMs'>
 
-export function freshnessIn({ pool, nowMs }: EvidenceInput): FreshnessState {
+export function dumpFreshness({ pool, nowMs }: EvidenceInput): FreshnessState {
   const freshness = pool.freshness(nowMs)
   if (freshness.state === 'none') return { state: 'none', ageMs: null }
   return { state: freshness.state, ageMs: freshness.ageMs }
 }
 
-export function claimIn({ pool, nowMs }: EvidenceInput): ClaimState | null {
+export function dumpClaim({ pool, nowMs }: EvidenceInput): ClaimState | null {
   const claim = pool.claim(nowMs)
   if (claim === null) return null
   const { code, by, majority, trustVersion, trustId, digest } = claim
-  return { code, by, majority, trustVersion, trustId: toName(trustId), digest: toName(digest) }
+  return { code, by, majority, trustVersion, trustId: toZ32(trustId), digest: toZ32(digest) }
 }
 
 /** Brakes in force, by release. */
-export function brakesIn({ believed, pool, nowMs }: EvidenceInput): readonly BrakeState[] {
-  return believed.releases.flatMap((release) => {
+export function dumpBrakes({ trustState, pool, nowMs }: EvidenceInput): readonly BrakeState[] {
+  return trustState.releases.flatMap((release) => {
     const { live, acts } = pool.brakes(toHex(release.id), nowMs)
     return live.map(({ id, label, receivedMs, untilMs, reason, note }) => ({
-      id: toName(id),
-      release: toName(release.id),
+      id: toZ32(id),
+      release: toZ32(release.id),
       label,
       receivedMs,
       untilMs,
@@ -39,16 +39,16 @@ export function brakesIn({ believed, pool, nowMs }: EvidenceInput): readonly Bra
 }
 
 /** Lists artifacts that need or have attestations. `need` ignores this node's own policy. */
-export function attestationsIn({ believed, pool, nowMs }: EvidenceInput): readonly AttestationState[] {
-  return believed.releases.flatMap((release) =>
+export function dumpAttestations({ trustState, pool, nowMs }: EvidenceInput): readonly AttestationState[] {
+  return trustState.releases.flatMap((release) =>
     release.body.artifacts.flatMap(({ platform, component }, index) => {
       const attestations = pool.attestations(toHex(release.id), index, nowMs)
       const { organisations, builders, conflicts } = attestations
-      const need = Math.max(buildersNeeded(believed), release.body.policy.others.attest)
+      const need = Math.max(buildersNeeded(trustState), release.body.policy.others.attest)
       if (need === 0 && builders.length === 0 && conflicts.length === 0) return []
       return [
         {
-          release: toName(release.id),
+          release: toZ32(release.id),
           platform,
           component,
           have: organisations.length,
@@ -56,10 +56,10 @@ export function attestationsIn({ believed, pool, nowMs }: EvidenceInput): readon
           organisations,
           builders,
           conflicts: conflicts.map(({ id, label, organisation, treeDigest }) => ({
-            id: toName(id),
+            id: toZ32(id),
             label,
             organisation,
-            treeDigest: toName(treeDigest)
+            treeDigest: toZ32(treeDigest)
           }))
         }
       ]
@@ -67,6 +67,6 @@ export function attestationsIn({ believed, pool, nowMs }: EvidenceInput): readon
   )
 }
 
-function buildersNeeded({ trust }: Believed): number {
+function buildersNeeded({ trust }: TrustState): number {
   return trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0
 }

@@ -1,11 +1,11 @@
 /** The data a trust dump is built from, supplied by the daemon or read from a home. */
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Pool } from '../../../crowd/pool.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { TrustDump } from './types.ts'
 
 /** A feed's state in the daemon's store. */
-export interface FeedLook {
+export interface FeedSnapshot {
   readonly key: Bytes
   readonly state: 'reading' | 'forked' | 'junk'
   readonly isDead?: boolean
@@ -15,11 +15,11 @@ export interface FeedLook {
 
 export interface DumpInput {
   readonly source: TrustDump['source']
-  readonly believed: Believed
+  readonly trustState: TrustState
   /** The highest release number this node has seen on a channel. */
   readonly height: (channel: string) => { readonly epoch: number; readonly seq: number } | null
   readonly pool: Pick<Pool, 'brakes' | 'attestations' | 'freshness' | 'claim'>
   /** Null if no daemon is running. */
-  readonly feeds: readonly FeedLook[] | null
+  readonly feeds: readonly FeedSnapshot[] | null
   readonly nowMs: number
 }

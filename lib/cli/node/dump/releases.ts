@@ -1,9 +1,9 @@
 /** The release, control and floor sections of the trust dump. */
 import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownControl, KnownRelease } from '../../../trust/belief/known.ts'
-import { equalNumbers } from '../../../trust/belief/order.ts'
-import { toName } from '../../../trust/names.ts'
+import { conflictingReleases } from '../../../trust/belief/order.ts'
+import { toZ32 } from '../../../trust/names.ts'
 import { liveIds } from '../../../trust/views/digest.ts'
 import {
   isLifted,
@@ -15,7 +15,7 @@ import {
 import type { ControlState, ReleaseState, TrustDump } from './types.ts'
 
 /** Lists admitted releases by channel, newest first, with anything that blocks them. */
-export function channelsIn(believed: Believed): TrustDump['channels'] {
+export function dumpChannels(believed: TrustState): TrustDump['channels'] {
   const byChannel = new Map<string, ReleaseState[]>()
   for (const known of believed.releases) {
     const { channel } = known.body
@@ -24,12 +24,12 @@ export function channelsIn(believed: Believed): TrustDump['channels'] {
   return [...byChannel].map(([channel, releases]) => ({ channel, releases }))
 }
 
-function dumpRelease(believed: Believed, known: KnownRelease): ReleaseState {
+function dumpRelease(believed: TrustState, known: KnownRelease): ReleaseState {
   const { id, body } = known
   const { label, kind, epoch, seq, head, artifacts } = body
   const { paused, aborted, floor } = refusals(believed, id)
   return {
-    release: toName(id),
+    release: toZ32(id),
     label,
     kind,
     epoch,
@@ -38,32 +38,32 @@ function dumpRelease(believed: Believed, known: KnownRelease): ReleaseState {
     trustVersion: head.trustVersion,
     resume: resumeNumber(believed, id),
     widenedTo: widenedTo(believed, id),
-    paused: paused.map(toName),
-    aborted: aborted.map(toName),
-    below: floor && toName(floor.release),
-    equals: equalNumbers(believed, known).map((other) => toName(other.id)),
+    paused: paused.map(toZ32),
+    aborted: aborted.map(toZ32),
+    below: floor && toZ32(floor.release),
+    equals: conflictingReleases(believed, known).map((other) => toZ32(other.id)),
     artifacts: artifacts.map(({ component, platform, treeDigest, entries, bytes }) => {
-      return { component, platform, treeDigest: toName(treeDigest), entries, bytes }
+      return { component, platform, treeDigest: toZ32(treeDigest), entries, bytes }
     })
   }
 }
 
 /** Lists all admitted controls, including lifted ones. */
-export function controlsIn(believed: Believed): readonly ControlState[] {
+export function dumpControls(believed: TrustState): readonly ControlState[] {
   const live = liveIds(believed)
   return believed.controls.map((control) => dumpControl(believed, control, live))
 }
 
 function dumpControl(
-  believed: Believed,
+  believed: TrustState,
   { id, body }: KnownControl,
   live: readonly Bytes[]
 ): ControlState {
   const { action, release, resume, stage, head, reason, lifts } = body
   return {
-    id: toName(id),
+    id: toZ32(id),
     action,
-    release: toName(release),
+    release: toZ32(release),
     resume,
     stage,
     trustVersion: head.trustVersion,
@@ -71,19 +71,19 @@ function dumpControl(
     reason,
     lifted: isLifted(believed, id),
     live: live.some((other) => equal(other, id)),
-    lifts: lifts.map(toName)
+    lifts: lifts.map(toZ32)
   }
 }
 
 /** Lists the floors that exclude at least one known release. */
-export function floorsIn(believed: Believed): TrustDump['floors'] {
+export function dumpFloors(believed: TrustState): TrustDump['floors'] {
   const floors = new Map<string, TrustDump['floors'][number]>()
-  for (const { any } of believed.held.values()) {
-    if (any.tag !== 'release') continue
-    const { floor } = refusals(believed, any.known.id)
+  for (const { parsed } of believed.held.values()) {
+    if (parsed.tag !== 'release') continue
+    const { floor } = refusals(believed, parsed.known.id)
     if (floor === null) continue
     const { by, release } = floor
-    floors.set(toHex(by), { by: toName(by), release: toName(release) })
+    floors.set(toHex(by), { by: toZ32(by), release: toZ32(release) })
   }
   return [...floors.values()]
 }

@@ -5,20 +5,20 @@ import type { Disk } from '../../../base/ports.ts'
 import { Pool } from '../../../crowd/pool.ts'
 import { callDaemon } from '../../../control/client.ts'
 import { EvidenceStore } from '../../../replica/evidence-store.ts'
-import type { Value } from '../../frame/output.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { controlSocket, homeOf } from '../home.ts'
-import { readBelief } from '../offline/belief.ts'
-import { readOnly } from '../offline/read-only.ts'
-import { dumpOf } from './dump.ts'
+import type { OutputValue } from '../../frame/output.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { controlSocket, resolveHome } from '../home.ts'
+import { readHomeAuthority } from '../offline/belief.ts'
+import { readOnlyDisk } from '../offline/read-only.ts'
+import { createTrustDump } from './dump.ts'
 import type { TrustDump } from './types.ts'
 
 /** `ota-node trust`: prints the trust state from the daemon, or else from the home's files. */
-export async function trust(context: Context): Promise<Outcome> {
+export async function trust(context: CommandContext): Promise<CommandResult> {
   const { realDisk } = await import('../../../host/disk.ts')
   const dump = (await dumpFromDaemon(context)) ?? (await dumpFromFiles(context, realDisk()))
   // The dump is plain JSON, but its type has no index signature.
-  const data = dump as unknown as Value
+  const data = dump as unknown as OutputValue
   context.out.result('trust', data, asciiJson(dump))
   return { data: { schema: dump.schema, source: dump.source, join: dump.join } }
 }
@@ -30,7 +30,7 @@ function asciiJson(dump: TrustDump): string {
   })
 }
 
-async function dumpFromDaemon(context: Context): Promise<TrustDump | null> {
+async function dumpFromDaemon(context: CommandContext): Promise<TrustDump | null> {
   try {
     const response = await callDaemon(await controlSocket(context), { method: 'GET', path: '/trust' })
     return response as TrustDump
@@ -40,21 +40,21 @@ async function dumpFromDaemon(context: Context): Promise<TrustDump | null> {
   }
 }
 
-async function dumpFromFiles(context: Context, disk: Disk): Promise<TrustDump> {
-  const home = homeOf(context)
-  const authority = await readBelief(disk, home)
+async function dumpFromFiles(context: CommandContext, disk: Disk): Promise<TrustDump> {
+  const home = resolveHome(context)
+  const authority = await readHomeAuthority(disk, home)
   if (authority === null) {
     throw new OtaError('TRUST_GAP', `"${home}" has no trust state yet`, {
       hint: 'specify a node home with --home DIR, or start the node with: ota-node run'
     })
   }
-  const { believed } = authority
-  const pool = new Pool(believed)
+  const { trustState } = authority
+  const pool = new Pool(trustState)
   const nowMs = Date.now()
   const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
   const options = { path: `${home}/evidence`, pool, nowMs }
-  await EvidenceStore.open(readOnly(disk), noop, options)
-  pool.setContext({ believed, hadDigest })
+  await EvidenceStore.open(readOnlyDisk(disk), noop, options)
+  pool.setContext({ trustState, hadDigest })
   const height = (channel: string) => authority.height(channel)
-  return dumpOf({ source: 'files', believed, height, pool, feeds: null, nowMs })
+  return createTrustDump({ source: 'files', trustState, height, pool, feeds: null, nowMs })
 }

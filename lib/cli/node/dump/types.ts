@@ -13,9 +13,9 @@ export interface TrustDump {
   readonly checkpoint: TrustRef | null
   /** The last trust this node adopted. Survives restarts and never decreases. */
   readonly adopted: TrustRef | null
-  readonly trust: TrustState | null
+  readonly trust: DumpedTrust | null
   /** The trust chain this node follows, oldest first. */
-  readonly chain: readonly (TrustRef & Span)[]
+  readonly chain: readonly (TrustRef & TrustValidity)[]
   /** Conflicting valid trusts. Installs are blocked while there are any. */
   readonly fork: readonly TrustRef[]
   /** The authority digest. Nodes with equal digests have the same trust state. */
@@ -44,9 +44,9 @@ export interface TrustDump {
     readonly slots: readonly number[]
   }[]
   /** Statements that still lack signatures, draw values or trusts. */
-  readonly pending: readonly (Waiting & Count)[]
+  readonly pending: readonly (WaitingStatement & QuorumCount)[]
   /** Statements with a quorum that are relayed but not applied: proofs, or newer formats. */
-  readonly kept: readonly Waiting[]
+  readonly kept: readonly WaitingStatement[]
   readonly feeds: readonly FeedState[]
   readonly freshness: FreshnessState
   /** A state announced by beacons that this node has never seen. */
@@ -60,18 +60,18 @@ export interface TrustRef {
   readonly id: string
 }
 
-export interface Span {
+export interface TrustValidity {
   readonly epoch: number
   readonly issuedMs: number
   readonly expiresMs: number
 }
 
-export interface Count {
+export interface QuorumCount {
   readonly have: number
   readonly need: number
 }
 
-export interface TrustState extends TrustRef, Span {
+export interface DumpedTrust extends TrustRef, TrustValidity {
   readonly name: string
   readonly membership: string
   readonly access: string
@@ -91,7 +91,7 @@ export interface TrustState extends TrustRef, Span {
   }[]
 }
 
-export interface ReleaseState extends Count {
+export interface ReleaseState extends QuorumCount {
   readonly release: string
   readonly label: string
   readonly kind: string
@@ -144,7 +144,7 @@ export interface EraState {
   readonly at: number
 }
 
-export interface Waiting {
+export interface WaitingStatement {
   readonly id: string
   readonly type: string
   readonly code: string
@@ -186,7 +186,7 @@ export interface BrakeState {
   readonly acts: boolean
 }
 
-export interface AttestationState extends Count {
+export interface AttestationState extends QuorumCount {
   readonly release: string
   readonly platform: string
   readonly component: string

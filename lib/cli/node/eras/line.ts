@@ -1,10 +1,10 @@
 import type { EraView } from '../../../node/views.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
 
 /** Formats an era for `status`: its phase, and local and fleet support. */
-export function eraLine(view: EraView, nowMs: number): string {
+export function formatEra(view: EraView, nowMs: number): string {
   const { name, phase, supported, sharePpm, voices } = view
   const phaseText = formatPhase(view, nowMs)
   if (phase === 'active') {
@@ -13,7 +13,7 @@ export function eraLine(view: EraView, nowMs: number): string {
   }
   if (inactivePhases.has(phase)) return `${escapeText(name)} ${phaseText}`
   const localSupport = supported === null ? 'no release is running' : supported ? 'supported' : notSupported
-  const fleet = `${formatShare(sharePpm)} of ${amount(voices, 'node')} support it`
+  const fleet = `${formatShare(sharePpm)} of ${pluralize(voices, 'node')} support it`
   return `${escapeText(name)} ${phaseText}; ${localSupport}; ${fleet}`
 }
 

@@ -4,10 +4,10 @@ import { fromText } from '../../../base/bytes.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { readOtaJson } from '../../../host/app/runspec.ts'
-import type { Machine, MachineOptions } from '../../../host/machine.ts'
+import type { Deployer, DeployerOptions } from '../../../host/machine.ts'
 import type { EraPorts } from '../../../node/eras/ports.ts'
 import { parkedAtStart } from '../../../node/eras/start.ts'
-import type { Ground } from '../ground.ts'
+import type { DaemonContext } from '../ground.ts'
 
 /** Maps the states in the `eras` file to control stream messages. */
 const messageNames: Readonly<Record<string, string>> = {
@@ -21,7 +21,7 @@ const messageNames: Readonly<Record<string, string>> = {
  * A release lists its supported eras in `ota.json`. Counters and changes travel on the control
  * stream. The home's `eras` file has the full list, for apps that just started or use no stream.
  */
-export function eraPorts(disk: Disk, deployer: Machine): EraPorts {
+export function createEraAdapter(disk: Disk, deployer: Deployer): EraPorts {
   const { home } = deployer
   const path = join(home.path, 'eras')
   return {
@@ -55,15 +55,15 @@ async function readSupportedEras(disk: Disk, tree: string): Promise<readonly str
 }
 
 /** Creates the startup check that keeps a release from running in an era it does not support. */
-export function parkedBy({
+export function createEraStartupCheck({
   authority,
   clock,
   disk,
   home
-}: Ground): NonNullable<MachineOptions['parked']> {
+}: DaemonContext): NonNullable<DeployerOptions['parked']> {
   const supportedBy = async (name: string) => await readSupportedEras(disk, join(home, 'versions', name))
   return async (notes, releases) => {
-    const { believed } = authority
-    return await parkedAtStart(notes, releases, { believed, nowMs: clock.wallMs(), supportedBy })
+    const { trustState } = authority
+    return await parkedAtStart(notes, releases, { trustState, nowMs: clock.wallMs(), supportedBy })
   }
 }

@@ -1,6 +1,6 @@
-import { releaseOf } from '../../../trust/belief/settle.ts'
-import { toName } from '../../../trust/names.ts'
-import type { Around } from '../around.ts'
+import { findHeldRelease } from '../../../trust/belief/settle.ts'
+import { toZ32 } from '../../../trust/names.ts'
+import type { ControlDeps } from '../around.ts'
 
 /** A newer release that, according to peers, the fleet has finished rolling out. */
 export interface BehindView {
@@ -13,13 +13,13 @@ export interface BehindView {
 }
 
 /** Returns null unless the signed release is known: a peer's claim alone proves nothing. */
-export function behindOf({
+export function findNewerFleetRelease({
   wire,
   authority
-}: Pick<Around, 'wire' | 'authority'>): BehindView | null {
+}: Pick<ControlDeps, 'wire' | 'authority'>): BehindView | null {
   const claim = wire.behind()
-  const known = claim === null ? null : releaseOf(authority.believed, claim.release)
+  const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
   if (claim === null || known === null) return null
   const { label, head } = known.body
-  return { release: toName(known.id), label, sinceMs: head.issuedMs, by: claim.by }
+  return { release: toZ32(known.id), label, sinceMs: head.issuedMs, by: claim.by }
 }

@@ -1,13 +1,13 @@
 /** Builds the census summary for `ota-node versions`. */
 import { toHex } from '../../../base/bytes.ts'
-import type { Fleet, Part, Share } from '../../../crowd/sets/fleet.ts'
+import type { FleetSummary, FleetGroup, Share } from '../../../crowd/sets/fleet.ts'
 import { censusPlatforms } from '../../../rollout/say/census.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { toName } from '../../../trust/names.ts'
-import type { Around } from '../around.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { toZ32 } from '../../../trust/names.ts'
+import type { ControlDeps } from '../around.ts'
 
 /** A labelled share of the fleet. Shares and their 95 % margins of error are in ppm. */
-export interface NamedPart {
+export interface LabelledShare {
   readonly name: string
   /** The full z-base-32 id, if this is an admitted release. */
   readonly release?: string
@@ -17,12 +17,12 @@ export interface NamedPart {
 
 type LabelledKey = 'versions' | 'platforms' | 'protocols' | 'waits' | 'eras'
 
-export interface FleetView extends Omit<Fleet, LabelledKey> {
-  readonly versions: readonly NamedPart[]
-  readonly platforms: readonly NamedPart[]
-  readonly protocols: readonly NamedPart[]
-  readonly waits: readonly NamedPart[]
-  readonly eras: readonly NamedPart[]
+export interface FleetView extends Omit<FleetSummary, LabelledKey> {
+  readonly versions: readonly LabelledShare[]
+  readonly platforms: readonly LabelledShare[]
+  readonly protocols: readonly LabelledShare[]
+  readonly waits: readonly LabelledShare[]
+  readonly eras: readonly LabelledShare[]
 }
 
 /** Reasons why a node is not upgrading, by census flag bit. */
@@ -40,12 +40,12 @@ export function fleetView({
   pool,
   authority,
   clock
-}: Pick<Around, 'pool' | 'authority' | 'clock'>): FleetView {
-  return named(pool.fleet(clock.wallMs()), authority.believed)
+}: Pick<ControlDeps, 'pool' | 'authority' | 'clock'>): FleetView {
+  return labelFleet(pool.fleet(clock.wallMs()), authority.trustState)
 }
 
 /** Replaces the census codes of releases, platforms and eras with readable names. */
-export function named(fleet: Fleet, believed: Believed): FleetView {
+export function labelFleet(fleet: FleetSummary, believed: TrustState): FleetView {
   const eras = new Map(believed.eras.map(({ body }) => [`${body.bit}`, body.name]))
   return {
     ...fleet,
@@ -63,9 +63,9 @@ export function named(fleet: Fleet, believed: Believed): FleetView {
   }
 }
 
-function labelRelease({ name }: Part, believed: Believed): Pick<NamedPart, 'name' | 'release'> {
+function labelRelease({ name }: FleetGroup, believed: TrustState): Pick<LabelledShare, 'name' | 'release'> {
   if (/^0*$/.test(name)) return { name: 'nothing installed' }
   const known = believed.releases.find(({ id }) => toHex(id).startsWith(name))
   if (known === undefined) return { name: `not admitted here (${name})` }
-  return { name: known.body.label, release: toName(known.id) }
+  return { name: known.body.label, release: toZ32(known.id) }
 }

@@ -6,9 +6,9 @@ import { EDGES } from '../../../cutover/edges/names.ts'
 import { shadowOutcome, type ShadowReport } from '../../../host/shadow/report.ts'
 import type { JournalLine } from '../../../records/journal-line.ts'
 import { decodeJournal } from '../../../records/journal.ts'
-import { reasonText } from '../words/reasons.ts'
+import { describeFailureReason } from '../words/reasons.ts'
 
-export interface Deed {
+export interface HistoryEntry {
   readonly atMs: number
   /** The full z-base-32 id, if the entry concerns a release. */
   readonly release: string | null
@@ -56,16 +56,16 @@ const edgeDescriptions: Readonly<Record<(typeof EDGES)[keyof typeof EDGES], stri
 }
 
 /** Describes a transition. Returns null for a number that this version does not know. */
-export function edgeText(edge: number): string | null {
+export function describeEdge(edge: number): string | null {
   return Object.hasOwn(EDGES, edge) ? edgeDescriptions[EDGES[edge as keyof typeof EDGES]] : null
 }
 
 /** Decodes a journal into history entries. Notes hold internal state and are skipped. */
-export function historyOf(
+export function parseHistory(
   bytes: Bytes,
   reports: readonly ShadowReport[]
 ): {
-  readonly rows: readonly Deed[]
+  readonly rows: readonly HistoryEntry[]
   readonly fault: Code | null
 } {
   const { lines, fault } = decodeJournal(bytes)
@@ -83,15 +83,15 @@ function shadowText(
   return `: shadow ${shadowOutcome(verdicts.shadow, report?.inconclusive ?? false)}`
 }
 
-function toEntry(line: JournalLine, reports: readonly ShadowReport[]): Deed | null {
+function toEntry(line: JournalLine, reports: readonly ShadowReport[]): HistoryEntry | null {
   const { ts: atMs } = line
   switch (line.tag) {
     case 'edge': {
       const { release, edge, state, reason } = line
       const what = Object.hasOwn(EDGES, edge) ? EDGES[edge as keyof typeof EDGES] : `edge ${edge}`
       const shadow = what === 'checked' ? shadowText(line, reports) : ''
-      const why = reason === null ? shadow : `: ${reasonText(reason)}`
-      return { atMs, release, what, text: `${edgeText(edge) ?? state}${why}` }
+      const why = reason === null ? shadow : `: ${describeFailureReason(reason)}`
+      return { atMs, release, what, text: `${describeEdge(edge) ?? state}${why}` }
     }
     case 'exec':
       return {
@@ -103,7 +103,7 @@ function toEntry(line: JournalLine, reports: readonly ShadowReport[]): Deed | nu
     case 'quarantine': {
       const { release, why, code, active } = line
       if (!active) return null
-      const text = `in quarantine (${why}): ${reasonText(code)}`
+      const text = `in quarantine (${why}): ${describeFailureReason(code)}`
       return { atMs, release, what: 'quarantine', text }
     }
     case 'unquarantine': {

@@ -1,7 +1,7 @@
 import type { Command } from '../../frame/program.ts'
 
 /** Help and flags of the read-only commands. */
-export const looks: readonly Command[] = [
+export const inspectCommands: readonly Command[] = [
   {
     name: 'quarantine ls',
     usage: `Usage: ota-node quarantine ls [--home DIR] [--json]

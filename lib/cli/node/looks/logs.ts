@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { OtaError } from '../../../base/errors.ts'
 import { AppLogReader } from '../../../host/diagnostics/log-reader.ts'
 import { realDisk } from '../../../host/disk.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { homeOf } from '../home.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { resolveHome } from '../home.ts'
 import { printable } from '../failure-details.ts'
 
 const pollMs = 200
@@ -13,10 +13,10 @@ const defaultLines = 100
 const pendingMax = 65_536
 
 /** `ota-node logs`: prints, and optionally follows, the app's output. */
-export async function logs(context: Context): Promise<Outcome> {
+export async function logs(context: CommandContext): Promise<CommandResult> {
   const { flags, out, terminal } = context
   const count = flags.count('lines', 0, 100_000_000) ?? defaultLines
-  const home = homeOf(context)
+  const home = resolveHome(context)
   if ((await realDisk().stat(home))?.type !== 'folder') {
     throw new OtaError('NOTHING_TO_DO', `there is no node home at ${home}`, {
       hint: 'name the home with --home DIR'
@@ -42,7 +42,7 @@ export async function logs(context: Context): Promise<Outcome> {
 
 /** Ends on a signal, at `--timeout`, or when the reader of stdout has gone. */
 async function follow(
-  { signal, timeoutMs, terminal }: Context,
+  { signal, timeoutMs, terminal }: CommandContext,
   reader: AppLogReader,
   unfinished: string,
   print: (line: string) => void

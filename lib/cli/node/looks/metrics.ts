@@ -10,7 +10,7 @@ interface Metric {
 }
 
 /** Formats a status as Prometheus text (0.0.4). Metric names and labels are a stable API. */
-export function metricsOf(status: NodeStatus): string {
+export function formatMetrics(status: NodeStatus): string {
   const lines = collectMetrics(status).flatMap(({ name, help, type, values }) => [
     `# HELP upswell_${name} ${help}`,
     `# TYPE upswell_${name} ${type}`,

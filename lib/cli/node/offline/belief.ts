@@ -6,25 +6,25 @@ import type { Disk } from '../../../base/ports.ts'
 import { decodeStatement } from '../../../records/authority/statement.ts'
 import { statementId } from '../../../trust/ids.ts'
 import { parseJoin, type Join } from '../../../trust/join.ts'
-import { readOnly } from './read-only.ts'
+import { readOnlyDisk } from './read-only.ts'
 
 /**
  * Reads a home's trust state from its files without writing. Returns null if it has no statements.
  * Like `Authority.open`, throws for another network's files or a damaged first trust.
  */
-export async function readBelief(
+export async function readHomeAuthority(
   disk: Disk,
   home: string,
   expected: Join | null = null
 ): Promise<Authority | null> {
-  const network = await networkOf(disk, home)
+  const network = await readHomeNetwork(disk, home)
   if (network === null) return null
   if (expected !== null && !equal(expected.network, network)) {
     throw new OtaError('WRONG_NETWORK', `"${home}" holds statements of another network`, {
       hint: 'pass the --home of this network, or omit --network'
     })
   }
-  return await Authority.open(readOnly(disk), noop, {
+  return await Authority.open(readOnlyDisk(disk), noop, {
     folder: home,
     join: expected ?? { network, checkpoint: null },
     nowMs: () => 0
@@ -32,7 +32,7 @@ export async function readBelief(
 }
 
 /** Returns the id of the network a home belongs to, or null if it has no statements. */
-export async function networkOf(disk: Disk, home: string): Promise<Bytes | null> {
+export async function readHomeNetwork(disk: Disk, home: string): Promise<Bytes | null> {
   const join = (await joinFromSeenFile(disk, home)) ?? (await joinFromFirstTrust(disk, home))
   return join?.network ?? null
 }

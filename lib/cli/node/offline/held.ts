@@ -1,9 +1,9 @@
 import { equal, type Bytes } from '../../../base/bytes.ts'
 import type { Artifact, CoreRef } from '../../../records/authority/release.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 
 /** A release artifact whose complete tree is in a bundle or mirror. */
-export interface Held {
+export interface IncludedArtifact {
   readonly release: Bytes
   readonly label: string
   readonly platform: string
@@ -13,7 +13,7 @@ export interface Held {
 }
 
 /** Lists the artifacts of admitted releases that can be installed from `cores`. */
-export function heldBy(believed: Believed | null, cores: readonly CoreRef[]): readonly Held[] {
+export function findIncludedArtifacts(believed: TrustState | null, cores: readonly CoreRef[]): readonly IncludedArtifact[] {
   const has = (item: CoreRef | null): item is CoreRef =>
     item !== null && cores.some(({ key }) => equal(key, item.key))
   const describe = ({ tree, patch, platform }: Artifact) => {

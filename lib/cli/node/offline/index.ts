@@ -1,7 +1,7 @@
 import type { Command } from '../../frame/program.ts'
 
 /** Help and flags of `verify` and `trust`, which need neither network nor daemon. */
-export const offline: readonly Command[] = [
+export const offlineCommands: readonly Command[] = [
   {
     name: 'verify',
     usage: `Usage: ota-node verify FILE|DIR [--network JOIN] [--home DIR] [--json]

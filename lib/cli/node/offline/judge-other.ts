@@ -12,22 +12,22 @@ import {
   decodeInviteFile,
   type InviteFile
 } from '../../../records/people.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { hasKey, membersOf } from '../../../trust/belief/quorum.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { hasKey, roleMembers } from '../../../trust/belief/quorum.ts'
 import { statementId } from '../../../trust/ids.ts'
-import { inviteFault } from '../../../trust/invites.ts'
+import { findInviteError } from '../../../trust/invites.ts'
 import { verify } from '../../../trust/keys.ts'
 import { verifyMembership } from '../../../trust/membership.ts'
-import { toShortName } from '../../../trust/names.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
 import { verifyEvidence } from '../../../trust/sign.ts'
 import { escapeText } from '../../frame/text.ts'
-import type { Paper } from './papers.ts'
-import type { Row } from './row.ts'
+import type { InputRecord } from './papers.ts'
+import type { VerificationRow } from './row.ts'
 
-type CheckResult = Pick<Row, 'what' | 'code' | 'reason'> & Partial<Pick<Row, 'id' | 'signers' | 'hint'>>
+type CheckResult = Pick<VerificationRow, 'what' | 'code' | 'reason'> & Partial<Pick<VerificationRow, 'id' | 'signers' | 'hint'>>
 
 /** Returns no rows for statements and answers, which `verifyRecords` handles. */
-export function judgeOther(record: Paper, believed: Believed | null): readonly Row[] {
+export function verifySingleSigner(record: InputRecord, believed: TrustState | null): readonly VerificationRow[] {
   if (record.tag === 'statement' || record.tag === 'answer') return []
   const { source } = record
   const result = record.tag === 'unreadable' ? unreadableResult(record) : checkRecord(record, believed)
@@ -36,13 +36,13 @@ export function judgeOther(record: Paper, believed: Believed | null): readonly R
   return [{ source, verdict, have, need: 1, id: null, signers: [], hint: null, ...result }]
 }
 
-function unreadableResult({ code, message, hint }: Extract<Paper, { readonly tag: 'unreadable' }>): CheckResult {
+function unreadableResult({ code, message, hint }: Extract<InputRecord, { readonly tag: 'unreadable' }>): CheckResult {
   return { what: 'file', code, reason: message, hint }
 }
 
-type DecodableRecord = Exclude<Paper, { readonly tag: 'answer' | 'unreadable' }>
+type DecodableRecord = Exclude<InputRecord, { readonly tag: 'answer' | 'unreadable' }>
 
-function checkRecord({ tag, bytes }: DecodableRecord, believed: Believed | null): CheckResult {
+function checkRecord({ tag, bytes }: DecodableRecord, believed: TrustState | null): CheckResult {
   try {
     if (tag === 'card') return checkCard(bytes)
     if (tag === 'invite') return checkInviteFile(decodeInviteFile(bytes), believed)
@@ -60,18 +60,18 @@ function checkCard(bytes: Bytes): CheckResult {
   if (!verify(cardCanonical(card), card.signature, card.key)) {
     return { what, code: 'BAD_SIGNATURE', reason: 'the card is not signed by its key' }
   }
-  return { what, code: null, reason: `signed by key ${toShortName(card.key)}`, id: card.key }
+  return { what, code: null, reason: `signed by key ${toShortZ32(card.key)}`, id: card.key }
 }
 
 /**
  * Checks the enrol key's signature and that the seed matches the invite's key. Given a trust state,
  * also checks that the invite is valid in that network.
  */
-function checkInviteFile(file: InviteFile, believed: Believed | null): CheckResult {
+function checkInviteFile(file: InviteFile, believed: TrustState | null): CheckResult {
   const { invite } = file
   const what = `invite for ${invite.slots} slots`
   const id = invite.invite
-  const error = inviteFault(file)
+  const error = findInviteError(file)
   if (error !== null) return { what, id, code: error.code, reason: error.message }
   const rejection = believed === null ? null : checkInviteAgainstTrust(invite, believed)
   if (rejection !== null) return { what, id, ...rejection }
@@ -81,7 +81,7 @@ function checkInviteFile(file: InviteFile, believed: Believed | null): CheckResu
 
 function checkInviteAgainstTrust(
   { network, enrol, invite }: InviteFile['invite'],
-  { network: expectedNetwork, trust, revokes }: Believed
+  { network: expectedNetwork, trust, revokes }: TrustState
 ): { readonly code: Code; readonly reason: string } | null {
   if (!equal(network, expectedNetwork)) {
     return { code: 'WRONG_NETWORK', reason: 'the invite belongs to another network' }
@@ -93,14 +93,14 @@ function checkInviteAgainstTrust(
   return isRevoked ? { code: 'NOT_ELIGIBLE', reason: 'the invite is revoked' } : null
 }
 
-function checkMembership(bytes: Bytes, believed: Believed | null): CheckResult {
+function checkMembership(bytes: Bytes, believed: TrustState | null): CheckResult {
   const membership = decodeMembership(bytes)
   const { slot, node, issuedMs } = membership.certificate
   const what = `certificate of slot ${slot}`
   if (believed === null) return { what, id: node, ...noTrust }
   const seat = verifyMembership(believed, membership, issuedMs)
   if (seat.tag === 'refused') return { what, id: node, code: seat.code, reason: seat.message }
-  return { what, id: node, code: null, reason: `node ${toShortName(node)} holds slot ${slot}` }
+  return { what, id: node, code: null, reason: `node ${toShortZ32(node)} holds slot ${slot}` }
 }
 
 /** The role required to sign each kind of evidence. */
@@ -110,7 +110,7 @@ const roles: Partial<Record<Evidence['body']['tag'], RoleName>> = {
   beacon: 'beacon'
 }
 
-function checkEvidence(bytes: Bytes, believed: Believed | null): CheckResult {
+function checkEvidence(bytes: Bytes, believed: TrustState | null): CheckResult {
   if (believed === null) return { what: 'evidence', ...noTrust }
   const evidence = decodeEvidence(bytes, believed.network)
   const { body, signer, canonical } = evidence
@@ -123,7 +123,7 @@ function checkEvidence(bytes: Bytes, believed: Believed | null): CheckResult {
   if (role === undefined) return { what, id, code: null, reason: 'signed by its node' }
   const signers = signerLabels(believed, role, signer)
   if (signers.length === 0) {
-    const reason = `key ${toShortName(signer)} does not have role ${role}`
+    const reason = `key ${toShortZ32(signer)} does not have role ${role}`
     return { what, id, code: 'BAD_KEY', reason }
   }
   return { what, id, code: null, reason: `signed by a key with role ${role}`, signers }
@@ -135,15 +135,15 @@ const noTrust = {
   hint: 'pass --network JOIN, --home DIR, or a folder that also contains the trusts'
 } as const
 
-function signerLabels({ trust }: Believed, role: RoleName, key: Bytes): readonly string[] {
-  const members = trust === null ? [] : membersOf(trust.body, role)
+function signerLabels({ trust }: TrustState, role: RoleName, key: Bytes): readonly string[] {
+  const members = trust === null ? [] : roleMembers(trust.body, role)
   return members.filter((member) => equal(member.key, key)).map(({ label }) => label)
 }
 
 /** Returns a key's label in any known trust, or null. */
-export function labelOf(believed: Believed | null, key: Bytes): string | null {
-  const trusts = [...(believed?.held.values() ?? [])].flatMap(({ any }) =>
-    any.tag === 'trust' ? [any.known.body] : []
+export function findKeyLabel(believed: TrustState | null, key: Bytes): string | null {
+  const trusts = [...(believed?.held.values() ?? [])].flatMap(({ parsed }) =>
+    parsed.tag === 'trust' ? [parsed.known.body] : []
   )
   for (const { roles: all } of trusts.toReversed()) {
     const found = all.flatMap(({ members }) => members).find((member) => equal(member.key, key))

@@ -10,21 +10,21 @@ import {
   type Body,
   type Statement
 } from '../../../records/authority/statement.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { believeNothing } from '../../../trust/belief/settle.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { emptyTrustState } from '../../../trust/belief/settle.ts'
 import { networkIdOf, statementId } from '../../../trust/ids.ts'
-import { judgeOffline, type Judgement } from '../../../trust/intake/offline.ts'
+import { verifyOffline, type OfflineVerification } from '../../../trust/intake/offline.ts'
 import { verify } from '../../../trust/keys.ts'
-import { toShortName } from '../../../trust/names.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
 import { escapeText } from '../../frame/text.ts'
-import { judgeOther, labelOf } from './judge-other.ts'
-import { idInName, type Paper } from './papers.ts'
-import type { Row } from './row.ts'
+import { verifySingleSigner, findKeyLabel } from './judge-other.ts'
+import { idInName, type InputRecord } from './papers.ts'
+import type { VerificationRow } from './row.ts'
 
 /** The results in trust order, and the trust state that the records produce together. */
-export interface Judged {
-  readonly rows: readonly Row[]
-  readonly believed: Believed | null
+export interface VerificationReport {
+  readonly rows: readonly VerificationRow[]
+  readonly trustState: TrustState | null
 }
 
 /**
@@ -32,7 +32,7 @@ export interface Judged {
  * into their requests, trusts are applied first by version, and pending statements are retried.
  * Expiry is not checked; the caller reports it.
  */
-export function judgePapers(records: readonly Paper[], initial: Believed | null): Judged {
+export function verifyRecords(records: readonly InputRecord[], initial: TrustState | null): VerificationReport {
   const parsed = parseStatements(records)
   const start = initial ?? inferInitialState(parsed)
   const believed = start === null ? null : admitAll(parsed, start)
@@ -40,9 +40,9 @@ export function judgePapers(records: readonly Paper[], initial: Believed | null)
   const answers = records.flatMap((record) =>
     record.tag === 'answer' ? [answerRow(record, parsed, believed)] : []
   )
-  const others = records.flatMap((record) => judgeOther(record, believed))
+  const others = records.flatMap((record) => verifySingleSigner(record, believed))
   const statements = rows.toSorted((a, b) => compareSortKeys(a.order, b.order))
-  return { rows: [...statements.map(({ row }) => row), ...answers, ...others], believed }
+  return { rows: [...statements.map(({ row }) => row), ...answers, ...others], trustState: believed }
 }
 
 /** A statement with the signatures from all records that contain it. */
@@ -56,7 +56,7 @@ interface ParsedStatement {
   readonly misnamed: boolean
 }
 
-function parseStatements(records: readonly Paper[]): readonly ParsedStatement[] {
+function parseStatements(records: readonly InputRecord[]): readonly ParsedStatement[] {
   const entries = records.flatMap((record) => (record.tag === 'answer' ? [record.answer] : []))
   const found = new Map<string, ParsedStatement>()
   const broken: ParsedStatement[] = []
@@ -123,7 +123,7 @@ function tryDecodeBody(statement: Statement): Body | null {
 }
 
 /** Infers the network from a first trust, preferring one that other statements refer to. */
-function inferInitialState(parsed: readonly ParsedStatement[]): Believed | null {
+function inferInitialState(parsed: readonly ParsedStatement[]): TrustState | null {
   const firsts = parsed.flatMap(({ statement }) =>
     statement !== null && statement.type === STATEMENT.trust && isZero(statement.network)
       ? [networkIdOf(statement)]
@@ -133,25 +133,25 @@ function inferInitialState(parsed: readonly ParsedStatement[]): Believed | null 
     parsed.some(({ statement }) => statement !== null && equal(statement.network, id))
   )
   const network = named ?? firsts.toSorted(compare)[0]
-  return network === undefined ? null : believeNothing(network)
+  return network === undefined ? null : emptyTrustState(network)
 }
 
 /** Admission takes several passes, because a checkpoint can precede the trusts leading to it. */
 const maxRounds = 8
 
-function admitAll(parsed: readonly ParsedStatement[], start: Believed): Believed {
+function admitAll(parsed: readonly ParsedStatement[], start: TrustState): TrustState {
   const ordered = parsed.toSorted((a, b) => compareSortKeys(sortKey(a), sortKey(b)))
   let believed = start
   for (let round = 0; round < maxRounds; round++) {
     const before = believed
-    for (const { bytes } of ordered) believed = judgeOffline(bytes, believed).believed ?? believed
+    for (const { bytes } of ordered) believed = verifyOffline(bytes, believed).trustState ?? believed
     if (believed === before || statusFingerprint(believed) === statusFingerprint(before)) break
   }
   return believed
 }
 
-function statusFingerprint({ held }: Believed): string {
-  return [...held].map(([hex, { standing }]) => `${hex}${standing.tag}`).join()
+function statusFingerprint({ held }: TrustState): string {
+  return [...held].map(([hex, { status }]) => `${hex}${status.tag}`).join()
 }
 
 type SortKey = readonly [group: number, a: number, b: number, id: Bytes]
@@ -182,8 +182,8 @@ function compareSortKeys(a: SortKey, b: SortKey): number {
   return a[0] - b[0] || a[1] - b[1] || a[2] - b[2] || compare(a[3], b[3])
 }
 
-function statementRow(item: ParsedStatement, believed: Believed | null): Row {
-  const result = judgeOffline(item.bytes, believed)
+function statementRow(item: ParsedStatement, believed: TrustState | null): VerificationRow {
+  const result = verifyOffline(item.bytes, believed)
   const { have, need, signers, id } = result
   const base = { source: item.source, what: describeStatement(item), id: item.id ?? id, have, need, signers }
   if (item.misnamed) {
@@ -196,9 +196,9 @@ function statementRow(item: ParsedStatement, believed: Believed | null): Row {
 
 const noTrustHint = 'pass --network JOIN, --home DIR, or a folder that also contains the trusts'
 
-function verdictOf({ code, id, believed }: Judgement): Row['verdict'] {
+function verdictOf({ code, id, trustState }: OfflineVerification): VerificationRow['verdict'] {
   if (code === null) return 'admitted'
-  const standing = id === null ? null : believed?.held.get(toHex(id))?.standing.tag
+  const standing = id === null ? null : trustState?.held.get(toHex(id))?.status.tag
   return standing === 'pending' || standing === 'kept' ? standing : 'refused'
 }
 
@@ -211,11 +211,11 @@ function describeStatement({ body, statement }: ParsedStatement): string {
       return `release ${channel} ${epoch}.${seq} "${escapeText(label)}"`
     }
     case 'control':
-      return `${body.control.action} of ${toShortName(body.control.release)}`
+      return `${body.control.action} of ${toShortZ32(body.control.release)}`
     case 'era':
       return `era "${escapeText(body.era.name)}" ${body.era.action}`
     case 'revoke':
-      return `revoke of invite ${toShortName(body.revoke.invite)}`
+      return `revoke of invite ${toShortZ32(body.revoke.invite)}`
     case 'unknown':
     case undefined:
     default:
@@ -225,15 +225,15 @@ function describeStatement({ body, statement }: ParsedStatement): string {
 
 /** Checks an answer's signature, and that a known trust lists its key. */
 function answerRow(
-  { source, answer }: Extract<Paper, { readonly tag: 'answer' }>,
+  { source, answer }: Extract<InputRecord, { readonly tag: 'answer' }>,
   parsed: readonly ParsedStatement[],
-  believed: Believed | null
-): Row {
-  const what = `answer to ${toShortName(answer.statement)}`
+  believed: TrustState | null
+): VerificationRow {
+  const what = `answer to ${toShortZ32(answer.statement)}`
   const base = { source, what, id: answer.statement, have: 0, need: 1, signers: [], hint: null }
   const canonical =
     parsed.find(({ id }) => id !== null && equal(id, answer.statement))?.statement?.canonical ??
-    believed?.held.get(toHex(answer.statement))?.any.known.statement.canonical
+    believed?.held.get(toHex(answer.statement))?.parsed.known.statement.canonical
   if (canonical === undefined) {
     const hint = 'verify a folder that contains both the request and the answer'
     const reason = 'the request for this answer is missing'
@@ -244,9 +244,9 @@ function answerRow(
     const reason = 'the signature does not verify'
     return { ...base, verdict: 'refused', code: 'BAD_SIGNATURE', reason }
   }
-  const label = labelOf(believed, signature.key)
+  const label = findKeyLabel(believed, signature.key)
   if (label === null) {
-    const reason = `key ${toShortName(signature.key)} is not listed in any known trust`
+    const reason = `key ${toShortZ32(signature.key)} is not listed in any known trust`
     return { ...base, verdict: 'refused', code: 'BAD_KEY', reason }
   }
   const reason = 'the signature verifies'

@@ -3,13 +3,13 @@ import { equal, fromHex, fromText, toText, type Bytes } from '../../../base/byte
 import type { Code } from '../../../base/codes.ts'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
-import { withoutMark } from '../../../base/typed.ts'
+import { stripBom } from '../../../base/typed.ts'
 import { MIB } from '../../../base/units.ts'
 import type { CoreRef } from '../../../records/authority/release.ts'
 import { bundleTag } from '../../../records/bundle.ts'
 import { mirrorTag } from '../../../records/mirror.ts'
 import { decodeAnswer, type Answer } from '../../../records/people.ts'
-import { fromLongName, fromName, toName } from '../../../trust/names.ts'
+import { tryDecodeZ32, fromZ32, toZ32 } from '../../../trust/names.ts'
 
 /** Twice the 8 MiB of statements that a node stores at most. */
 const maxFileBytes = 16 * MIB
@@ -17,7 +17,7 @@ const maxFileBytes = 16 * MIB
 const maxRecords = 20_000
 
 /** An unverified record, classified by its first bytes. */
-export type Paper =
+export type InputRecord =
   | {
       readonly tag: 'statement' | 'evidence' | 'membership' | 'invite' | 'card'
       readonly source: string
@@ -33,23 +33,23 @@ export type Paper =
     }
 
 /** The records, and the complete cores found with them. */
-export interface Read {
-  readonly papers: readonly Paper[]
+export interface InputRecords {
+  readonly records: readonly InputRecord[]
   readonly cores: readonly CoreRef[]
 }
 
 /** Reads a file or a folder. Throws `USAGE` if it has no records and `OVER_LIMIT` if too many. */
-export async function readPapers(disk: Disk, path: string): Promise<Read> {
+export async function readRecords(disk: Disk, path: string): Promise<InputRecords> {
   const stat = await disk.stat(path)
   if (stat === null) throw new OtaError('USAGE', `there is no file or folder ${path}`)
   const isFolder = stat.type === 'folder' && !(await isMirror(disk, path))
   const files = isFolder ? await listRecordFiles(disk, path) : [path]
-  const records: Paper[] = []
+  const records: InputRecord[] = []
   const cores: CoreRef[] = []
   for (const file of files) {
     const source = file === path ? file : file.slice(path.length + 1)
     const read = await readPath(disk, file, source)
-    records.push(...read.papers)
+    records.push(...read.records)
     cores.push(...read.cores)
     if (records.length > maxRecords) {
       throw new OtaError('OVER_LIMIT', `${path} holds more than ${maxRecords} statements`)
@@ -60,7 +60,7 @@ export async function readPapers(disk: Disk, path: string): Promise<Read> {
       hint: 'specify a statement, a request, a folder of them, or a version folder with ota.json'
     })
   }
-  return { papers: records, cores }
+  return { records, cores }
 }
 
 /** In a home, only `trusted` and `pending` contain statements. */
@@ -83,7 +83,7 @@ async function plainFiles(disk: Disk, folder: string): Promise<readonly string[]
   return files
 }
 
-async function readFile(disk: Disk, path: string, source: string): Promise<readonly Paper[]> {
+async function readFile(disk: Disk, path: string, source: string): Promise<readonly InputRecord[]> {
   const size = (await disk.stat(path))?.size ?? 0
   if (size > maxFileBytes) {
     const message = `is larger than ${maxFileBytes} bytes`
@@ -95,10 +95,10 @@ async function readFile(disk: Disk, path: string, source: string): Promise<reado
   return parseTextRecords(bytes, source)
 }
 
-async function readPath(disk: Disk, path: string, source: string): Promise<Read> {
+async function readPath(disk: Disk, path: string, source: string): Promise<InputRecords> {
   const isArchive = (await isMirror(disk, path)) || (await hasPrefix(disk, path, bundleTag))
   if (isArchive) return await readArchive(disk, path, source)
-  return { papers: await readFile(disk, path, source), cores: [] }
+  return { records: await readFile(disk, path, source), cores: [] }
 }
 
 async function isMirror(disk: Disk, path: string): Promise<boolean> {
@@ -112,7 +112,7 @@ async function hasPrefix(disk: Disk, path: string, tag: Bytes): Promise<boolean>
 }
 
 /** Reads a bundle or mirror, including its cores. Any damage invalidates all its records. */
-async function readArchive(disk: Disk, path: string, source: string): Promise<Read> {
+async function readArchive(disk: Disk, path: string, source: string): Promise<InputRecords> {
   const { readBundle } = await import('../../../feed/bundle/read.ts')
   const { readMirror } = await import('../../../feed/mirror/read.ts')
   try {
@@ -123,18 +123,18 @@ async function readArchive(disk: Disk, path: string, source: string): Promise<Re
       source: `${source}:${index + 1}`,
       bytes
     }))
-    return { papers: records, cores: archive.cores.map(({ core }) => core) }
+    return { records, cores: archive.cores.map(({ core }) => core) }
   } catch (error) {
     if (!isOtaError(error)) throw error
     const { code, message } = error
     const hint = error.hint ?? 'export it again'
-    return { papers: [{ tag: 'unreadable', source, code, message, hint }], cores: [] }
+    return { records: [{ tag: 'unreadable', source, code, message, hint }], cores: [] }
   }
 }
 
 /** Parses text: either one encoded record, or a feed dump with one block per line. */
-function parseTextRecords(bytes: Bytes, source: string): readonly Paper[] {
-  const lines = isPlainText(withoutMark(bytes))
+function parseTextRecords(bytes: Bytes, source: string): readonly InputRecord[] {
+  const lines = isPlainText(stripBom(bytes))
     ? toText(bytes)
         .split('\n')
         .map((line) => line.trim())
@@ -167,7 +167,7 @@ function isRecord(line: string): boolean {
 
 /** Decodes z-base-32, or hex as some tools print it. No valid record is ambiguous. */
 function decodeLine(line: string): Bytes | null {
-  return /^(?:[0-9a-f]{2})+$/.test(line) ? fromHex(line) : fromLongName(line)
+  return /^(?:[0-9a-f]{2})+$/.test(line) ? fromHex(line) : tryDecodeZ32(line)
 }
 
 function isPlainText(bytes: Bytes): boolean {
@@ -185,7 +185,7 @@ const prefixes = {
 }
 
 /** Classifies a record by its prefix. Returns null for an unknown format. */
-function classify(bytes: Bytes, source: string): Paper | null {
+function classify(bytes: Bytes, source: string): InputRecord | null {
   const startsWith = (prefix: Bytes): boolean => equal(bytes.subarray(0, prefix.byteLength), prefix)
   if (startsWith(prefixes.statement)) return { tag: 'statement', source, bytes }
   if (startsWith(prefixes.request)) {
@@ -206,7 +206,7 @@ function classify(bytes: Bytes, source: string): Paper | null {
   return isEvidence ? { tag: 'evidence', source, bytes } : null
 }
 
-function parseAnswer(bytes: Bytes, source: string): Paper {
+function parseAnswer(bytes: Bytes, source: string): InputRecord {
   try {
     return { tag: 'answer', source, answer: decodeAnswer(bytes) }
   } catch (error) {
@@ -226,7 +226,7 @@ function containsBytes(bytes: Bytes, part: Bytes): boolean {
 const formatHint =
   'expected a statement, a request, an answer, a card, an invite, or a dump of feed blocks'
 
-function unknownFormat(source: string): Paper {
+function unknownFormat(source: string): InputRecord {
   const message = 'is not an Upswell record'
   return { tag: 'unreadable', source, code: 'NOT_CANONICAL', message, hint: formatHint }
 }
@@ -236,8 +236,8 @@ export function idInName(source: string): Bytes | null {
   const name = source.slice(source.lastIndexOf('/') + 1)
   if (name.length !== 52) return null
   try {
-    const id = fromName(name)
-    return toName(id) === name ? id : null
+    const id = fromZ32(name)
+    return toZ32(id) === name ? id : null
   } catch (error) {
     if (isOtaError(error, 'USAGE')) return null
     throw error

@@ -5,7 +5,7 @@ const discard = async (): Promise<void> => {
 }
 
 /** Wraps a disk so that writes report success but change nothing. */
-export function readOnly(disk: Disk): Disk {
+export function readOnlyDisk(disk: Disk): Disk {
   return {
     read: async (path) => await disk.read(path),
     readAt: async (path, offset, size, into) => await disk.readAt(path, offset, size, into),

@@ -2,7 +2,7 @@ import type { Bytes } from '../../../base/bytes.ts'
 import type { Code } from '../../../base/codes.ts'
 
 /** The result of verifying one record. */
-export interface Row {
+export interface VerificationRow {
   /** File, or file and line, that it came from. */
   readonly source: string
   /** A description with untrusted text escaped: `trust 2`, `release stable 1.3 "1.2.0"`. */

@@ -5,20 +5,20 @@ import { equal, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import type { Artifact } from '../../../records/authority/release.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import { toShortName } from '../../../trust/names.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
 import { idInName } from './papers.ts'
 
 /** A folder's tree digest and the releases that match it. */
-export interface JudgedTree {
+export interface VerifiedFolder {
   readonly digest: Bytes
   readonly entries: number
   readonly releases: readonly { readonly known: KnownRelease; readonly platform: string }[]
 }
 
 /** A version folder is recognised by the `ota.json` at its top level. */
-export async function isTree(disk: Disk, folder: string): Promise<boolean> {
+export async function isVersionFolder(disk: Disk, folder: string): Promise<boolean> {
   return (await disk.stat(`${folder}/ota.json`))?.type === 'file'
 }
 
@@ -27,11 +27,11 @@ export async function isTree(disk: Disk, folder: string): Promise<boolean> {
  * forbidden content, and `HASH_MISMATCH` if none matches or the folder is named after a release
  * that does not.
  */
-export async function judgeTree(
+export async function verifyVersionFolder(
   disk: Disk,
   folder: string,
-  believed: Believed
-): Promise<JudgedTree> {
+  believed: TrustState
+): Promise<VerifiedFolder> {
   const manifest = await scanTree(disk, folder)
   const entries = manifest.entries.length
   const digest = treeDigest(encodeManifest(manifest))
@@ -41,7 +41,7 @@ export async function judgeTree(
     .map(({ known, artifact }) => ({ known, platform: artifact.platform }))
   const expectedId = idInName(folder)
   if (expectedId !== null && !releases.some(({ known }) => equal(known.id, expectedId))) {
-    throw mismatch(digest, `that of release ${toShortName(expectedId)}, for which it is named`)
+    throw mismatch(digest, `that of release ${toShortZ32(expectedId)}, for which it is named`)
   }
   if (releases.length === 0) {
     throw mismatch(digest, `that of any of the ${artifacts.length} trees known here`)
@@ -54,16 +54,16 @@ interface ReleaseArtifact {
   readonly artifact: Artifact
 }
 
-function listArtifacts({ held }: Believed): readonly ReleaseArtifact[] {
-  return [...held.values()].flatMap(({ any }) => {
-    if (any.tag !== 'release') return []
-    const { known } = any
+function listArtifacts({ held }: TrustState): readonly ReleaseArtifact[] {
+  return [...held.values()].flatMap(({ parsed }) => {
+    if (parsed.tag !== 'release') return []
+    const { known } = parsed
     return known.body.artifacts.map((artifact) => ({ known, artifact }))
   })
 }
 
 function mismatch(digest: Bytes, expected: string): OtaError {
-  return new OtaError('HASH_MISMATCH', `the tree has digest ${toShortName(digest)}, not ${expected}`, {
+  return new OtaError('HASH_MISMATCH', `the tree has digest ${toShortZ32(digest)}, not ${expected}`, {
     hint: 'list the known releases with: ota-node trust'
   })
 }

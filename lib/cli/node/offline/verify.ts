@@ -2,58 +2,58 @@ import { resolve } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { formatSize } from '../../../base/units.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { believeNothing } from '../../../trust/belief/settle.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { emptyTrustState } from '../../../trust/belief/settle.ts'
 import { formatJoin, parseJoin } from '../../../trust/join.ts'
-import type { Output, Value } from '../../frame/output.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount, escapeText, table } from '../../frame/text.ts'
+import type { Output, OutputValue } from '../../frame/output.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize, escapeText, formatTable } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
-import { homeOf } from '../home.ts'
-import { readBelief } from './belief.ts'
-import { heldBy, type Held } from './held.ts'
-import { judgePapers, type Judged } from './judge.ts'
-import { readPapers } from './papers.ts'
-import type { Row } from './row.ts'
-import { isTree, judgeTree } from './tree.ts'
+import { resolveHome } from '../home.ts'
+import { readHomeAuthority } from './belief.ts'
+import { findIncludedArtifacts, type IncludedArtifact } from './held.ts'
+import { verifyRecords, type VerificationReport } from './judge.ts'
+import { readRecords } from './papers.ts'
+import type { VerificationRow } from './row.ts'
+import { isVersionFolder, verifyVersionFolder } from './tree.ts'
 
 /**
  * `ota-node verify`: verifies files offline and writes nothing. Fails with the code of the first
  * invalid record in trust order.
  */
-export async function verify(context: Context): Promise<Outcome> {
+export async function verify(context: CommandContext): Promise<CommandResult> {
   // Imported on demand to keep the launcher's memory use low.
   const { realDisk } = await import('../../../host/disk.ts')
   const disk = realDisk()
   const path = resolve(context.args[0] ?? '')
-  if (await isTree(disk, path)) return await verifyTree(context, disk, path)
-  const { papers: records, cores } = await readPapers(disk, path)
+  if (await isVersionFolder(disk, path)) return await verifyTree(context, disk, path)
+  const { records, cores } = await readRecords(disk, path)
   const fromFlags = await trustStateFromFlags(context, disk)
   const initial = fromFlags ?? null
-  const first = judgePapers(records, initial)
+  const first = verifyRecords(records, initial)
   // If neither the flags nor the records identify a network, use the default home.
-  const needsHome = first.believed === null && fromFlags === undefined
-  const home = needsHome ? ((await readBelief(disk, homeOf(context)))?.believed ?? null) : null
-  const report = home === null ? first : judgePapers(records, home)
+  const needsHome = first.trustState === null && fromFlags === undefined
+  const home = needsHome ? ((await readHomeAuthority(disk, resolveHome(context)))?.trustState ?? null) : null
+  const report = home === null ? first : verifyRecords(records, home)
   for (const row of report.rows) context.out.result('statement', rowData(row), null)
-  return printReport(context.out, report, heldBy(report.believed, cores))
+  return printReport(context.out, report, findIncludedArtifacts(report.trustState, cores))
 }
 
 /** The trust state given by `--network` or `--home`, if any. An empty home throws `USAGE`. */
-async function trustStateFromFlags(context: Context, disk: Disk): Promise<Believed | undefined> {
+async function trustStateFromFlags(context: CommandContext, disk: Disk): Promise<TrustState | undefined> {
   const network = context.flags.text('network')
   const join = network === null ? null : parseJoin(network)
   if (context.home === null) {
-    return join === null ? undefined : believeNothing(join.network, join.checkpoint)
+    return join === null ? undefined : emptyTrustState(join.network, join.checkpoint)
   }
-  const authority = await readBelief(disk, homeOf(context), join)
-  if (authority !== null) return authority.believed
-  throw new OtaError('USAGE', `"${homeOf(context)}" holds no statements`, {
+  const authority = await readHomeAuthority(disk, resolveHome(context), join)
+  if (authority !== null) return authority.trustState
+  throw new OtaError('USAGE', `"${resolveHome(context)}" holds no statements`, {
     hint: 'give --network JOIN, or the home of a node that has run'
   })
 }
 
-function printReport(out: Output, { rows, believed }: Judged, artifacts: readonly Held[]): Outcome {
+function printReport(out: Output, { rows, trustState }: VerificationReport, artifacts: readonly IncludedArtifact[]): CommandResult {
   const lines = rows.map((row) => [
     row.code === null ? 'ok' : 'no',
     row.what,
@@ -63,11 +63,11 @@ function printReport(out: Output, { rows, believed }: Judged, artifacts: readonl
   ])
   const invalid = rows.filter(({ code }) => code !== null)
   const trees = artifactData(artifacts)
-  const data = { judged: rows.length, refused: invalid.length, trees, ...networkData(believed) }
-  const count = `${amount(rows.length, 'record')}, ${invalid.length} refused`
-  const last = `${count}  ${formatNetwork(out, believed)}`
-  out.result('verify', data, [...table(lines), ...formatArtifacts(artifacts), last])
-  warnExpired(out, believed)
+  const data = { judged: rows.length, refused: invalid.length, trees, ...networkData(trustState) }
+  const count = `${pluralize(rows.length, 'record')}, ${invalid.length} refused`
+  const last = `${count}  ${formatNetwork(out, trustState)}`
+  out.result('verify', data, [...formatTable(lines), ...formatArtifacts(artifacts), last])
+  warnExpired(out, trustState)
   const [first] = invalid
   if (first === undefined || first.code === null) return { data }
   const { code, reason, source, what, hint, have, need } = first
@@ -77,17 +77,17 @@ function printReport(out: Output, { rows, believed }: Judged, artifacts: readonl
   })
 }
 
-function formatSigners({ have, need, signers, reason }: Row): string {
+function formatSigners({ have, need, signers, reason }: VerificationRow): string {
   if (signers.length === 0) return escapeText(reason)
   return `${have} of ${need} (${signers.map(escapeText).join(', ')})`
 }
 
-function rowData(row: Row): Value {
+function rowData(row: VerificationRow): OutputValue {
   const { source, what, id, verdict, code, reason, have, need, signers, hint } = row
   return { source, what, id, verdict, code, reason, have, need, signers, hint }
 }
 
-function networkData(believed: Believed | null): { readonly [key: string]: Value } {
+function networkData(believed: TrustState | null): { readonly [key: string]: OutputValue } {
   if (believed === null) return { network: null, trust: null, join: null }
   const { network, trust } = believed
   const newest = trust && { version: trust.body.version, id: trust.id }
@@ -98,7 +98,7 @@ function networkData(believed: Believed | null): { readonly [key: string]: Value
   }
 }
 
-function formatNetwork(out: Output, believed: Believed | null): string {
+function formatNetwork(out: Output, believed: TrustState | null): string {
   if (believed === null) return 'no network'
   const { network, trust } = believed
   if (trust === null) return `network ${out.id(network)}, no trust available`
@@ -108,27 +108,27 @@ function formatNetwork(out: Output, believed: Believed | null): string {
 }
 
 /** Expiry is only a warning: an expired trust still identifies the signers. */
-function warnExpired(out: Output, believed: Believed | null): void {
+function warnExpired(out: Output, believed: TrustState | null): void {
   const trust = believed?.trust
   if (!trust || trust.body.expiresMs > Date.now()) return
   out.warn(`trust ${trust.body.version} expired on ${formatTime(trust.body.expiresMs)}`)
 }
 
-async function verifyTree(context: Context, disk: Disk, path: string): Promise<Outcome> {
+async function verifyTree(context: CommandContext, disk: Disk, path: string): Promise<CommandResult> {
   const { out } = context
   const enclosing = resolve(path, '..', '..')
   const isInHome = (await disk.stat(`${enclosing}/trusted`))?.type === 'folder'
-  const home = context.home === null && isInHome ? enclosing : homeOf(context)
+  const home = context.home === null && isInHome ? enclosing : resolveHome(context)
   const network = context.flags.text('network')
   const join = network === null ? null : parseJoin(network)
-  const authority = await readBelief(disk, home, join)
+  const authority = await readHomeAuthority(disk, home, join)
   if (authority === null) {
     throw new OtaError('USAGE', 'found no home with releases to compare against', {
       hint: 'give the --home of a node that follows the network of this version folder'
     })
   }
   out.progress('hashing', path)
-  const { digest, entries, releases } = await judgeTree(disk, path, authority.believed)
+  const { digest, entries, releases } = await verifyVersionFolder(disk, path, authority.trustState)
   const found = releases.map(({ known, platform }) => {
     const { label, channel, epoch, seq } = known.body
     return { release: known.id, label, channel, epoch, seq, platform }
@@ -142,13 +142,13 @@ async function verifyTree(context: Context, disk: Disk, path: string): Promise<O
   return { data }
 }
 
-function formatArtifacts(artifacts: readonly Held[]): readonly string[] {
+function formatArtifacts(artifacts: readonly IncludedArtifact[]): readonly string[] {
   return artifacts.map(({ label, platform, bytes, hasPatches }) => {
     const what = hasPatches ? 'tree and patches' : 'tree'
     return `holds "${escapeText(label)}" for ${platform}: ${what}, ${formatSize(bytes)}`
   })
 }
 
-function artifactData(artifacts: readonly Held[]): Value {
+function artifactData(artifacts: readonly IncludedArtifact[]): OutputValue {
   return artifacts.map((artifact) => ({ ...artifact }))
 }

@@ -6,7 +6,7 @@ import type { NodeConfig } from '../config/schema.ts'
  * Derives the self-update network's configuration from `[self]` and the machine-wide settings.
  * App-specific settings do not apply.
  */
-export function ownConfig(home: string, config: NodeConfig): NodeConfig {
+export function selfUpdateConfig(home: string, config: NodeConfig): NodeConfig {
   const { self, swarm, mirrors, limits, app, hooks, policy } = config
   // A fixed port is already in use by the app's network.
   const dataPort = swarm.dataPort === 'off' ? 'off' : 'any'
@@ -29,7 +29,7 @@ export function ownConfig(home: string, config: NodeConfig): NodeConfig {
 }
 
 /** A daemon gets a trial but no shadow, because it needs the network and the launcher. */
-export const ownApp: LocalApp = {
+export const daemonAppSettings: LocalApp = {
   ...noLocalApp,
   handover: 'exclusive',
   shadow: 'off',

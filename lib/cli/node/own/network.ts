@@ -3,14 +3,14 @@ import { toText } from '../../../base/bytes.ts'
 import { errorMessage, isOtaError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/ports.ts'
 import { realDisk } from '../../../host/disk.ts'
-import { checkDaemon, layOwnHome } from '../../../host/own/foundation.ts'
+import { checkDaemon, prepareSelfUpdateHome } from '../../../host/own/foundation.ts'
 import type { Node } from '../../../node/node.ts'
-import { hasOwn } from '../config/own.ts'
+import { hasSelfUpdate } from '../config/own.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import { Parts, readGround } from '../ground.ts'
-import { facts, openParts } from '../parts/open.ts'
-import { ownApp, ownConfig } from './config.ts'
-import { ownView, type OwnView } from './view.ts'
+import { ResourceGroup, openDaemonContext } from '../ground.ts'
+import { hostFacts, openNode } from '../parts/open.ts'
+import { daemonAppSettings, selfUpdateConfig } from './config.ts'
+import { selfUpdateView, type SelfUpdateView } from './view.ts'
 
 const noJail = { tag: 'none', why: 'a daemon is not run in a jail' } as const
 
@@ -18,11 +18,11 @@ const noJail = { tag: 'none', why: 'a daemon is not run in a jail' } as const
  * Updates the daemon by running a second `Node` in the nested home `self`, whose app is the daemon
  * itself. A failure here leaves the real app and the current daemon running.
  */
-export class OwnNetwork {
+export class SelfUpdater {
   readonly #home: string
   readonly #config: NodeConfig
   readonly #log: Log
-  #resources: Parts | null = null
+  #resources: ResourceGroup | null = null
   #node: Node | null = null
   #packaged = ''
   #error: string | null = null
@@ -35,8 +35,8 @@ export class OwnNetwork {
 
   /** Joins the self-update network, if configured. Errors are reported by `view`. */
   async open(): Promise<void> {
-    if (!hasOwn(this.#config)) return
-    const resources = new Parts(async (own) => await this.#open(own))
+    if (!hasSelfUpdate(this.#config)) return
+    const resources = new ResourceGroup(async (own) => await this.#open(own))
     this.#resources = resources
     await resources.ready().catch((error: unknown) => this.#onError(error))
   }
@@ -46,25 +46,25 @@ export class OwnNetwork {
   }
 
   /** Returns the status, or null if self-update is not configured. */
-  async view(): Promise<OwnView | null> {
-    if (!hasOwn(this.#config)) return null
+  async view(): Promise<SelfUpdateView | null> {
+    if (!hasSelfUpdate(this.#config)) return null
     const status = await this.#node?.status()
-    const view = status && ownView(this.#home, this.#packaged, status)
+    const view = status && selfUpdateView(this.#home, this.#packaged, status)
     return { ...(view ?? { ...openingView, home: this.#home }), fault: this.#error }
   }
 
   async #open(own: <T extends { close(): unknown }>(resource: T) => T): Promise<void> {
     const disk = realDisk()
-    await layOwnHome(disk, this.#home, facts)
+    await prepareSelfUpdateHome(disk, this.#home, hostFacts)
     this.#packaged = toText(
       (await disk.read(join(this.#home, 'packaged'))) ?? new Uint8Array()
     ).trim()
-    const config = ownConfig(join(this.#home, '..'), this.#config)
-    const context = await readGround(this.#home, config, this.#log)
-    this.#node = await openParts(context, {
+    const config = selfUpdateConfig(join(this.#home, '..'), this.#config)
+    const context = await openDaemonContext(this.#home, config, this.#log)
+    this.#node = await openNode(context, {
       own,
-      local: ownApp,
-      end: (error) => this.#onError(error),
+      local: daemonAppSettings,
+      onFatal: (error) => this.#onError(error),
       machine: {
         check: async (tree) => await checkDaemon(disk, tree),
         means: {

@@ -1,7 +1,7 @@
 import type { ReleaseView, StatusView } from '../../../node/views.ts'
 
 /** The `self` field of the status response. */
-export interface OwnView {
+export interface SelfUpdateView {
   /** The self-update home. Operator commands work on it with `--home`. */
   readonly home: string
   /** Name of the network, null while it is not known. */
@@ -17,7 +17,7 @@ export interface OwnView {
 }
 
 /** `packaged` is the release id that stands for the daemon from the installed package. */
-export function ownView(home: string, packaged: string, status: StatusView): OwnView {
+export function selfUpdateView(home: string, packaged: string, status: StatusView): SelfUpdateView {
   const { name, running, state, next, quarantine } = status
   const isInstalled = running?.release === packaged
   return {

@@ -2,74 +2,74 @@
 import { join } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
-import type { Controlled } from '../../../control/api.ts'
+import type { ControlApi } from '../../../control/api.ts'
 import { ControlServer } from '../../../control/server.ts'
 import type { LocalApp } from '../../../host/app/runspec.ts'
 import { socketPath } from '../../../host/launcher/socket-path.ts'
-import { Machine, type MachineOptions } from '../../../host/machine.ts'
+import { Deployer, type DeployerOptions } from '../../../host/machine.ts'
 import type { ReleaseFacts } from '../../../host/performer.ts'
 import type { AppUser } from '../../../host/rights/user.ts'
-import { runningOf } from '../../../gossip/versions/running.ts'
-import { Said } from '../../../authority/said.ts'
+import { describeRunningRelease } from '../../../gossip/versions/running.ts'
+import { OwnEvidenceLog } from '../../../authority/said.ts'
 import { Node } from '../../../node/node.ts'
-import type { NodeOptions, NodeParts } from '../../../node/ports.ts'
-import { Readings } from '../../../node/readings.ts'
-import { releaseOf } from '../../../trust/belief/settle.ts'
-import { fromName } from '../../../trust/names.ts'
+import type { NodeOptions, NodeDeps } from '../../../node/ports.ts'
+import { MetricHistory } from '../../../node/readings.ts'
+import { findHeldRelease } from '../../../trust/belief/settle.ts'
+import { fromZ32 } from '../../../trust/names.ts'
 import { VERSION } from '../../version.ts'
-import { Bundles } from '../bundle/daemon.ts'
-import { platform, shelfOf } from '../bundle/shelf.ts'
-import type { Around } from '../around.ts'
-import { controlledBy } from '../controlled.ts'
-import { eraPorts, parkedBy } from '../eras/ports.ts'
+import { BundleService } from '../bundle/daemon.ts'
+import { platform, createHomeStorage } from '../bundle/shelf.ts'
+import type { ControlDeps } from '../around.ts'
+import { createControlHandlers } from '../controlled.ts'
+import { createEraAdapter, createEraStartupCheck } from '../eras/ports.ts'
 import { zoneOffset } from '../config/zone.ts'
-import { takerOf } from '../mirrors.ts'
-import { machineView, type MachineNames } from '../machine.ts'
-import { storeOf, wireOf, type Ground } from '../ground.ts'
-import type { OwnView } from '../own/view.ts'
-import { paramsChange } from '../params.ts'
-import { unfitText } from '../unfit.ts'
+import { createMirrorReceiver } from '../mirrors.ts'
+import { readDeploymentView, type DeploymentReleases } from '../machine.ts'
+import { createNodeStore, createNodeNetwork, type DaemonContext } from '../ground.ts'
+import type { SelfUpdateView } from '../own/view.ts'
+import { previewParamsChange } from '../params.ts'
+import { explainIncompatibility } from '../unfit.ts'
 
-export interface Opening {
+export interface OpenNodeOptions {
   readonly own: <T extends { close(): unknown }>(thing: T) => T
   readonly local: LocalApp
-  readonly end: (error: unknown) => void
+  readonly onFatal: (error: unknown) => void
   /** The app's user, an extra check for trees, and capability overrides. */
-  readonly machine: Pick<MachineOptions, 'user' | 'check' | 'means'>
+  readonly machine: Pick<DeployerOptions, 'user' | 'check' | 'means'>
   /** Returns the self-update status. */
-  readonly self: () => Promise<OwnView | null>
+  readonly self: () => Promise<SelfUpdateView | null>
 }
 
 /** Opens a home's components in dependency order and returns its `Node`. */
-export async function openParts(context: Ground, options: Opening): Promise<Node> {
-  const { own, local, end: onFatal, self } = options
+export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
+  const { own, local, onFatal, self } = options
   const { clock, disk, log, home, authority, pool, identity, config, mirrors, join: networkJoin } = context
   const { user = null } = options.machine
-  const readings = await Readings.open(disk, log, join(home, 'daemon', 'readings'))
-  const deployer = new Machine(clock, disk, log, {
+  const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
+  const deployer = new Deployer(clock, disk, log, {
     ...options.machine,
     home,
     local: () => local,
-    facts,
+    facts: hostFacts,
     release: (name) => releaseFacts(context, name),
     crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
     onMetric: (reading) => readings.add(reading, clock.wallMs()),
-    parked: parkedBy(context),
+    parked: createEraStartupCheck(context),
     onLost: () => onFatal(new OtaError('INTERNAL', 'lost the connection to the launcher'))
   })
   own(deployer)
   await deployer.ready()
-  const ownEvidence = await Said.open(disk, join(home, 'daemon', 'said'), {
+  const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
     network: networkJoin.network,
     pair: identity.pair
   })
-  const store = storeOf(context)
-  const running = () => runningOf(authority.believed, node.runs())
-  const wire = await wireOf(context, { running })
+  const store = createNodeStore(context)
+  const running = () => describeRunningRelease(authority.trustState, node.runs())
+  const wire = await createNodeNetwork(context, { running })
   const node: Node = new Node(
     { clock, disk, log },
     {
-      unfitText: async (name) => await unfitText(name, { disk, home: deployer.home, local, facts }),
+      unfitText: async (name) => await explainIncompatibility(name, { disk, home: deployer.home, local, facts: hostFacts }),
       authority,
       pool,
       said: ownEvidence,
@@ -78,23 +78,23 @@ export async function openParts(context: Ground, options: Opening): Promise<Node
       store,
       wire,
       ...(await localSources(config, disk)),
-      eras: eraPorts(disk, deployer)
+      eras: createEraAdapter(disk, deployer)
     },
     nodeOptions(context),
     onFatal
   )
   own(node)
   await node.ready()
-  const storage = shelfOf(context, store, (bytes) => wire.publish(bytes))
-  const onImported = async (names: readonly string[]) => await node.cameByFile(names)
-  const bundles = new Bundles(storage, { channel: config.channel, came: onImported })
+  const storage = createHomeStorage(context, store, (bytes) => wire.publish(bytes))
+  const onImported = async (names: readonly string[]) => await node.onImported(names)
+  const bundles = new BundleService(storage, { channel: config.channel, onImported })
   const readDeployment = createDeploymentReader(disk, deployer, user)
-  const params: Around['params'] = async (about, current) =>
-    await paramsChange(disk, deployer.home, { about, running: current })
-  const quit: Around['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
+  const params: ControlDeps['params'] = async (about, current) =>
+    await previewParamsChange(disk, deployer.home, { about, running: current })
+  const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
   const callbacks = { machine: readDeployment, params, self, quit }
   const controlDeps = { clock, identity, authority, pool, store, wire, mirrors, ...callbacks }
-  const control: Controlled = controlledBy(node, controlDeps, bundles)
+  const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   own(server)
   await server.ready()
@@ -106,28 +106,28 @@ export async function openParts(context: Ground, options: Opening): Promise<Node
   bundles.open()
   own(mirrors)
   await mirrors.ready()
-  mirrors.follow(takerOf(context, wire))
+  mirrors.follow(createMirrorReceiver(context, wire))
   log('ready', { address: wire.address() ?? '', release: node.runs() })
   return node
 }
 
-function createDeploymentReader(disk: Disk, deployer: Machine, user: AppUser | null): Around['machine'] {
+function createDeploymentReader(disk: Disk, deployer: Deployer, user: AppUser | null): ControlDeps['machine'] {
   const failures = () => deployer.failures.all
   const configFault = () => deployer.configFault
   const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
-  return async (names: MachineNames) => await machineView({ ...deps, failures }, names)
+  return async (names: DeploymentReleases) => await readDeploymentView({ ...deps, failures }, names)
 }
 
 /** Imported on demand, because only `[policy] build` needs it. */
-async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeParts['builder']>> {
+async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeDeps['builder']>> {
   const { SourceBuilder } = await import('../../../host/source/builder.ts')
   return new SourceBuilder(disk)
 }
 
 /** The dependencies of the `Node` that the deployer provides. */
 function deployerDeps(
-  deployer: Machine
-): Pick<NodeParts, 'machine' | 'responsibility' | 'lacksRoom' | 'roomText' | 'verify'> {
+  deployer: Deployer
+): Pick<NodeDeps, 'machine' | 'responsibility' | 'lacksRoom' | 'roomText' | 'verify'> {
   return {
     machine: deployer,
     responsibility: () => deployer.responsibility,
@@ -138,14 +138,14 @@ function deployerDeps(
 }
 
 /** The host properties that a release's requirements are checked against. */
-export const facts = {
+export const hostFacts = {
   platform: process.platform,
   arch: process.arch,
   node: process.versions.node,
   daemon: VERSION
 }
 
-function nodeOptions({ config, identity, join: networkJoin }: Ground): NodeOptions {
+function nodeOptions({ config, identity, join: networkJoin }: DaemonContext): NodeOptions {
   const { policy } = config
   return {
     network: networkJoin.network,
@@ -167,8 +167,8 @@ function nodeOptions({ config, identity, join: networkJoin }: Ground): NodeOptio
   }
 }
 
-function releaseFacts({ authority }: Ground, name: string): ReleaseFacts | null {
-  const known = releaseOf(authority.believed, fromName(name))
+function releaseFacts({ authority }: DaemonContext, name: string): ReleaseFacts | null {
+  const known = findHeldRelease(authority.trustState, fromZ32(name))
   const found = known?.body.artifacts.find(
     (artifact) => artifact.platform === platform && artifact.component === ''
   )
@@ -178,6 +178,6 @@ function releaseFacts({ authority }: Ground, name: string): ReleaseFacts | null 
 }
 
 /** Local sources of trees: other homes, and building from source. */
-async function localSources({ mirrors, policy }: Ground['config'], disk: Ground['disk']) {
+async function localSources({ mirrors, policy }: DaemonContext['config'], disk: DaemonContext['disk']) {
   return { homes: mirrors.homes, builder: policy.build ? await loadSourceBuilder(disk) : null }
 }

@@ -39,7 +39,7 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
 }
 
 /** Returns the description of an alarm, or a pointer to the documentation. */
-export function sentenceOf(code: string): string {
+export function describeAlarm(code: string): string {
   return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback
 }
 

@@ -1,11 +1,11 @@
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import type { BehindView } from '../fleet/behind.ts'
 
 /** Describes a newer release that the fleet runs, and how to install it. */
-export function behindLine({ release, label, sinceMs, by }: BehindView): string {
+export function formatNewerRelease({ release, label, sinceMs, by }: BehindView): string {
   const id = release.slice(0, 8)
   const summary = `${escapeText(label)}  ${id} was released ${formatTime(sinceMs)}`
   const hint = `see ota-node why ${id}, or install it: ota-node apply ${id}`
-  return `${summary}, reported by ${amount(by, 'peer')}; ${hint}`
+  return `${summary}, reported by ${pluralize(by, 'peer')}; ${hint}`
 }

@@ -1,15 +1,15 @@
 import { SECOND, formatSize } from '../../../base/units.ts'
 import type { FetchView } from '../../../node/views.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
 
 /** Formats progress as `4.5 MB of 12.3 MB by patch, 1.2 MB/s from 3 peers, 7 s left`. */
-export function fetchText(view: FetchView): string {
+export function formatDownloadProgress(view: FetchView): string {
   const { route, bytes, bytesNeeded, rate, peers, msLeft } = view
-  if (route === 'index') return `choosing a download method, ${amount(peers, 'peer')} asked`
+  if (route === 'index') return `choosing a download method, ${pluralize(peers, 'peer')} asked`
   const sizes = `${formatSize(bytes)} of ${formatSize(bytesNeeded)}`
   const progress = `${sizes} by ${routeNames[route] ?? escapeText(route)}`
-  const from = amount(peers, 'peer')
+  const from = pluralize(peers, 'peer')
   if (bytes >= bytesNeeded) return `${progress}: downloaded, unpacking`
   if (msLeft === null) return `${progress}, ${from} asked, stalled`
   const left = formatDuration(Math.ceil(msLeft / SECOND) * SECOND)

@@ -1,12 +1,12 @@
 import type { Share } from '../../../crowd/sets/fleet.ts'
-import { amount, escapeText, table } from '../../frame/text.ts'
-import type { FleetView, NamedPart } from '../fleet/versions.ts'
+import { pluralize, escapeText, formatTable } from '../../frame/text.ts'
+import type { FleetView, LabelledShare } from '../fleet/versions.ts'
 
 /** Formats the output of `ota-node versions`. */
-export function fleetLines(view: FleetView): readonly string[] {
+export function formatFleet(view: FleetView): readonly string[] {
   const { nodes, errorNodes, sampled, before } = view
   if (sampled === 0) return ['no census yet: nodes report their version once an hour']
-  const size = errorNodes === 0 ? amount(nodes, 'node') : `${nodes} ± ${errorNodes} nodes`
+  const size = errorNodes === 0 ? pluralize(nodes, 'node') : `${nodes} ± ${errorNodes} nodes`
   const earlier = before === 0 ? '' : `, ${before} in the hours before`
   const method = errorNodes === 0 ? 'all counted' : `from a sample of ${sampled}`
   const rows = [
@@ -17,10 +17,10 @@ export function fleetLines(view: FleetView): readonly string[] {
     ...sectionRows('waits', view.waits)
   ]
   const head = ['', '', 'nodes', 'by weight']
-  return [`${size}, ${method}${earlier}`, ...table([head, ...rows])]
+  return [`${size}, ${method}${earlier}`, ...formatTable([head, ...rows])]
 }
 
-function sectionRows(heading: string, parts: readonly NamedPart[]): readonly (readonly string[])[] {
+function sectionRows(heading: string, parts: readonly LabelledShare[]): readonly (readonly string[])[] {
   return parts.map(({ name, release, byCount, byWeight }, index) => {
     const id = release === undefined ? '' : `  ${release.slice(0, 8)}`
     return [index === 0 ? heading : '', `${escapeText(name)}${id}`, percent(byCount), percent(byWeight)]

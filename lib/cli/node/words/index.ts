@@ -1,10 +1,10 @@
 import { OtaError } from '../../../base/errors.ts'
-import type { Command, Context, Outcome } from '../../frame/program.ts'
-import { parseMoment } from '../../../host/date-time.ts'
-import { looks } from '../looks/index.ts'
+import type { Command, CommandContext, CommandResult } from '../../frame/program.ts'
+import { parseDateTime } from '../../../host/date-time.ts'
+import { inspectCommands } from '../looks/index.ts'
 
 /** Help and flags of the commands that query or control a running daemon. */
-export const words: readonly Command[] = [
+export const controlCommands: readonly Command[] = [
   {
     name: 'status',
     usage: `Usage: ota-node status [--home DIR] [--json]
@@ -35,11 +35,11 @@ Example:
     args: { min: 0, max: 1, what: 'one release' },
     run: async (context) => (await import('./ask.ts')).why(context)
   },
-  daemonCommand('check', { what: 'Asks peers for updates now. Exits with 4 if there is nothing new.' }),
+  daemonCommand('check', { description: 'Asks peers for updates now. Exits with 4 if there is nothing new.' }),
   daemonCommand('hold', {
-    what: `Suspends upgrades until the given time, or until unhold. The hold survives restarts. The
+    description: `Suspends upgrades until the given time, or until unhold. The hold survives restarts. The
 app keeps running, and an upgrade already on trial finishes normally.`,
-    shown: ' [--until TIME] [--reason TEXT]',
+    synopsis: ' [--until TIME] [--reason TEXT]',
     example: ' --until 6h --reason "trade show"',
     flags: { until: { type: 'text' }, reason: { type: 'text' } },
     args: ({ flags }) => ({
@@ -47,23 +47,23 @@ app keeps running, and an upgrade already on trial finishes normally.`,
       ...optionalArg('reason', flags.text('reason'))
     })
   }),
-  daemonCommand('unhold', { what: 'Resumes upgrades after a hold.' }),
-  daemonCommand('pin', { what: 'Accepts only this release until unpin.', names: ['release'] }),
-  daemonCommand('unpin', { what: 'Removes the pin.' }),
+  daemonCommand('unhold', { description: 'Resumes upgrades after a hold.' }),
+  daemonCommand('pin', { description: 'Accepts only this release until unpin.', names: ['release'] }),
+  daemonCommand('unpin', { description: 'Removes the pin.' }),
   daemonCommand('skip', {
-    what: 'Skips this release. Later releases are installed as usual.',
+    description: 'Skips this release. Later releases are installed as usual.',
     names: ['release']
   }),
-  daemonCommand('unskip', { what: 'Undoes a skip.', names: ['release'] }),
+  daemonCommand('unskip', { description: 'Undoes a skip.', names: ['release'] }),
   daemonCommand('apply', {
-    what: `Approves a release when the level is stage or consent is required; it starts in its turn.
+    description: `Approves a release when the level is stage or consent is required; it starts in its turn.
 --now starts it immediately on this node, ignoring rollout order, random delay, bake time and
 earlier rollouts; its reports are then not counted. --skip-window ignores maintenance windows.
 Neither flag bypasses trust, release order, quarantine, pause, halt, abort, floor, attestations,
 requirements, shadow or trial.`,
-    shown: ' [RELEASE] [--now] [--skip-window]',
+    synopsis: ' [RELEASE] [--now] [--skip-window]',
     example: ' r8qqpy5c --now',
-    most: 1,
+    maxArgs: 1,
     flags: { now: { type: 'switch' }, 'skip-window': { type: 'switch' } },
     args: ({ args, flags }) => ({
       release: args[0] ?? '',
@@ -72,10 +72,10 @@ requirements, shadow or trial.`,
     })
   }),
   daemonCommand('vote', {
-    what: `Casts this node's vote on a release that requires one. No node starts the release until
+    description: `Casts this node's vote on a release that requires one. No node starts the release until
 it is accepted. You can change the vote until voting closes; ota-node why shows the tally. The
 reason, at most 64 bytes, is visible to the whole network.`,
-    shown: ' RELEASE yes|no|abstain [--reason TEXT]',
+    synopsis: ' RELEASE yes|no|abstain [--reason TEXT]',
     names: ['release', 'choice'],
     example: ' r8qqpy5c no --reason "breaks arm64"',
     flags: { reason: { type: 'text' } },
@@ -86,35 +86,35 @@ reason, at most 64 bytes, is visible to the whole network.`,
     })
   }),
   daemonCommand('rollback', {
-    what: `Rolls back to the previous version and blocks the current one. With --to, fails unless
+    description: `Rolls back to the previous version and blocks the current one. With --to, fails unless
 RELEASE is the previous version. If the previous version cannot read the current state,
 --accept-loss restores its old state; newer data stays on disk in its own generation, unused.`,
-    shown: ' [--to RELEASE] [--accept-loss]',
+    synopsis: ' [--to RELEASE] [--accept-loss]',
     flags: { to: { type: 'text' }, 'accept-loss': { type: 'switch' } },
     args: ({ flags }) => ({
       ...optionalArg('to', flags.text('to')),
       ...optionalArg('accept-loss', flags.has('accept-loss') ? 'yes' : null)
     })
   }),
-  daemonCommand('keep', { what: 'Resolves a stuck upgrade by keeping the running release.' }),
+  daemonCommand('keep', { description: 'Resolves a stuck upgrade by keeping the running release.' }),
   daemonCommand('quit', {
-    what: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. --keep-app
+    description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. --keep-app
 leaves the app running unsupervised until the next ota-node run, and its output is discarded. This
 needs an app that owns its sockets (level 1 or 2, or no proxy). Under systemd, stop the unit
 instead: systemd would kill the remaining processes and restart the launcher.`,
-    shown: ' [--keep-app]',
+    synopsis: ' [--keep-app]',
     flags: { 'keep-app': { type: 'switch' } },
     args: ({ flags }) => optionalArg('keep-app', flags.has('keep-app') ? 'yes' : null)
   }),
   daemonCommand('gc', {
-    what: `Removes the previous version now. Normally it is kept until a day after the fleet
+    description: `Removes the previous version now. Normally it is kept until a day after the fleet
 completes the current release. State left behind by a rollback is never removed.`,
     example: ' --force',
     flags: { force: { type: 'switch' } },
     force: 'you will no longer be able to roll back'
   }),
   daemonCommand('quarantine clear', {
-    what: `Clears a release's quarantine, whatever the cause. The release is evaluated again and may
+    description: `Clears a release's quarantine, whatever the cause. The release is evaluated again and may
 start within a second; hold this node first to prevent that.`,
     names: ['release'],
     example: ' r8qqpy5c --force',
@@ -122,39 +122,39 @@ start within a second; hold this node first to prevent that.`,
     force: 'the recorded failure of this release will be disregarded'
   }),
   daemonCommand('label', {
-    what: 'Sets labels on this node and prints all of them. NAME= removes a label.',
-    shown: ' NAME=VALUE...',
+    description: 'Sets labels on this node and prints all of them. NAME= removes a label.',
+    synopsis: ' NAME=VALUE...',
     example: ' site=berlin',
-    most: 32,
+    maxArgs: 32,
     flags: {},
     args: ({ args }) => ({ labels: args.join(',') })
   }),
-  ...looks
+  ...inspectCommands
 ]
 
 interface DaemonCommandSpec {
-  readonly what: string
+  readonly description: string
   /** Names of the required positional arguments. */
   readonly names?: readonly string[]
   /** The arguments and flags in the usage line. Defaults to `names`. */
-  readonly shown?: string
+  readonly synopsis?: string
   readonly example?: string
   /** The maximum number of arguments, if some are optional. */
-  readonly most?: number
+  readonly maxArgs?: number
   readonly flags?: Command['flags']
   /** If set, the command requires `--force`; the text explains the consequence. */
   readonly force?: string
   /** Builds the arguments sent to the daemon. Defaults to the positionals, keyed by `names`. */
-  readonly args?: (context: Context) => Readonly<Record<string, string>>
+  readonly args?: (context: CommandContext) => Readonly<Record<string, string>>
 }
 
 function daemonCommand(name: string, spec: DaemonCommandSpec): Command {
-  const { what: description, names = [], flags = {}, force } = spec
-  const synopsis = spec.shown ?? names.map((arg) => ` ${arg.toUpperCase()}`).join('')
+  const { description, names = [], flags = {}, force } = spec
+  const synopsis = spec.synopsis ?? names.map((arg) => ` ${arg.toUpperCase()}`).join('')
   const forced = force === undefined ? '' : ' --force'
   const call = `ota-node ${name}`
   const example = `${call}${spec.example ?? names.map(() => ' r8qqpy5c').join('')}`
-  const maxArgs = spec.most ?? names.length
+  const maxArgs = spec.maxArgs ?? names.length
   return {
     name,
     usage: `Usage: ${call}${synopsis}${forced} [--home DIR]
@@ -170,7 +170,7 @@ Example:
   }
 }
 
-async function runDaemonCommand(context: Context, name: string, spec: DaemonCommandSpec): Promise<Outcome> {
+async function runDaemonCommand(context: CommandContext, name: string, spec: DaemonCommandSpec): Promise<CommandResult> {
   const { names = [], force } = spec
   const positionals = Object.fromEntries(names.map((key, index) => [key, context.args[index] ?? '']))
   const args = spec.args?.(context) ?? positionals
@@ -180,7 +180,7 @@ async function runDaemonCommand(context: Context, name: string, spec: DaemonComm
     })
   }
   if (context.dryRun) return { message: `would ask the daemon to ${name}` }
-  return await (await import('./ask.ts')).say(context, name, args)
+  return await (await import('./ask.ts')).sendCommand(context, name, args)
 }
 
 function optionalArg(name: string, value: string | null): Readonly<Record<string, string>> {
@@ -189,5 +189,5 @@ function optionalArg(name: string, value: string | null): Readonly<Record<string
 
 /** Converts `--until` to the Unix milliseconds that the daemon expects. */
 function untilMs(text: string | null): string | null {
-  return text === null ? null : String(parseMoment(text, '--until', Date.now()))
+  return text === null ? null : String(parseDateTime(text, '--until', Date.now()))
 }

@@ -1,12 +1,12 @@
-import type { Limited, LimitsView } from '../../../host/rights/limits.ts'
+import type { EnforcedLimit, LimitsView } from '../../../host/rights/limits.ts'
 import { showParam } from '../../../records/ota-json/params.ts'
 import { formatSize } from '../../../base/units.ts'
 import { escapeText } from '../../frame/text.ts'
-import type { MachineView } from '../machine.ts'
-import type { ParamsChange, ParamsInForce } from '../params.ts'
+import type { DeploymentView } from '../machine.ts'
+import type { ParamsChange, ActiveParams } from '../params.ts'
 
 /** Formats the `status` rows for the app's isolation, limits, parameters and last shadow. */
-export function machineRows(view: MachineView): (readonly [string, string])[] {
+export function deploymentRows(view: DeploymentView): (readonly [string, string])[] {
   const { user, limits, shadow, overridden, configFault = null } = view
   const rows: (readonly [string, string])[] = []
   if (configFault !== null) {
@@ -36,13 +36,13 @@ function limitsText({ memory, pids, nofile }: LimitsView): string {
 
 function formatLimit(
   name: string,
-  { value, by }: Limited,
+  { value, by }: EnforcedLimit,
   format: (value: number) => string
 ): readonly string[] {
   return value === null ? [] : [`${name} ${format(value)} by ${by}`]
 }
 
-function paramsRows(params: ParamsInForce | null): (readonly [string, string])[] {
+function paramsRows(params: ActiveParams | null): (readonly [string, string])[] {
   return Object.entries(params ?? {}).map(([name, value], index) => [
     index === 0 ? 'parameters' : '',
     `${name} ${escapeText(showParam(value))}`
@@ -50,7 +50,7 @@ function paramsRows(params: ParamsInForce | null): (readonly [string, string])[]
 }
 
 /** Formats parameter changes for `why`. */
-export function changeLines({ changes, refused }: ParamsChange): readonly string[] {
+export function formatParamChanges({ changes, refused }: ParamsChange): readonly string[] {
   if (refused !== null) return [`parameters are refused: ${escapeText(refused)}`]
   return changes.map(
     ({ name, from, to }) => `parameter ${name} changes from ${escapeText(from)} to ${escapeText(to)}`

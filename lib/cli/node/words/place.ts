@@ -1,15 +1,15 @@
 /** Verifies and formats a node's position in the rollout order, for `why --long`. */
 import { concat, equal, fromHex, toHex } from '../../../base/bytes.ts'
 import { isOtaError } from '../../../base/errors.ts'
-import { placeOf } from '../../../crowd/draws.ts'
-import type { DrawView, PlaceView, WhyView } from '../../../node/views.ts'
-import { checkProof, seedOf } from '../../../trust/draw.ts'
-import { fromName } from '../../../trust/names.ts'
+import { drawPosition } from '../../../crowd/draws.ts'
+import type { DrawView, PositionView, WhyView } from '../../../node/views.ts'
+import { checkProof, deriveSeed } from '../../../trust/draw.ts'
+import { fromZ32 } from '../../../trust/names.ts'
 import { escapeText } from '../../frame/text.ts'
 import { formatShare } from '../../frame/units.ts'
 
 /** The result of recomputing a position from the daemon's response alone. */
-export interface PlaceCheck {
+export interface PositionCheck {
   /** Whether each drawer's value matches its root in the trust. */
   readonly drawers: readonly { readonly label: string; readonly ok: boolean }[]
   /** Whether the seed follows from the release id and the values. */
@@ -19,12 +19,12 @@ export interface PlaceCheck {
 }
 
 /** Recomputes seed and position. Malformed input fails the checks. */
-export function checkPlace(release: string, place: PlaceView): PlaceCheck {
+export function verifyPosition(release: string, place: PositionView): PositionCheck {
   const drawers = (place.proof ?? []).map((draw) => ({ label: draw.label, ok: isProven(draw) }))
   try {
     const values = (place.proof ?? []).map(({ value }) => fromHex(value))
-    const seed = seedOf(fromName(release), values)
-    const u = placeOf(fromHex(place.seed), fromName(place.nodeKey))
+    const seed = deriveSeed(fromZ32(release), values)
+    const u = drawPosition(fromHex(place.seed), fromZ32(place.nodeKey))
     return {
       drawers,
       seed: equal(seed, fromHex(place.seed)),
@@ -40,7 +40,7 @@ function isProven({ key, value, index, path, root }: DrawView): boolean {
   const proof = concat([value, ...path].map(fromHex))
   const claim = { root: fromHex(root), first: 0, drawNumber: index }
   try {
-    const found = checkProof(proof, { ...claim, key: fromName(key) })
+    const found = checkProof(proof, { ...claim, key: fromZ32(key) })
     return found !== null && toHex(found) === value
   } catch (error) {
     if (!isOtaError(error)) throw error
@@ -53,9 +53,9 @@ function mark(ok: boolean): string {
 }
 
 /** Formats the position, its proof and the formula for reproducing it. */
-export function placeLines({ release, place }: WhyView): readonly string[] {
+export function formatPosition({ release, place }: WhyView): readonly string[] {
   if (release === null || place === null) return []
-  const check = checkPlace(release, place)
+  const check = verifyPosition(release, place)
   const drawn =
     place.proof === null
       ? ['  no drawer is named: the order could be steered by the drafter']

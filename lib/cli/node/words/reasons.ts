@@ -43,6 +43,6 @@ const descriptions: Readonly<Record<Reason, string>> = {
 }
 
 /** Describes a reason. An unknown one, written by another version, is returned unchanged. */
-export function reasonText(reason: string): string {
+export function describeFailureReason(reason: string): string {
   return Object.hasOwn(descriptions, reason) ? descriptions[reason as Reason] : reason
 }

@@ -1,9 +1,9 @@
 import type { ReleaseView } from '../../../node/views.ts'
 import { escapeText } from '../../frame/text.ts'
-import type { OwnView } from '../own/view.ts'
+import type { SelfUpdateView } from '../own/view.ts'
 
 /** Formats the self-update rows of `status`. */
-export function ownRows(view: OwnView): readonly (readonly [string, string])[] {
+export function selfUpdateRows(view: SelfUpdateView): readonly (readonly [string, string])[] {
   const { home, network, running, state, next, quarantine, fault } = view
   if (fault !== null) return [['daemon', `self-update is not working: ${escapeText(fault)}`]]
   const from = network === null ? 'the self-update network' : `network ${escapeText(network)}`

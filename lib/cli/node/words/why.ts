@@ -1,12 +1,12 @@
 import type { Failure } from '../../../host/diagnostics/failures.ts'
 import type { WhyView } from '../../../node/views.ts'
-import { escapeText, table } from '../../frame/text.ts'
+import { escapeText, formatTable } from '../../frame/text.ts'
 import type { ParamsChange } from '../params.ts'
 import { failureRows } from './failures.ts'
 import { printable } from '../failure-details.ts'
-import { changeLines } from './machine.ts'
-import { placeLines } from './place.ts'
-import { queuedText } from './queued.ts'
+import { formatParamChanges } from './machine.ts'
+import { formatPosition } from './place.ts'
+import { formatQueuedRelease } from './queued.ts'
 
 /** The response to `GET /why` on the control socket. */
 export interface NodeWhy extends WhyView {
@@ -21,13 +21,13 @@ export interface NodeWhy extends WhyView {
  * Formats `ota-node why`: a summary, then the unmet and unchecked conditions. With `long`, lists
  * every condition in evaluation order, then the node's rollout position and its proof.
  */
-export function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly string[] {
+export function formatWhy(view: NodeWhy, { long }: { readonly long: boolean }): readonly string[] {
   const { conditions, params, queued } = view
-  const next = queued === undefined ? [] : [`next: ${queuedText(queued)}`]
-  const head = [escapeText(view.sentence), ...next, ...(params == null ? [] : changeLines(params))]
+  const next = queued === undefined ? [] : [`next: ${formatQueuedRelease(queued)}`]
+  const head = [escapeText(view.sentence), ...next, ...(params == null ? [] : formatParamChanges(params))]
   const shadow = (view.shadow ?? []).map((line, index) => `${index === 0 ? '' : '  '}${printable(line)}`)
-  const causes = [...shadow, ...table(failureRows(view.failures))]
-  if (long) return [...head, ...formatConditions(conditions), ...placeLines(view), ...causes]
+  const causes = [...shadow, ...formatTable(failureRows(view.failures))]
+  if (long) return [...head, ...formatConditions(conditions), ...formatPosition(view), ...causes]
   // Unchecked conditions no longer matter once the release is running.
   const shownResults = view.state === 'running' ? [false] : [false, null]
   const unmet = conditions.filter(({ ok }) => shownResults.some((result) => result === ok))

@@ -2,16 +2,16 @@ import type { Log } from '../../../base/ports.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
 import { sleep } from '../../../base/sleep.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import type { OperationOptions } from '../../../publish/operation.ts'
-import { amount } from '../../frame/text.ts'
-import { Station, type Network } from './station.ts'
+import { pluralize } from '../../frame/text.ts'
+import { PublisherPeer, type PublisherNetworkOptions } from './station.ts'
 
 interface WithPeerOptions {
-  readonly desk: Desk
+  readonly desk: PublisherContext
   readonly authority: Authority
   /** Null stays offline. */
-  readonly network: Network | null
+  readonly network: PublisherNetworkOptions | null
   /** False skips opening the store, which another command may have locked. */
   readonly feeds?: boolean
   /** Limit for trees and patches; unlimited by default. */
@@ -19,14 +19,14 @@ interface WithPeerOptions {
 }
 
 /** Runs `work` with an open publisher peer and always closes it. */
-export async function atStation<T>(
+export async function withPeer<T>(
   { out }: OperationOptions,
   { desk: publisher, authority, ...options }: WithPeerOptions,
-  work: (peer: Station) => Promise<T>
+  work: (peer: PublisherPeer) => Promise<T>
 ): Promise<T> {
   const log: Log = (event, facts) =>
     out.detail(facts === undefined ? event : `${event} ${JSON.stringify(facts)}`)
-  const peer = new Station(publisher, authority, { ...options, log })
+  const peer = new PublisherPeer(publisher, authority, { ...options, log })
   try {
     await peer.ready()
     return await work(peer)
@@ -36,15 +36,15 @@ export async function atStation<T>(
 }
 
 /** Waits until `isHere` is true. A timeout is not an error. */
-export async function askUntil(
+export async function syncUntil(
   { out, signal }: OperationOptions,
-  { desk: publisher, station: peer }: { readonly desk: Desk; readonly station: Station },
+  { desk: publisher, station: peer }: { readonly desk: PublisherContext; readonly station: PublisherPeer },
   request: { readonly what: string; readonly withinMs: number; readonly isHere: () => boolean }
 ): Promise<void> {
   const endMs = publisher.clock.steadyMs() + request.withinMs
   while (!request.isHere() && publisher.clock.steadyMs() < endMs) {
     signal.throwIfAborted()
-    out.progress(request.what, amount(peer.wire?.peers().length ?? 0, 'peer'))
+    out.progress(request.what, pluralize(peer.wire?.peers().length ?? 0, 'peer'))
     await sleep(publisher.clock, SECOND / 4, signal)
   }
 }

@@ -2,13 +2,13 @@ import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { sleep } from '../../../base/sleep.ts'
 import { MINUTE } from '../../../base/units.ts'
-import type { Kept } from '../../../crowd/acts/types.ts'
+import type { PersistedRecord } from '../../../crowd/acts/types.ts'
 import { highestSeq, signBeacon } from '../../../publish/acts/sign.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import type { SigningKey } from '../../../publish/papers/keyfile.ts'
 import { decodeEvidence } from '../../../records/evidence/envelope.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import { hasKey } from '../../../trust/belief/quorum.ts'
 
 /** Nodes call a beacon stale after an hour: six are missed by then. */
@@ -17,9 +17,9 @@ export const beaconEveryMs = 10 * MINUTE
 const JITTER = 0.1
 
 export interface BeaconPorts {
-  readonly believed: () => Believed
+  readonly trustState: () => TrustState
   /** Stored evidence, including this key's beacons. */
-  readonly kept: () => readonly Kept[]
+  readonly kept: () => readonly PersistedRecord[]
   readonly say: (evidence: Evidence) => Promise<unknown>
   /** Called after each beacon is published. */
   readonly told: (evidence: Evidence) => void
@@ -36,26 +36,26 @@ export interface BeaconOptions {
  * listing the key (S48).
  */
 export async function runBeacon(
-  publisher: Desk,
+  publisher: PublisherContext,
   ports: BeaconPorts,
   { key, everyMs, signal }: BeaconOptions
 ): Promise<void> {
   while (!signal.aborted) {
-    const trustState = ports.believed()
-    demandRole(trustState, key)
+    const trustState = ports.trustState()
+    requireBeaconRole(trustState, key)
     const seenSeq = highestSeq(beaconsOf(ports.kept(), trustState.network), key.key)
     const nowMs = publisher.clock.wallMs()
     const evidence = await signBeacon(publisher, trustState, seenSeq, { key, nowMs })
     await ports.say(evidence)
     ports.told(evidence)
-    const share = 1 - JITTER + 2 * JITTER * publisher.dice.next()
+    const share = 1 - JITTER + 2 * JITTER * publisher.random.next()
     await sleep(publisher.clock, everyMs * share, signal)
   }
 }
 
 /** Throws `BAD_KEY` where the newest trust does not list the key as a beacon. */
-export function demandRole(
-  { trust }: Believed,
+export function requireBeaconRole(
+  { trust }: TrustState,
   { key, label }: { readonly key: Bytes; readonly label: string }
 ): void {
   if (trust !== null && hasKey(trust.body, 'beacon', key)) return
@@ -65,7 +65,7 @@ export function demandRole(
   })
 }
 
-function beaconsOf(stored: readonly Kept[], network: Bytes): readonly Evidence[] {
+function beaconsOf(stored: readonly PersistedRecord[], network: Bytes): readonly Evidence[] {
   // Skip the pool's one-byte markers.
   const wires = stored.map(({ wire }) => wire).filter((wire) => wire.byteLength > 1)
   const all = wires.map((wire) => decodeEvidence(wire, network))

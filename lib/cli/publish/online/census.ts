@@ -1,8 +1,8 @@
 import { fromText, toText } from '../../../base/bytes.ts'
 import { HOUR } from '../../../base/units.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { amount } from '../../frame/text.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { pluralize } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
 
 /** An older census produces a warning. */
@@ -19,9 +19,9 @@ export interface FleetSize {
  * Returns the last census, or else the size in the newest release's plan. Underestimating is
  * unsafe: a one-node plan has no canaries.
  */
-export async function fleetSeen(
-  { disk, clock, places }: Desk,
-  { releases }: Believed
+export async function estimateFleetSize(
+  { disk, clock, places }: PublisherContext,
+  { releases }: TrustState
 ): Promise<FleetSize> {
   const bytes = await disk.read(`${places.home}/census`)
   const match = /^(\d+) (\d+)\n$/.exec(bytes === null ? '' : toText(bytes))
@@ -30,17 +30,17 @@ export async function fleetSeen(
   if (match !== null) {
     const nodes = Number(match[1])
     if (ageMs <= FRESH_MS) return { nodes, doubt: null }
-    const seen = `${amount(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
+    const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
     return { nodes, doubt: `the plan is for ${seen}; if there are others now, ${how}` }
   }
   const [newest] = releases.toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
   if (newest === undefined) return { nodes: 0, doubt: null }
   const { nodes } = newest.body.policy.plan
-  const what = `${amount(nodes, 'node')}, as the last one`
+  const what = `${pluralize(nodes, 'node')}, as the last one`
   return { nodes, doubt: `the fleet has not been counted, and the plan is for ${what}: ${how}` }
 }
 
 /** Saves the count for `propose`, which runs offline. */
-export async function writeCensus({ disk, clock, places }: Desk, nodes: number): Promise<void> {
+export async function writeCensus({ disk, clock, places }: PublisherContext, nodes: number): Promise<void> {
   await disk.writeDurable(`${places.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
 }

@@ -6,35 +6,35 @@ import { sleep } from '../../../base/sleep.ts'
 import { normaliseEntries } from '../../../records/authority/entries.ts'
 import { encodeStatement, type Entry } from '../../../records/authority/statement.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import {
   endedByEpoch,
-  idleAnswers,
-  improvedReleases,
+  countUnlistedAnswers,
+  mergeReleaseSignatures,
   lapsingEras,
-  refuseOrphans,
-  type Taken
+  checkNoOrphans,
+  type TrustCarryover
 } from '../../../publish/drafts/orphans.ts'
-import { nameOf, type Draft } from '../../../publish/papers/request.ts'
-import { demandComplete, tally } from '../../../publish/tally.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { admit, type Verdict } from '../../../trust/intake/admit.ts'
+import { draftName, type Draft } from '../../../publish/papers/request.ts'
+import { requireQuorum, tally } from '../../../publish/tally.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { admit, type AdmissionVerdict } from '../../../trust/intake/admit.ts'
 import { formatJoin } from '../../../trust/join.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import {
-  needAuthority,
+  requireAuthority,
   openAuthority,
-  openFor,
+  openAuthorityFor,
   refuseOtherNetwork,
-  trustFor,
-  trustNamed,
+  effectiveTrust,
+  referencedTrust,
   writeJoin
 } from '../belief.ts'
 import { tallyData } from '../tally-data.ts'
-import { atStation } from './at-station.ts'
-import { dropOld } from './cores.ts'
-import { networkOf } from './network.ts'
+import { withPeer } from './at-station.ts'
+import { pruneOldCores } from './cores.ts'
+import { readNetworkOptions } from './network.ts'
 import { buildCores, waitForCopies, type Copies } from './seeding.ts'
 
 const COUNTDOWN_MS = 10 * SECOND
@@ -49,7 +49,7 @@ export interface Commit {
   /** `alone`, or how many other peers must hold it. */
   readonly wait: 'alone' | number
   /** For a trust: releases to drop and extra release signatures. */
-  readonly taken: Taken
+  readonly taken: TrustCarryover
 }
 
 /**
@@ -57,10 +57,10 @@ export interface Commit {
  * for peers to replicate it.
  */
 export async function commitDraft(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   commit: Commit
-): Promise<Outcome> {
+): Promise<CommandResult> {
   const { draft } = commit
   const { entries, data: counted } = await countedEntries(context, publisher, commit)
   const { network, type, body } = draft.statement
@@ -70,85 +70,85 @@ export async function commitDraft(
   if (context.dryRun) return { data: { ...counted, dryRun: true } }
   // No countdown for the first trust: it affects no nodes yet.
   if (!context.yes && !isFirst) {
-    context.out.note(`committing ${nameOf(draft)} in 10 s, Ctrl-C stops it`)
+    context.out.note(`committing ${draftName(draft)} in 10 s, Ctrl-C stops it`)
     await sleep(publisher.clock, COUNTDOWN_MS, context.signal)
     context.signal.throwIfAborted()
   }
   const authority = isFirst
     ? await joinNewNetwork(publisher, draft)
-    : await needAuthority(publisher)
+    : await requireAuthority(publisher)
   const alone = commit.wait === 'alone' || isFirst
-  const online = alone ? null : await networkOf(context, publisher)
-  return await atStation(context, { desk: publisher, authority, network: online }, async (peer) => {
-    await buildCores(context, publisher, { station: peer, believed: authority.believed }, draft)
+  const online = alone ? null : await readNetworkOptions(context, publisher)
+  return await withPeer(context, { desk: publisher, authority, network: online }, async (peer) => {
+    await buildCores(context, publisher, { station: peer, trustState: authority.trustState }, draft)
     refuseVerdict(draft, await authority.intake(bytes, 'commit'))
     // Releases must follow the trust that authorises their new signers.
     const improved = await addReleaseSignatures(context, authority, commit)
     const feeds = await peer.append(bytes, SETTLE_MS)
     for (const release of improved) await peer.append(release, 0)
     const copies = await waitForCopies(context, publisher, peer, commit)
-    if (draft.body.tag === 'release') await dropOld(publisher, peer, authority.believed)
+    if (draft.body.tag === 'release') await pruneOldCores(publisher, peer, authority.trustState)
     return report(context, { draft, feeds, copies, authority, counted })
   })
 }
 
 /** Stores release signatures submitted with a trust; returns the statements to append. */
 async function addReleaseSignatures(
-  { out }: Context,
+  { out }: CommandContext,
   authority: Authority,
   { draft, taken }: Commit
 ): Promise<readonly Bytes[]> {
   if (draft.body.tag !== 'trust') return []
   const { answers } = taken
-  const idle = idleAnswers(draft.body.trust, answers)
+  const idle = countUnlistedAnswers(draft.body.trust, answers)
   if (idle > 0)
     out.warn(
-      `${amount(idle, 'signature')} on releases left out: ${nameOf(draft)} does not list them`
+      `${pluralize(idle, 'signature')} on releases left out: ${draftName(draft)} does not list them`
     )
-  const improved = improvedReleases(draft.body.trust, answers)
+  const improved = mergeReleaseSignatures(draft.body.trust, answers)
   for (const bytes of improved) {
     const verdict = await authority.intake(bytes, 'commit')
     if (verdict.tag === 'refused') throw new OtaError(verdict.code, verdict.message)
   }
-  if (improved.length > 0) out.note(`took along ${amount(improved.length, 'release')} signed again`)
+  if (improved.length > 0) out.note(`took along ${pluralize(improved.length, 'release')} signed again`)
   return improved
 }
 
 /** Every entry that counts; `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE` where it is not enough. */
 async function countedEntries(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   { draft, entries, word: arg }: Commit
 ) {
   const authority = await openAuthority(publisher)
-  const trust = await trustFor(publisher, draft, authority?.believed ?? null)
-  const named = await trustNamed(publisher, draft, authority?.believed ?? null)
+  const trust = await effectiveTrust(publisher, draft, authority?.trustState ?? null)
+  const named = await referencedTrust(publisher, draft, authority?.trustState ?? null)
   const count = tally(draft, entries, { trust, named })
   const data = tallyData(draft, count)
   context.out.result('verify', data, null)
   if (count.idle > 0) {
-    context.out.warn(`${amount(count.idle, 'signature')} from ineligible keys ignored`)
+    context.out.warn(`${pluralize(count.idle, 'signature')} from ineligible keys ignored`)
     if (draft.body.tag === 'release') {
       context.out.note('if the next trust adds this signer, pass the answer to its commit')
     }
   }
-  demandComplete(draft, count, arg)
+  requireQuorum(draft, count, arg)
   return { entries: count.entries, data }
 }
 
 /** Validates the statement as a node would, before anything is written. */
 async function validateCommit(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   { draft, taken }: Commit,
   entries: readonly Entry[]
 ): Promise<void> {
-  const { believed: trustState } = await needAuthority(publisher)
+  const { trustState } = await requireAuthority(publisher)
   if (!equal(trustState.network, draft.network)) {
-    throw new OtaError('WRONG_NETWORK', `${nameOf(draft)} is for another network than this home's`)
+    throw new OtaError('WRONG_NETWORK', `${draftName(draft)} is for another network than this home's`)
   }
   if (draft.body.tag === 'trust') {
-    refuseOrphans(trustState, draft.body.trust, taken)
+    checkNoOrphans(trustState, draft.body.trust, taken)
     warnEndedReleases(context, trustState, draft.body.trust)
     for (const { id, body } of lapsingEras(trustState, draft.body.trust)) {
       const who = 'its new signers run: ota-publish sign'
@@ -162,7 +162,7 @@ async function validateCommit(
 }
 
 /** Warns that releases of an older epoch keep running but can no longer be installed. */
-function warnEndedReleases({ out }: Context, trustState: Believed, next: Trust): void {
+function warnEndedReleases({ out }: CommandContext, trustState: TrustState, next: Trust): void {
   const ended = endedByEpoch(trustState, next)
   if (ended.length === 0) return
   const names = ended.map(({ id, body }) => `${out.id(id)} (${body.channel})`).join(', ')
@@ -171,17 +171,17 @@ function warnEndedReleases({ out }: Context, trustState: Believed, next: Trust):
   )
 }
 
-function refuseVerdict(draft: Draft, verdict: Verdict): void {
+function refuseVerdict(draft: Draft, verdict: AdmissionVerdict): void {
   if (verdict.tag !== 'refused' && verdict.tag !== 'pending') return
-  throw new OtaError(verdict.code, `${nameOf(draft)}: ${verdict.message}`)
+  throw new OtaError(verdict.code, `${draftName(draft)}: ${verdict.message}`)
 }
 
 /** Makes this home follow the network created by a first trust. */
-async function joinNewNetwork(publisher: Desk, draft: Draft): Promise<Authority> {
+async function joinNewNetwork(publisher: PublisherContext, draft: Draft): Promise<Authority> {
   await refuseOtherNetwork(publisher, draft.id)
   const join = { network: draft.id, checkpoint: { version: 1, id: draft.id } }
   await writeJoin(publisher, join)
-  return await openFor(publisher, join)
+  return await openAuthorityFor(publisher, join)
 }
 
 interface CommitResult {
@@ -193,10 +193,10 @@ interface CommitResult {
 }
 
 function report(
-  context: Context,
+  context: CommandContext,
   { draft, feeds, copies, authority, counted }: CommitResult
-): Outcome {
-  const { network, trust } = authority.believed
+): CommandResult {
+  const { network, trust } = authority.trustState
   const checkpoint = trust === null ? null : { version: trust.body.version, id: trust.id }
   const join = formatJoin(network, checkpoint)
   const { whole, patches } = copies
@@ -213,7 +213,7 @@ function report(
     context.out.result('commit', data, [`network ${formatJoin(network)}`, `join    ${join}`])
     return { data }
   }
-  const live = `appended to ${amount(feeds, 'feed')}, live`
+  const live = `appended to ${pluralize(feeds, 'feed')}, live`
   const keep = 'keep `ota-publish seed` running until nodes hold it'
   const held = draft.body.tag === 'release' ? 'full copies' : 'peers with it'
   const text = whole === 0 ? `${live}; 0 ${held} elsewhere: ${keep}` : `${live}; ${whole} ${held}`

@@ -2,32 +2,32 @@
 import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { packTree } from '../../../artifact/pack.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import { forgetPack, knownFolder } from '../../../publish/pack.ts'
-import { dropPatchFile, keptPatches } from '../../../publish/patches/cache.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import { removeCachedPack, packedFolder } from '../../../publish/pack.ts'
+import { dropPatchFile, cachedPatches } from '../../../publish/patches/cache.ts'
 import { sourceCore } from '../../../publish/source-core.ts'
-import { forgetSource } from '../../../publish/source.ts'
+import { removeCachedSource } from '../../../publish/source.ts'
 import type { Artifact, CoreRef, Source } from '../../../records/authority/release.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { admittedReleases, compareOrder } from '../../../trust/belief/order.ts'
-import type { Station } from './station.ts'
+import type { PublisherPeer } from './station.ts'
 import { applyExclusions } from '../../../artifact/exclude.ts'
-import { keepExclude, knownExclude } from '../../../publish/exclusions.ts'
+import { saveExcludePatterns, loadExcludePatterns } from '../../../publish/exclusions.ts'
 
 /** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
 
 /** Builds one tree core from the folder it was packed from, unless the store holds it whole. */
-export async function buildTree(publisher: Desk, peer: Station, artifact: Artifact): Promise<void> {
+export async function buildTree(publisher: PublisherContext, peer: PublisherPeer, artifact: Artifact): Promise<void> {
   if (await peer.store.hasWhole(artifact.tree)) return
-  const folder = await knownFolder(publisher, artifact.treeDigest)
+  const folder = await packedFolder(publisher, artifact.treeDigest)
   if (folder === null) {
     throw new OtaError('INCOMPLETE', `the tree for ${artifact.platform} is not on this machine`, {
       hint: 'pack the same folder here first: ota-publish pack DIR'
     })
   }
-  const exclude = await knownExclude(publisher, artifact.treeDigest)
+  const exclude = await loadExcludePatterns(publisher, artifact.treeDigest)
   const { disk } = await applyExclusions(publisher.disk, folder, exclude)
   const pack = await packTree(disk, folder, artifact.platform)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
@@ -43,13 +43,13 @@ export async function buildTree(publisher: Desk, peer: Station, artifact: Artifa
  * false if its blocks are not on this machine.
  */
 export async function buildPatches(
-  publisher: Desk,
-  peer: Station,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
   { patch }: Artifact
 ): Promise<boolean> {
   if (patch === null) return true
   if (!(await peer.store.hasWhole(patch))) {
-    const stored = await keptPatches(publisher, patch)
+    const stored = await cachedPatches(publisher, patch)
     if (stored === null) return false
     await peer.store.buildPatchCore(stored)
   }
@@ -62,8 +62,8 @@ export async function buildPatches(
  * false if the bundle is not on this machine.
  */
 export async function buildSourceCore(
-  publisher: Desk,
-  peer: Station,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
   source: Source | null
 ): Promise<boolean> {
   if (source === null || (await peer.store.hasWhole(source.core))) return true
@@ -74,21 +74,21 @@ export async function buildSourceCore(
 }
 
 /** Whether a tree core is whole here, or its folder is known. */
-export async function isTreeHere(
-  publisher: Desk,
-  peer: Station,
+export async function isTreeAvailable(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
   artifact: Artifact
 ): Promise<boolean> {
   if (await peer.store.hasWhole(artifact.tree)) return true
-  return (await knownFolder(publisher, artifact.treeDigest)) !== null
+  return (await packedFolder(publisher, artifact.treeDigest)) !== null
 }
 
 /**
  * Returns the minimum peer count over tree cores and over patch cores (null if none), and the least
  * replicated platform.
  */
-export function copiesOf(
-  peer: Station,
+export function countCoreCopies(
+  peer: PublisherPeer,
   artifacts: readonly Artifact[]
 ): {
   readonly trees: number
@@ -107,7 +107,7 @@ export function copiesOf(
 }
 
 /** The newest admitted releases of each channel, whose cores are served. */
-export function servedReleases(trustState: Believed): readonly KnownRelease[] {
+export function servedReleases(trustState: TrustState): readonly KnownRelease[] {
   const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
   return channels.flatMap((channel) =>
     admittedReleases(trustState, channel).slice(0, KEPT_RELEASES)
@@ -118,10 +118,10 @@ export function servedReleases(trustState: Believed): readonly KnownRelease[] {
  * Deletes cores and cached metadata that no retained release uses. Returns the number of cores
  * deleted.
  */
-export async function dropOld(
-  publisher: Desk,
-  peer: Station,
-  trustState: Believed
+export async function pruneOldCores(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  trustState: TrustState
 ): Promise<number> {
   const stored = keptReleases(trustState)
   const keep = new Set(
@@ -136,8 +136,8 @@ export async function dropOld(
       dropped += 1
     }
     if (!keep.has(toHex(artifact.treeDigest))) {
-      await forgetPack(publisher, artifact.treeDigest)
-      await keepExclude(publisher, artifact.treeDigest, [])
+      await removeCachedPack(publisher, artifact.treeDigest)
+      await saveExcludePatterns(publisher, artifact.treeDigest, [])
     }
   }
   for (const { source } of old.map(({ body }) => body)) {
@@ -146,13 +146,13 @@ export async function dropOld(
       await peer.store.drop(source.core)
       dropped += 1
     }
-    await forgetSource(publisher, source)
+    await removeCachedSource(publisher, source)
   }
   return dropped
 }
 
 /** Includes recent releases that lost their quorum, since they may regain it. */
-function keptReleases(trustState: Believed): readonly KnownRelease[] {
+function keptReleases(trustState: TrustState): readonly KnownRelease[] {
   const held = heldReleases(trustState)
   const channels = [...new Set(held.map(({ body }) => body.channel))]
   const newest = channels.flatMap((channel) =>
@@ -164,8 +164,8 @@ function keptReleases(trustState: Believed): readonly KnownRelease[] {
   return [...new Set([...servedReleases(trustState), ...newest])]
 }
 
-function heldReleases({ held }: Believed): readonly KnownRelease[] {
-  return [...held.values()].flatMap(({ any }) => (any.tag === 'release' ? [any.known] : []))
+function heldReleases({ held }: TrustState): readonly KnownRelease[] {
+  return [...held.values()].flatMap(({ parsed }) => (parsed.tag === 'release' ? [parsed.known] : []))
 }
 
 function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {

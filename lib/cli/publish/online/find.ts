@@ -2,15 +2,15 @@ import { equal } from '../../../base/bytes.ts'
 import { OtaError, isOtaError } from '../../../base/errors.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import { heldRelease } from '../../../publish/drafts/propose.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import { requireRelease } from '../../../publish/drafts/propose.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import { toShortName } from '../../../trust/names.ts'
-import type { Context } from '../../frame/program.ts'
-import { releaseNamed } from '../belief.ts'
-import { askUntil, atStation } from './at-station.ts'
-import { networkOf } from './network.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
+import type { CommandContext } from '../../frame/program.ts'
+import { resolveRelease } from '../belief.ts'
+import { syncUntil, withPeer } from './at-station.ts'
+import { readNetworkOptions } from './network.ts'
 
 /** How long peers are asked for a release that this home does not hold. */
 const FIND_MS = 10 * SECOND
@@ -20,28 +20,28 @@ const FIND_MS = 10 * SECOND
  * unknown, and `THRESHOLD_NOT_MET` without a quorum, since nodes ignore evidence about such
  * releases.
  */
-export async function findReleased(
-  context: Context,
-  publisher: Desk,
+export async function findAdmittedRelease(
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority,
   arg: string
 ): Promise<KnownRelease> {
-  if (!isHere(authority.believed, arg) && !context.flags.has('alone')) {
+  if (!isHere(authority.trustState, arg) && !context.flags.has('alone')) {
     await askPeers(context, publisher, authority, arg)
   }
-  const { believed: trustState } = authority
-  const release = heldRelease(trustState, releaseNamed(trustState, arg))
+  const { trustState } = authority
+  const release = requireRelease(trustState, resolveRelease(trustState, arg))
   if (trustState.releases.some(({ id }) => equal(id, release.id))) return release
   throw new OtaError(
     'THRESHOLD_NOT_MET',
-    `release ${toShortName(release.id)} has no quorum here, so no node runs it`,
+    `release ${toShortZ32(release.id)} has no quorum here, so no node runs it`,
     { hint: 'see: ota-publish log' }
   )
 }
 
-function isHere(trustState: Believed, arg: string): boolean {
+function isHere(trustState: TrustState, arg: string): boolean {
   try {
-    releaseNamed(trustState, arg)
+    resolveRelease(trustState, arg)
     return true
   } catch (error) {
     if (isOtaError(error, 'USAGE')) return false
@@ -50,18 +50,18 @@ function isHere(trustState: Believed, arg: string): boolean {
 }
 
 async function askPeers(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority,
   arg: string
 ): Promise<void> {
-  const network = await networkOf(context, publisher)
+  const network = await readNetworkOptions(context, publisher)
   const request = {
     what: 'asking for the release',
     withinMs: Math.min(context.timeoutMs ?? FIND_MS, FIND_MS),
-    isHere: () => isHere(authority.believed, arg)
+    isHere: () => isHere(authority.trustState, arg)
   }
-  await atStation(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
-    await askUntil(context, { desk: publisher, station: peer }, request)
+  await withPeer(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
+    await syncUntil(context, { desk: publisher, station: peer }, request)
   })
 }

@@ -1,18 +1,18 @@
 import { isOtaError } from '../../../base/errors.ts'
 import type { Authority } from '../../../authority/authority.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import type { OperationOptions } from '../../../publish/operation.ts'
 import { exportMirror } from '../../node/bundle/mirror.ts'
 import { servedReleases } from './cores.ts'
-import { shelfOf } from './shelf.ts'
-import type { Station } from './station.ts'
+import { createExportDeps } from './shelf.ts'
+import type { PublisherPeer } from './station.ts'
 
 /** Keeps a mirror current, so that mirror-only nodes also receive brakes. */
-export class KeptMirror {
+export class MirrorUpdater {
   readonly #context: OperationOptions
   readonly #folder: string
-  readonly #publisher: Desk
-  readonly #peer: Station
+  readonly #publisher: PublisherContext
+  readonly #peer: PublisherPeer
   readonly #authority: Authority
   #isStale = true
   #lastError = ''
@@ -26,8 +26,8 @@ export class KeptMirror {
       authority
     }: {
       readonly folder: string
-      readonly desk: Desk
-      readonly station: Station
+      readonly desk: PublisherContext
+      readonly station: PublisherPeer
       readonly authority: Authority
     }
   ) {
@@ -43,11 +43,11 @@ export class KeptMirror {
   }
 
   /** Exports pending changes. A failure is reported once and retried on the next call. */
-  async look(): Promise<void> {
+  async update(): Promise<void> {
     if (!this.#isStale) return
     this.#isStale = false
-    const served = servedReleases(this.#authority.believed)
-    const shelf = shelfOf(this.#publisher, this.#peer, this.#authority)
+    const served = servedReleases(this.#authority.trustState)
+    const shelf = createExportDeps(this.#publisher, this.#peer, this.#authority)
     const { signal, out } = this.#context
     const request = { folder: this.#folder, releases: served, kept: served, signal }
     try {

@@ -5,35 +5,35 @@ import type { Authority } from '../../../authority/authority.ts'
 import { noop } from '../../../base/noop.ts'
 import { sleep } from '../../../base/sleep.ts'
 import { Pool } from '../../../crowd/pool.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import type { Against } from '../../../publish/drafts/control.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import type { ReleaseObjections } from '../../../publish/drafts/control.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import type { OperationOptions } from '../../../publish/operation.ts'
-import { amount } from '../../frame/text.ts'
-import { openKept, type Station } from './station.ts'
+import { pluralize } from '../../frame/text.ts'
+import { openEvidenceStore, type PublisherPeer } from './station.ts'
 
 const SYNC_TIMEOUT_MS = 10 * SECOND
 const POLL_MS = SECOND
 /** For this many seconds, peers are polled every other second. */
 const BURST_SECONDS = 12
 
-export async function keptEvidence(publisher: Desk, authority: Authority): Promise<Pool> {
-  const pool = new Pool(authority.believed)
-  await openKept(publisher, pool, noop)
+export async function loadStoredEvidence(publisher: PublisherContext, authority: Authority): Promise<Pool> {
+  const pool = new Pool(authority.trustState)
+  await openEvidenceStore(publisher, pool, noop)
   return pool
 }
 
 /** Waits for two sync rounds or the timeout. Having no peers is not an error. */
-export async function firstLook(
+export async function waitForInitialSync(
   context: OperationOptions,
-  publisher: Desk,
-  peer: Station
+  publisher: PublisherContext,
+  peer: PublisherPeer
 ): Promise<void> {
   const startMs = publisher.clock.steadyMs()
   const endMs = startMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
   while (!context.signal.aborted && publisher.clock.steadyMs() < endMs) {
     if (peer.wire?.settled(startMs) === true) return
-    context.out.progress('asking peers', amount(peer.wire?.peers().length ?? 0, 'peer'))
+    context.out.progress('asking peers', pluralize(peer.wire?.peers().length ?? 0, 'peer'))
     await sleep(publisher.clock, POLL_MS / 4, context.signal)
   }
 }
@@ -42,10 +42,10 @@ export async function firstLook(
  * Syncs until the count is stable or time runs out. One round may be incomplete, because
  * memberships arrive before the evidence that depends on them.
  */
-export async function wholeLook(
+export async function syncUntilStable(
   context: OperationOptions,
-  publisher: Desk,
-  peer: Station,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
   counted: (pool: Pool) => number
 ): Promise<void> {
   const { clock } = publisher
@@ -62,13 +62,13 @@ export async function wholeLook(
     }
     // Peers allow a short burst, then one request every ten seconds.
     if (tick % (tick < BURST_SECONDS ? 2 : 10) === 0) wire?.walk()
-    context.out.progress('counting', amount(heard, 'node'))
+    context.out.progress('counting', pluralize(heard, 'node'))
     await sleep(publisher.clock, POLL_MS, context.signal)
   }
 }
 
 /** Live brakes and disputes of a release, over all its platforms. */
-export function againstOf(pool: Pool, release: KnownRelease, nowMs: number): Against {
+export function releaseObjections(pool: Pool, release: KnownRelease, nowMs: number): ReleaseObjections {
   const hex = toHex(release.id)
   const disputes = release.body.artifacts.flatMap(
     (_, index) => pool.attestations(hex, index, nowMs).conflicts

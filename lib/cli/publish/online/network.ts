@@ -1,16 +1,16 @@
 import { OtaError } from '../../../base/errors.ts'
-import { slipText } from '../../../base/typed.ts'
+import { formatParseError } from '../../../base/typed.ts'
 import { parseHostPort } from '../../../gossip/door/address.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { openIdentity, type Identity } from '../../../replica/identity.ts'
-import type { Context } from '../../frame/program.ts'
+import type { CommandContext } from '../../frame/program.ts'
 import { readToml } from '../../frame/toml.ts'
 import { readInvite } from '../../node/invite.ts'
 import { absolute } from '../desk.ts'
 import type { Network } from './station.ts'
 
 /** Reads network options from flags, then `[swarm]` in `--config`. Defaults to the public DHT. */
-export async function networkOf(context: Context, publisher: Desk): Promise<Network> {
+export async function readNetworkOptions(context: CommandContext, publisher: PublisherContext): Promise<Network> {
   const { flags } = context
   const file = context.config === null ? {} : await readSwarm(publisher, context.config)
   const peers = flags.list('peers').flatMap((list) => list.split(','))
@@ -24,13 +24,13 @@ export async function networkOf(context: Context, publisher: Desk): Promise<Netw
 }
 
 /** Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both (S103). */
-async function loadIdentity({ flags }: Context, publisher: Desk): Promise<Identity | null> {
-  const { disk, dice, clock, places } = publisher
+async function loadIdentity({ flags }: CommandContext, publisher: PublisherContext): Promise<Identity | null> {
+  const { disk, random, clock, places } = publisher
   const folder = `${places.home}/member`
   const path = flags.text('invite')
   if (path === null && (await disk.stat(`${folder}/membership`)) === null) return null
   const invite = path === null ? null : await readInvite(disk, absolute(path))
-  const ports = { disk, dice, nowMs: clock.wallMs() }
+  const ports = { disk, random, nowMs: clock.wallMs() }
   return await openIdentity(ports, folder, { invite, slot: null })
 }
 
@@ -47,12 +47,12 @@ function bootstrapOf(text: string): Network['bootstrap'] {
 }
 
 /** `[swarm]` with peers, bootstrap, host, port; anything else is `CONFIG_INVALID`. */
-async function readSwarm(publisher: Desk, path: string): Promise<Swarm> {
+async function readSwarm(publisher: PublisherContext, path: string): Promise<Swarm> {
   const bytes = await publisher.disk.read(path)
   if (bytes === null) throw new OtaError('CONFIG_INVALID', `there is no file ${path}`)
   const read = readToml(bytes)
   if ('reason' in read) {
-    throw new OtaError('CONFIG_INVALID', `${path}, ${slipText(read)}`, { hint: read.hint })
+    throw new OtaError('CONFIG_INVALID', `${path}, ${formatParseError(read)}`, { hint: read.hint })
   }
   const whole = read.values
   const unknownKey = Object.keys(whole).find((key) => key !== 'swarm')

@@ -1,41 +1,41 @@
 import type { Authority } from '../../../authority/authority.ts'
 import type { Pool } from '../../../crowd/pool.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import type { Context } from '../../frame/program.ts'
-import { atStation } from './at-station.ts'
-import { networkOf } from './network.ts'
-import { firstLook, keptEvidence, wholeLook } from './look.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import type { CommandContext } from '../../frame/program.ts'
+import { withPeer } from './at-station.ts'
+import { readNetworkOptions } from './network.ts'
+import { waitForInitialSync, loadStoredEvidence, syncUntilStable } from './look.ts'
 
 /**
  * Loads evidence, querying peers only if network options were given, so offline signers never wait.
  */
-export async function evidenceOf(
-  context: Context,
-  publisher: Desk,
+export async function loadEvidence(
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority
 ): Promise<Pool> {
   const { flags } = context
   const isOnline =
     flags.list('peers').length > 0 || flags.text('bootstrap') !== null || context.config !== null
   return isOnline
-    ? await askPeers(context, publisher, authority)
-    : await keptEvidence(publisher, authority)
+    ? await queryPeers(context, publisher, authority)
+    : await loadStoredEvidence(publisher, authority)
 }
 
 /** Syncs evidence for at most `--timeout`. With `counted`, continues until that count is stable. */
-export async function askPeers(
-  context: Context,
-  publisher: Desk,
+export async function queryPeers(
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority,
   counted: ((pool: Pool) => number) | null = null
 ): Promise<Pool> {
-  const network = await networkOf(context, publisher)
-  return await atStation(
+  const network = await readNetworkOptions(context, publisher)
+  return await withPeer(
     context,
     { desk: publisher, authority, network, feeds: false },
     async (peer) => {
-      if (counted === null) await firstLook(context, publisher, peer)
-      else await wholeLook(context, publisher, peer, counted)
+      if (counted === null) await waitForInitialSync(context, publisher, peer)
+      else await syncUntilStable(context, publisher, peer, counted)
       return peer.pool
     }
   )

@@ -2,24 +2,24 @@
 import { toHex } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { MINUTE } from '../../../base/units.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import { nameOf, type Draft } from '../../../publish/papers/request.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import { draftName, type Draft } from '../../../publish/papers/request.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { OperationOptions } from '../../../publish/operation.ts'
-import { amount } from '../../frame/text.ts'
-import { buildPatches, buildSourceCore, buildTree, copiesOf } from './cores.ts'
-import { waitUntil, type Station } from './station.ts'
+import { pluralize } from '../../frame/text.ts'
+import { buildPatches, buildSourceCore, buildTree, countCoreCopies } from './cores.ts'
+import { waitUntil, type PublisherPeer } from './station.ts'
 
 const WAIT_MS = 10 * MINUTE
 
 /** Must complete before the release is announced. */
 export async function buildCores(
   context: OperationOptions,
-  publisher: Desk,
+  publisher: PublisherContext,
   {
     station: peer,
-    believed: trustState
-  }: { readonly station: Station; readonly believed: Believed },
+    trustState
+  }: { readonly station: PublisherPeer; readonly trustState: TrustState },
   draft: Draft
 ): Promise<void> {
   if (draft.body.tag !== 'release') return
@@ -56,8 +56,8 @@ export interface Copies {
  */
 export async function waitForCopies(
   context: OperationOptions,
-  publisher: Desk,
-  peer: Station,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
   { draft, wait }: { readonly draft: Draft; readonly wait: 'alone' | number }
 ): Promise<Copies> {
   if (wait === 'alone' || peer.wire === null) return { whole: 0, patches: null, of: '' }
@@ -69,7 +69,7 @@ export async function waitForCopies(
     () => {
       const { whole, of } = count()
       const peers = peer.wire?.peers().length ?? 0
-      const have = `${whole} of ${wait}, ${amount(peers, 'peer')}`
+      const have = `${whole} of ${wait}, ${pluralize(peers, 'peer')}`
       context.out.progress(`waiting for copies${of}`, have)
       return whole >= wait
     },
@@ -79,7 +79,7 @@ export async function waitForCopies(
       late: () => {
         const { whole, of } = count()
         const have = `${whole} of ${wait} full copies${of} elsewhere`
-        return new OtaError('NOT_SEEDED', `${nameOf(draft)} is committed, but has ${have}`, {
+        return new OtaError('NOT_SEEDED', `${draftName(draft)} is committed, but has ${have}`, {
           hint: `keep "ota-publish seed" running until nodes hold it${later}`,
           facts: { have: whole, need: wait }
         })
@@ -89,10 +89,10 @@ export async function waitForCopies(
   return count()
 }
 
-function countCopies(peer: Station, { body }: Draft): Copies {
-  if (body.tag !== 'release') return { whole: peer.inAgreement(), patches: null, of: '' }
+function countCopies(peer: PublisherPeer, { body }: Draft): Copies {
+  if (body.tag !== 'release') return { whole: peer.countSyncedPeers(), patches: null, of: '' }
   const { artifacts } = body.release
-  const { trees, patches, rarest } = copiesOf(peer, artifacts)
+  const { trees, patches, rarest } = countCoreCopies(peer, artifacts)
   const of = artifacts.length > 1 && rarest !== null ? ` of ${rarest}` : ''
   return { whole: trees, patches, of }
 }

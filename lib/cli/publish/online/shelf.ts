@@ -1,10 +1,10 @@
 import type { Authority } from '../../../authority/authority.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import type { Shelf } from '../../node/bundle/ports.ts'
-import type { Station } from './station.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import type { BundleStorage } from '../../node/bundle/ports.ts'
+import type { PublisherPeer } from './station.ts'
 
 /** Adapts a publisher peer for bundle and mirror export. */
-export function shelfOf(publisher: Desk, peer: Station, authority: Authority): Shelf {
+export function createExportDeps(publisher: PublisherContext, peer: PublisherPeer, authority: Authority): BundleStorage {
   const { disk, clock, places } = publisher
   const nowMs = (): number => clock.wallMs()
   return {
@@ -14,7 +14,7 @@ export function shelfOf(publisher: Desk, peer: Station, authority: Authority): S
     pool: peer.pool,
     store: peer.store,
     nowMs,
-    hear: (wire) => peer.pool.offer(wire, nowMs()),
-    versionOf: () => null
+    offerEvidence: (wire) => peer.pool.offer(wire, nowMs()),
+    versionFolder: () => null
   }
 }

@@ -1,28 +1,28 @@
 import { alloc, equal, toHex } from '../../../base/bytes.ts'
 import type { Authority } from '../../../authority/authority.ts'
-import type { Attestations, Brakes, Claim, Freshness } from '../../../crowd/acts/types.ts'
-import { assentView } from '../../../node/assent/view.ts'
-import type { AssentView } from '../../../node/views.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { Attestations, Brakes, WithholdingClaim, Freshness } from '../../../crowd/acts/types.ts'
+import { approvalsView } from '../../../node/assent/view.ts'
+import type { ApprovalsView } from '../../../node/views.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { ROLE } from '../../../records/authority/roles.ts'
 import { decide } from '../../../rollout/decide/decide.ts'
 import type { RolloutView } from '../../../rollout/decide/decision.ts'
 import type { DecideInput } from '../../../rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../../../rollout/decide/memory.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { admittedReleases } from '../../../trust/belief/order.ts'
 import { refusals } from '../../../trust/views/permission.ts'
 import { thisPlatform } from '../platform.ts'
-import type { Station } from './station.ts'
+import type { PublisherPeer } from './station.ts'
 
 /** Beacon freshness and any statements beacons report that are missing locally. */
-export interface Word {
+export interface BeaconStatus {
   readonly freshness: Freshness
-  readonly claim: Claim | null
+  readonly claim: WithholdingClaim | null
 }
 
-export interface Row {
+export interface ChannelStatus {
   readonly channel: string
   /** The release of the rollout, or the newest one. */
   readonly release: KnownRelease
@@ -39,36 +39,36 @@ export interface Row {
   readonly attested: readonly Attestations[]
   readonly attestNeed: number
   /** First shadows, votes of operators, and the key outside of the trust. */
-  readonly assent: AssentView
+  readonly assent: ApprovalsView
 }
 
 /** Evaluates rollouts as a non-member, keeping decision state in memory between polls. */
-export class Sight {
-  readonly #publisher: Desk
+export class RolloutObserver {
+  readonly #publisher: PublisherContext
   readonly #authority: Authority
-  readonly #peer: Station
+  readonly #peer: PublisherPeer
   readonly #memories = new Map<string, RolloutMemory>()
 
-  constructor(publisher: Desk, authority: Authority, peer: Station) {
+  constructor(publisher: PublisherContext, authority: Authority, peer: PublisherPeer) {
     this.#publisher = publisher
     this.#authority = authority
     this.#peer = peer
   }
 
-  freshness(): Word {
+  freshness(): BeaconStatus {
     const nowMs = this.#publisher.clock.wallMs()
     const { pool } = this.#peer
     return { freshness: pool.freshness(nowMs), claim: pool.claim(nowMs) }
   }
 
-  look(): readonly Row[] {
-    const { releases } = this.#authority.believed
+  poll(): readonly ChannelStatus[] {
+    const { releases } = this.#authority.trustState
     const channels = [...new Set(releases.map(({ body }) => body.channel))]
     return channels.flatMap((channel) => this.#pollChannel(channel))
   }
 
-  #pollChannel(channel: string): readonly Row[] {
-    const { believed: trustState } = this.#authority
+  #pollChannel(channel: string): readonly ChannelStatus[] {
+    const { trustState } = this.#authority
     const nowMs = this.#publisher.clock.wallMs()
     const memory = this.#memories.get(channel) ?? emptyMemory
     const decision = decide(this.#input(channel, memory, nowMs))
@@ -97,7 +97,7 @@ export class Sight {
         brakes: pool.brakes(hex, nowMs),
         attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
         attestNeed: Math.max(attestNeeded(trustState), policy.others.attest),
-        assent: assentView({ pool, believed: trustState, nowMs }, id)
+        assent: approvalsView({ pool, trustState, nowMs }, id)
       }
     ]
   }
@@ -106,7 +106,7 @@ export class Sight {
     const { wire, pool } = this.#peer
     return {
       nowMs,
-      believed: this.#authority.believed,
+      trustState: this.#authority.trustState,
       pool,
       self: {
         nodeKey: alloc(32),
@@ -141,6 +141,6 @@ export class Sight {
 }
 
 /** Organisations that must attest before a node installs; 0 without the role. */
-function attestNeeded({ trust }: Believed): number {
+function attestNeeded({ trust }: TrustState): number {
   return trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0
 }

@@ -1,25 +1,25 @@
 /** Publishes evidence and waits for peers to receive it. */
 import { OtaError } from '../../../base/errors.ts'
 import { MINUTE, SECOND } from '../../../base/units.ts'
-import { skewMs as aheadMsMax } from '../../../crowd/answers.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../../crowd/answers.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
 import type { OperationOptions } from '../../../publish/operation.ts'
-import { amount } from '../../frame/text.ts'
+import { pluralize } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
-import { waitUntil, type Station } from './station.ts'
+import { waitUntil, type PublisherPeer } from './station.ts'
 
 const WAIT_MS = MINUTE
 /** How often peers are asked again whether they hold what we do. */
 const ASK_EVERY_MS = 5 * SECOND
 
 /** Throws `CONTROL_OUT_OF_BOUNDS` if nodes would ignore the evidence. */
-export async function sayOrRefuse(
-  localPeer: Station,
+export async function publishOrThrow(
+  localPeer: PublisherPeer,
   what: string,
   evidence: Evidence
 ): Promise<void> {
-  const { answer } = await localPeer.say(evidence)
+  const { answer } = await localPeer.publish(evidence)
   if (answer === 'accepted' || answer === 'duplicate') return
   throw new OtaError('CONTROL_OUT_OF_BOUNDS', `nodes would ignore ${what}, so it stays here`, {
     hint: 'its key or its release left the trust, or the key reached its limit for this epoch'
@@ -33,8 +33,8 @@ export async function sayOrRefuse(
  */
 export async function waitForPeers(
   context: OperationOptions,
-  publisher: Desk,
-  localPeer: Station,
+  publisher: PublisherContext,
+  localPeer: PublisherPeer,
   since: { readonly what: string; readonly reach: number; readonly sinceSteadyMs: number }
 ): Promise<number> {
   const { what, reach, sinceSteadyMs } = since
@@ -48,7 +48,7 @@ export async function waitForPeers(
       askedMs = nowMs
       wire.walk()
     }
-    context.out.progress(`spreading ${what}`, amount(ready(), 'peer'))
+    context.out.progress(`spreading ${what}`, pluralize(ready(), 'peer'))
     return ready() >= reach && wire.settled(sinceSteadyMs)
   }
   await waitUntil(publisher, isDelivered, {
@@ -77,7 +77,7 @@ function checkClockSkew(what: string, peers: readonly { readonly skewMs: number 
 }
 
 function noPeersError(what: string, have: number, need: number): OtaError {
-  const who = have === 0 ? 'nobody answers' : `${amount(have, 'peer')} of ${need} may have it`
+  const who = have === 0 ? 'nobody answers' : `${pluralize(have, 'peer')} of ${need} may have it`
   return new OtaError('NO_PEERS', `${what} is signed and kept here, but ${who}`, {
     hint: 'keep "ota-publish seed" running, which passes it on; check --bootstrap and --peers',
     facts: { have, need }

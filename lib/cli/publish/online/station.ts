@@ -1,15 +1,15 @@
 import { equal, type Bytes } from '../../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/ports.ts'
-import { Life, inBackground } from '../../../base/life.ts'
+import { Resource, inBackground } from '../../../base/life.ts'
 import type { Authority } from '../../../authority/authority.ts'
 import { sleep } from '../../../base/sleep.ts'
 import { Pool } from '../../../crowd/pool.ts'
-import type { Offer } from '../../../crowd/ports.ts'
-import { Store } from '../../../feed/store.ts'
+import type { OfferResult } from '../../../crowd/ports.ts'
+import { ReleaseStore } from '../../../feed/store.ts'
 import type { HostPort } from '../../../gossip/door/address.ts'
-import type { Wire } from '../../../gossip/wire.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { GossipNetwork } from '../../../gossip/wire.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { feedPairs } from '../../../publish/papers/keyfile.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
 import { EvidenceStore } from '../../../replica/evidence-store.ts'
@@ -23,7 +23,7 @@ import { writeCensus } from './census.ts'
 const STOP_SEED = 'most often that is "ota-publish seed": stop it, and start it again afterwards'
 
 /** How this command reaches its network. */
-export interface Network {
+export interface PublisherNetworkOptions {
   /** `HOST:PORT#KEY` each. */
   readonly peers: readonly string[]
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
@@ -33,9 +33,9 @@ export interface Network {
   readonly identity: Identity | null
 }
 
-export interface StationOptions {
+export interface PublisherPeerOptions {
   /** Null stays offline. */
-  readonly network: Network | null
+  readonly network: PublisherNetworkOptions | null
   readonly log: Log
   /** False: no store is opened, so that it works beside a command that holds it; default true. */
   readonly feeds?: boolean
@@ -47,18 +47,18 @@ export interface StationOptions {
  * The publisher's store, feeds and optional gossip connection. It persists and relays brakes,
  * attestations and beacons, but never installs or reports.
  */
-export class Station extends Life {
-  readonly #publisher: Desk
+export class PublisherPeer extends Resource {
+  readonly #publisher: PublisherContext
   readonly #authority: Authority
-  readonly #network: Network | null
+  readonly #network: PublisherNetworkOptions | null
   readonly #log: Log
   readonly #hasFeeds: boolean
-  readonly store: Store
+  readonly store: ReleaseStore
   readonly pool: Pool
-  #wire: Wire | null = null
+  #wire: GossipNetwork | null = null
   #evidence: EvidenceStore | null = null
 
-  constructor(publisher: Desk, authority: Authority, options: StationOptions) {
+  constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
     super()
     const { network, log, feeds, uploadBytesPerSecond = Infinity } = options
     this.#hasFeeds = feeds ?? true
@@ -66,17 +66,17 @@ export class Station extends Life {
     this.#authority = authority
     this.#network = network
     this.#log = log
-    const { clock, dice, disk, places } = publisher
-    this.store = new Store(clock, dice, log, {
+    const { clock, random, disk, places } = publisher
+    this.store = new ReleaseStore(clock, random, log, {
       disk,
       folder: places.store,
       uploadBytesPerSecond
     })
-    this.pool = new Pool(authority.believed)
+    this.pool = new Pool(authority.trustState)
   }
 
   /** Null while offline. */
-  get wire(): Wire | null {
+  get wire(): GossipNetwork | null {
     return this.#wire
   }
 
@@ -84,7 +84,7 @@ export class Station extends Life {
     const { pool } = this
     const authority = this.#authority
     this.own(trackAuthority(pool, authority))
-    const evidence = (this.#evidence = this.own(await openKept(this.#publisher, pool, this.#log)))
+    const evidence = (this.#evidence = this.own(await openEvidenceStore(this.#publisher, pool, this.#log)))
     if (this.#hasFeeds) await this.#startStore()
     if (this.#network !== null) this.#wire = this.own(await this.#createWire(this.#network))
     const store = this.#hasFeeds ? this.store : null
@@ -93,7 +93,7 @@ export class Station extends Life {
     await this.own(new Replication(parts, { onChange })).ready()
     if (this.#wire === null) return
     await this.#wire.ready()
-    this.own({ close: async () => await this.keepCensus() })
+    this.own({ close: async () => await this.saveCensus() })
   }
 
   async #startStore(): Promise<void> {
@@ -105,19 +105,19 @@ export class Station extends Life {
     })
   }
 
-  async #createWire(network: Network): Promise<Wire> {
-    const { clock, dice, disk, places } = this.#publisher
+  async #createWire(network: PublisherNetworkOptions): Promise<GossipNetwork> {
+    const { clock, random, disk, places } = this.#publisher
     const { identity, ...reach } = network
-    if (identity === null && this.#authority.believed.trust?.body.access === 'members') {
+    if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
       throw new OtaError('USAGE', 'nodes of this network talk to members only', {
         hint: 'take a slot, once: --invite FILE, which "ota-publish invite" writes'
       })
     }
     // A fixed port is part of an address that peers are configured with, so the key must persist.
     const keyPair =
-      network.port === null ? null : await openKeyPair(disk, dice, `${places.home}/swarm`)
+      network.port === null ? null : await openKeyPair(disk, random, `${places.home}/swarm`)
     return createNetwork(
-      { clock, dice, log: this.#log },
+      { clock, random, log: this.#log },
       { authority: this.#authority, pool: this.pool, identity, channel: null },
       { ...reach, keyPair, rendezvous: false }
     )
@@ -128,7 +128,7 @@ export class Station extends Life {
    * returns how many. Before the first append peers are asked for longer copies (S26).
    */
   async append(statement: Bytes, settleMs: number): Promise<number> {
-    const feeds = this.#authority.believed.trust?.body.feeds ?? []
+    const feeds = this.#authority.trustState.trust?.body.feeds ?? []
     const shut = this.store.feeds().filter(({ state }) => state !== 'reading')
     const pairs = await feedPairs(this.#publisher)
     try {
@@ -148,15 +148,15 @@ export class Station extends Life {
   }
 
   /** Adds evidence to the pool, persists it and sends it to peers. Returns the pool's result. */
-  async say({ wire }: Evidence): Promise<Offer> {
+  async publish({ wire }: Evidence): Promise<OfferResult> {
     const offer = this.#wire?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
     await this.#evidence?.write()
     return offer
   }
 
   /** Counts peers with the same authority digest. */
-  inAgreement(): number {
-    const digest = authorityDigest(this.#authority.believed)
+  countSyncedPeers(): number {
+    const digest = authorityDigest(this.#authority.trustState)
     const peers = this.#wire?.peers() ?? []
     return peers.filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
   }
@@ -167,14 +167,14 @@ export class Station extends Life {
   }
 
   /** Saves a non-zero census for `propose`. */
-  async keepCensus(): Promise<void> {
+  async saveCensus(): Promise<void> {
     const nodes = this.census()
     if (nodes > 0) await writeCensus(this.#publisher, nodes)
   }
 }
 
 /** Loads the home's evidence file into the pool. */
-export async function openKept(publisher: Desk, pool: Pool, log: Log): Promise<EvidenceStore> {
+export async function openEvidenceStore(publisher: PublisherContext, pool: Pool, log: Log): Promise<EvidenceStore> {
   const { disk, clock, places } = publisher
   const path = `${places.home}/evidence`
   return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })
@@ -182,7 +182,7 @@ export async function openKept(publisher: Desk, pool: Pool, log: Log): Promise<E
 
 /** Waits until `done` holds, looking twice a second; throws `late` when `withinMs` is over. */
 export async function waitUntil(
-  publisher: Desk,
+  publisher: PublisherContext,
   done: () => boolean,
   options: {
     readonly withinMs: number

@@ -1,25 +1,25 @@
-import type { Ending, Story } from '../../../sim/story.ts'
-import type { Summary } from '../../../sim/summary.ts'
-import { amount } from '../../frame/text.ts'
+import type { SimulationEnding, SimulationResult } from '../../../sim/story.ts'
+import type { SimulationSummary } from '../../../sim/summary.ts'
+import { pluralize } from '../../frame/text.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
-import { curvesPlot, exposurePlot, linesMost, timesPlot } from './plots.ts'
+import { curvesPlot, exposurePlot, maxPlotLines, timesPlot } from './plots.ts'
 import { style } from './style.ts'
-import { endingWords, evidenceText, exposedWords, stageRows, whyLines } from './words.ts'
+import { formatEnding, evidenceText, formatExposure, stageRows, whyLines } from './words.ts'
 
-export interface Played {
+export interface RehearsalReport {
   /** The fleet and the plan, a few words each. */
   readonly facts: readonly string[]
   /** The command line that gives the same page again. */
   readonly command: string
-  readonly stories: readonly Story[]
-  readonly summary: Summary
+  readonly stories: readonly SimulationResult[]
+  readonly summary: SimulationSummary
 }
 
 /** Renders a rehearsal as a self-contained HTML page. */
-export function rehearsalPage({ facts, command, stories, summary }: Played): string {
+export function rehearsalPage({ facts, command, stories, summary }: RehearsalReport): string {
   const [only] = stories
   const isOne = stories.length === 1 && only !== undefined
-  const title = isOne ? endingWords(only) : endingsWords(summary)
+  const title = isOne ? formatEnding(only) : endingsWords(summary)
   return [
     '<!doctype html><html lang="en"><meta charset="utf-8">',
     '<meta name="viewport" content="width=device-width">',
@@ -33,14 +33,14 @@ export function rehearsalPage({ facts, command, stories, summary }: Played): str
   ].join('\n')
 }
 
-function renderSingleRun(story: Story): readonly string[] {
+function renderSingleRun(story: SimulationResult): readonly string[] {
   const { exposed, failed, upgraded, nodes } = story
   const [head = [], ...rows] = stageRows(story)
   return [
     numbers([
-      [exposedWords(story), `of the fleet had it: ${amount(exposed, 'node')}`],
+      [formatExposure(story), `of the fleet had it: ${pluralize(exposed, 'node')}`],
       [String(failed), `${failed === 1 ? 'node' : 'nodes'} it failed on`],
-      [String(upgraded), `of ${amount(nodes, 'node')} run it in the end`]
+      [String(upgraded), `of ${pluralize(nodes, 'node')} run it in the end`]
     ]),
     ...whyLines(story).map((reason) => `<p class="note">${escape(reason)}</p>`),
     '<h2>Share of the fleet on the new release</h2>',
@@ -54,10 +54,10 @@ function renderSingleRun(story: Story): readonly string[] {
   ]
 }
 
-function renderRuns(stories: readonly Story[], summary: Summary): readonly string[] {
+function renderRuns(stories: readonly SimulationResult[], summary: SimulationSummary): readonly string[] {
   const { endings, exposedPpm, endedMs, failed, runs } = summary
   const halted = stories.filter(({ ending }) => ending === 'halted')
-  const drawn = runs > linesMost ? `, the first ${linesMost} of ${runs}` : ''
+  const drawn = runs > maxPlotLines ? `, the first ${maxPlotLines} of ${runs}` : ''
   const keys = endingsOf(endings).map(
     ([ending, count]) => `<span class="key ${ending}">${count} ${ending}</span>`
   )
@@ -80,15 +80,15 @@ function renderRuns(stories: readonly Story[], summary: Summary): readonly strin
 }
 
 /** `58 of 100 plays completed, 42 halted`. */
-function endingsWords({ runs, endings }: Summary): string {
+function endingsWords({ runs, endings }: SimulationSummary): string {
   const [[first, most] = ['unfinished', 0], ...others] = endingsOf(endings)
   const rest = others.map(([ending, count]) => `, ${count} ${ending}`).join('')
-  return `${most} of ${amount(runs, 'play')} ${first}${rest}`
+  return `${most} of ${pluralize(runs, 'play')} ${first}${rest}`
 }
 
 /** Lists the outcomes that occurred, most frequent first. */
-function endingsOf(endings: Summary['endings']): readonly (readonly [Ending, number])[] {
-  const order: readonly Ending[] = ['halted', 'completed', 'stalled', 'unfinished']
+function endingsOf(endings: SimulationSummary['endings']): readonly (readonly [SimulationEnding, number])[] {
+  const order: readonly SimulationEnding[] = ['halted', 'completed', 'stalled', 'unfinished']
   return order
     .map((ending) => [ending, endings[ending]] as const)
     .filter(([, count]) => count > 0)

@@ -1,6 +1,6 @@
 /** Terminal charts of rehearsal results. */
 import { PPM } from '../../../base/units.ts'
-import type { Point, Story } from '../../../sim/story.ts'
+import type { CurvePoint, SimulationResult } from '../../../sim/story.ts'
 import { formatDuration } from '../../frame/units.ts'
 import { binned } from './bins.ts'
 
@@ -9,7 +9,7 @@ const rows = 10
 const bars = ' ▁▂▃▄▅▆▇█'
 
 /** The share of the fleet on the new release over time, as a picture of characters. */
-export function curvePicture({ curve, nodes, restedMs }: Story): readonly string[] {
+export function adoptionChart({ curve, nodes, restedMs }: SimulationResult): readonly string[] {
   if (curve.length === 0 || restedMs <= 0) return []
   const shares = Array.from({ length: columns }, (_, i) => {
     const point = pointAt(curve, (restedMs * (i + 1)) / columns)
@@ -32,7 +32,7 @@ export function curvePicture({ curve, nodes, restedMs }: Story): readonly string
 }
 
 /** Histograms of exposure and duration across runs. */
-export function spreadPicture(stories: readonly Story[]): readonly string[] {
+export function distributionChart(stories: readonly SimulationResult[]): readonly string[] {
   const halted = stories.filter(({ ending }) => ending === 'halted')
   const exposure = halted.map(({ exposed, nodes }) => exposed / nodes)
   const times = stories.map(({ endedMs }) => endedMs)
@@ -50,7 +50,7 @@ function histogram(shares: readonly number[]): string {
 }
 
 /** The last point at or before a time. */
-function pointAt(curve: readonly Point[], atMs: number): Point | undefined {
+function pointAt(curve: readonly CurvePoint[], atMs: number): CurvePoint | undefined {
   return curve.findLast((point) => point.atMs <= atMs) ?? curve[0]
 }
 

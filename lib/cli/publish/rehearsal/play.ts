@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { runApart } from '../../../host/work/apart.ts'
-import type { WorldOptions } from '../../../sim/options.ts'
-import type { Story } from '../../../sim/story.ts'
-import { World } from '../../../sim/world.ts'
+import { runInThread } from '../../../host/work/apart.ts'
+import type { SimulationOptions } from '../../../sim/options.ts'
+import type { SimulationResult } from '../../../sim/story.ts'
+import { Simulation } from '../../../sim/world.ts'
 
 /** Fleets of this size run in a worker thread. */
 const largeNodes = 100_000
@@ -18,13 +18,13 @@ export interface Play {
 }
 
 /** Runs one simulation, yielding each simulated hour. Returns null if aborted. */
-export async function playOnce(options: WorldOptions, play: Play): Promise<Story | null> {
+export async function runSimulation(options: SimulationOptions, play: Play): Promise<SimulationResult | null> {
   const { signal, played } = play
   if (options.nodes >= (play.largeNodes ?? largeNodes)) {
     const file = join(import.meta.dirname, 'thread.js')
-    return await runApart({ file, given: options, youngMb, signal, heard: played })
+    return await runInThread({ file, input: options, youngMb, signal, onProgress: played })
   }
-  const hours = new World(options).play()
+  const hours = new Simulation(options).play()
   for (;;) {
     const next = hours.next()
     if (next.done === true) return next.value

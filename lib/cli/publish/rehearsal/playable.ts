@@ -1,10 +1,10 @@
 import { alloc } from '../../../base/bytes.ts'
-import { endorserOf, withAssent } from '../../../records/authority/assent.ts'
+import { endorserOf, withApprovalExtensions } from '../../../records/authority/assent.ts'
 import type { Policy } from '../../../records/authority/policy.ts'
 import type { FindRelease } from '../../../rollout/plan/file-who.ts'
 import { compilePlan } from '../../../rollout/plan/presets.ts'
 
-export interface Playable {
+export interface SimulatedPolicy {
   readonly policy: Policy
   /** Conditions assumed to be met. */
   readonly given: readonly string[]
@@ -14,7 +14,7 @@ export interface Playable {
 export const anyRelease: FindRelease = () => ({ id: alloc(32), order: { epoch: 0, seq: 0 } })
 
 /** Removes approvals, start and end times, and targeting, which would block a simulation. */
-export function playable(policy: Policy): Playable {
+export function toSimulatedPolicy(policy: Policy): SimulatedPolicy {
   const { plan, who, others, time, how, ext } = policy
   const anybody = compilePlan('short', { nodes: plan.nodes }).who
   const stages = plan.stages.filter((stage) => stage.who === 0)
@@ -37,7 +37,7 @@ export function playable(policy: Policy): Playable {
       others: { ...others, votesNeedPpm: 0, attest: 0 },
       time: { ...time, startAtMs: 0, endAtMs: 0 },
       who: anybody,
-      ext: withAssent(ext, { ballot: null, endorser: null })
+      ext: withApprovalExtensions(ext, { ballot: null, endorser: null })
     }
   }
 }

@@ -1,6 +1,6 @@
 /** SVG plots for the rehearsal report. */
 import { DAY, HOUR, MINUTE } from '../../../base/units.ts'
-import type { Story } from '../../../sim/story.ts'
+import type { SimulationResult } from '../../../sim/story.ts'
 import { binned } from './bins.ts'
 import { roundAbove } from './picture.ts'
 
@@ -9,7 +9,7 @@ const side = 1_000
 const steps = [5 * MINUTE, 15 * MINUTE, 30 * MINUTE, HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR]
 const maxTicks = 6
 /** More lines are unreadable and slow to render. */
-export const linesMost = 200
+export const maxPlotLines = 200
 
 /** An axis label at a position from 0 to 1. */
 interface Tick {
@@ -18,8 +18,8 @@ interface Tick {
 }
 
 /** Plots adoption over time, one line per run, coloured by outcome. */
-export function curvesPlot(all: readonly Story[]): string {
-  const stories = all.slice(0, linesMost)
+export function curvesPlot(all: readonly SimulationResult[]): string {
+  const stories = all.slice(0, maxPlotLines)
   const longestMs = Math.max(...stories.map(({ restedMs }) => restedMs), HOUR)
   const top = roundAbove(Math.max(...stories.map(highest)))
   const lines = stories.map(({ curve, nodes, ending }) => {
@@ -37,12 +37,12 @@ export function curvesPlot(all: readonly Story[]): string {
   return plot([opened, ...lines], timeTicks(longestMs), shareTicks(top))
 }
 
-function highest({ curve, nodes }: Story): number {
+function highest({ curve, nodes }: SimulationResult): number {
   return Math.max(0, ...curve.map(({ upgraded }) => upgraded)) / nodes
 }
 
 /** A thin line where each stage opened. */
-function stagesPath({ moments }: Story, longestMs: number): string {
+function stagesPath({ moments }: SimulationResult, longestMs: number): string {
   const first = new Map<number, number>()
   for (const { stage, atMs } of moments) if (!first.has(stage)) first.set(stage, atMs)
   first.delete(0)
@@ -51,7 +51,7 @@ function stagesPath({ moments }: Story, longestMs: number): string {
 }
 
 /** Histogram of exposure at the halt. */
-export function exposurePlot(stories: readonly Story[]): string {
+export function exposurePlot(stories: readonly SimulationResult[]): string {
   const shares = stories.map(({ exposed, nodes }) => exposed / nodes)
   const top = roundAbove(Math.max(0, ...shares))
   return histogram(
@@ -61,7 +61,7 @@ export function exposurePlot(stories: readonly Story[]): string {
 }
 
 /** Histogram of run durations. */
-export function timesPlot(stories: readonly Story[]): string {
+export function timesPlot(stories: readonly SimulationResult[]): string {
   const longestMs = Math.max(...stories.map(({ endedMs }) => endedMs), HOUR)
   return histogram(
     stories.map(({ endedMs }) => endedMs / longestMs),

@@ -1,17 +1,17 @@
-import { ownThread } from '../../../host/work/apart.ts'
-import type { WorldOptions } from '../../../sim/options.ts'
-import type { Story } from '../../../sim/story.ts'
-import { World } from '../../../sim/world.ts'
+import { workerContext } from '../../../host/work/apart.ts'
+import type { SimulationOptions } from '../../../sim/options.ts'
+import type { SimulationResult } from '../../../sim/story.ts'
+import { Simulation } from '../../../sim/world.ts'
 
 /** Worker that simulates a large fleet and reports progress each simulated hour. */
-const { given, say, end } = ownThread()
+const { input, progress, end } = workerContext()
 // Cast: the options come from `run-simulation.ts`.
-const hours = new World(given as WorldOptions).play()
+const hours = new Simulation(input as SimulationOptions).play()
 for (;;) {
   const next = hours.next()
   if (next.done === true) {
-    end(next.value satisfies Story)
+    end(next.value satisfies SimulationResult)
     break
   }
-  say(next.value)
+  progress(next.value)
 }

@@ -3,23 +3,23 @@ import { OtaError } from '../../../base/errors.ts'
 import { PPM } from '../../../base/units.ts'
 import type { Tiers } from '../../../crowd/bands.ts'
 import type { Effect } from '../../../sim/fate.ts'
-import type { Lie } from '../../../sim/liars.ts'
-import type { Partition, ShadowFate } from '../../../sim/options.ts'
+import type { Misreporting } from '../../../sim/liars.ts'
+import type { Partition, ShadowFaults } from '../../../sim/options.ts'
 import type { Flags } from '../../frame/flags.ts'
 import { formatShare, parseDuration, parseShare } from '../../frame/units.ts'
 
 /** Faults injected into a simulated fleet. */
-export interface Weather {
+export interface InjectedFaults {
   readonly effect: Effect
   readonly partition: Partition | null
   readonly offlinePpm: number
-  readonly lie: Lie | null
+  readonly lie: Misreporting | null
   readonly tiers: Tiers
-  readonly shadows: ShadowFate | null
+  readonly shadows: ShadowFaults | null
 }
 
 /** Parses the fault flags of `rehearse`. Throws `USAGE`. */
-export function readWeather(flags: Flags): Weather {
+export function readFaults(flags: Flags): InjectedFaults {
   return {
     effect: effectOf(flags.text('effect') ?? 'none'),
     partition: partitionOf(flags.text('partition')),
@@ -30,9 +30,9 @@ export function readWeather(flags: Flags): Weather {
   }
 }
 
-export function weatherWords(faults: Weather): readonly string[] {
+export function describeFaults(faults: InjectedFaults): readonly string[] {
   const { effect, partition, offlinePpm, lie, tiers, shadows } = faults
-  const words = [`effect ${effectWord(effect)}`]
+  const words = [`effect ${formatEffect(effect)}`]
   if (partition !== null) words.push(`partition ${formatShare(partition.sharePpm)}`)
   if (offlinePpm > 0) words.push(`offline ${formatShare(offlinePpm)}`)
   if (lie !== null) words.push(`liars ${formatShare(lie.sharePpm)} ${lie.how}`)
@@ -45,7 +45,7 @@ export function weatherWords(faults: Weather): readonly string[] {
 }
 
 /** Formats an effect in `--effect` syntax. */
-export function effectWord(effect: Effect): string {
+export function formatEffect(effect: Effect): string {
   switch (effect.tag) {
     case 'none':
       return 'none'
@@ -108,7 +108,7 @@ function tiersOf(arg: string | null): Tiers {
 
 const liesKnown = ['failed', 'ok', 'controls', 'silent', 'lost'] as const
 
-function lieOf(arg: string | null): Lie | null {
+function lieOf(arg: string | null): Misreporting | null {
   if (arg === null) return null
   const [share = '', mode = 'failed'] = arg.split(':')
   const how = liesKnown.find((item) => item === mode)
@@ -120,7 +120,7 @@ function lieOf(arg: string | null): Lie | null {
   return { sharePpm: parseShare(share, '--liars'), how }
 }
 
-function shadowsOf(arg: string | null): ShadowFate | null {
+function shadowsOf(arg: string | null): ShadowFaults | null {
   if (arg === null) return null
   const [share = '', mode = 'failed'] = arg.split(':')
   const how = (['failed', 'unable'] as const).find((item) => item === mode)

@@ -1,38 +1,38 @@
 /** Formats rehearsal results as text. */
 import { PPM } from '../../../base/units.ts'
 import type { Effect } from '../../../sim/fate.ts'
-import type { Moment, Story } from '../../../sim/story.ts'
-import type { Summary } from '../../../sim/summary.ts'
-import { amount } from '../../frame/text.ts'
+import type { PhaseSnapshot, SimulationResult } from '../../../sim/story.ts'
+import type { SimulationSummary } from '../../../sim/summary.ts'
+import { pluralize } from '../../frame/text.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
 
 /** How one play ended: `halted in stage 1 of 18 after 4.1 h`. */
-export function endingWords({ ending, stage, stages, endedMs }: Story): string {
+export function formatEnding({ ending, stage, stages, endedMs }: SimulationResult): string {
   const inStage = stage === 0 ? ' in its first shadows' : ` in stage ${stage} of ${stages}`
   const where = ending === 'completed' || stages <= 1 ? '' : inStage
   return `${ending}${where} after ${formatDuration(endedMs)}`
 }
 
 /** The share of the fleet that ever had the new release. */
-export function exposedWords({ exposed, nodes }: Story): string {
+export function formatExposure({ exposed, nodes }: SimulationResult): string {
   return formatShare(Math.round((exposed * PPM) / nodes))
 }
 
 /** Summarises one run. */
-export function storyLine(story: Story): string {
+export function storyLine(story: SimulationResult): string {
   const { seed, exposed, failed } = story
-  const nodes = `${exposedWords(story)} exposed (${amount(exposed, 'node')})`
-  return `seed ${seed}: ${endingWords(story)}: ${nodes}, ${amount(failed, 'failure')}`
+  const nodes = `${formatExposure(story)} exposed (${pluralize(exposed, 'node')})`
+  return `seed ${seed}: ${formatEnding(story)}: ${nodes}, ${pluralize(failed, 'failure')}`
 }
 
 /** Describes the final state. */
-export function restLine({ ending, upgraded, nodes }: Story): string {
-  const rest = `${upgraded} of ${amount(nodes, 'node')} run the new release`
+export function restLine({ ending, upgraded, nodes }: SimulationResult): string {
+  const rest = `${upgraded} of ${pluralize(nodes, 'node')} run the new release`
   return ending === 'halted' ? `after the take-back ${rest}` : `at the end ${rest}`
 }
 
 /** Explains why a rollout did not finish and how to continue. */
-export function whyLines(story: Story): readonly string[] {
+export function whyLines(story: SimulationResult): readonly string[] {
   const { ending } = story
   if (ending === 'halted' || ending === 'completed') return []
   const reasons = lastReasons(story)
@@ -43,7 +43,7 @@ export function whyLines(story: Story): readonly string[] {
 }
 
 /** The reasons that many plays stalled for, the most frequent first. */
-export function stallLines(stories: readonly Story[]): readonly string[] {
+export function stallLines(stories: readonly SimulationResult[]): readonly string[] {
   const counts = new Map<string, number>()
   for (const story of stories) {
     if (story.ending !== 'stalled') continue
@@ -57,7 +57,7 @@ export function stallLines(stories: readonly Story[]): readonly string[] {
   return all.map(([reason, count]) => `stalled, ${count} of ${stories.length}: ${reason}`)
 }
 
-function lastReasons({ moments }: Story): readonly string[] {
+function lastReasons({ moments }: SimulationResult): readonly string[] {
   return moments.findLast(({ reasons }) => reasons.length > 0)?.reasons ?? []
 }
 
@@ -66,14 +66,14 @@ export const evidenceText =
   'E: how strongly the reports say that it is worse than tolerated; 10 holds, 100 halts'
 
 /** What the first shadows found, where not all of them passed. */
-export function shadowLines({ shadows }: Story): readonly string[] {
+export function shadowLines({ shadows }: SimulationResult): readonly string[] {
   const { ok, failed, unable } = shadows
   if (failed + unable === 0) return []
   return [`first shadows: ${ok} passed, ${failed} failed, ${unable} could not look`]
 }
 
 /** A head, and a row per stage that opened; counts are those of the moment it ended. */
-export function stageRows({ moments }: Story): readonly (readonly string[])[] {
+export function stageRows({ moments }: SimulationResult): readonly (readonly string[])[] {
   const rows = stagesOf(moments).map(({ stage, opened, baked, last, phases }) => [
     String(stage),
     hours(opened.atMs),
@@ -89,11 +89,11 @@ export function stageRows({ moments }: Story): readonly (readonly string[])[] {
   return [[...head, 'controls failed', 'E', 'then'], ...rows]
 }
 
-export function summaryLines({ runs, endings, exposedPpm, endedMs }: Summary, effect: Effect) {
+export function summaryLines({ runs, endings, exposedPpm, endedMs }: SimulationSummary, effect: Effect) {
   const { halted, completed, stalled, unfinished } = endings
   const counts = `${halted} halted, ${completed} completed, ${stalled} stalled`
   const more = unfinished === 0 ? '' : `, ${unfinished} unfinished`
-  const lines = [`${amount(runs, 'run')}: ${counts}${more}; median ${formatDuration(endedMs)}`]
+  const lines = [`${pluralize(runs, 'run')}: ${counts}${more}; median ${formatDuration(endedMs)}`]
   if (exposedPpm !== null) lines.push(`exposed at the halt, median: ${formatShare(exposedPpm)}`)
   if (effect.tag === 'none' || effect.tag === 'restart') {
     const share = formatShare(Math.round((halted * PPM) / runs))
@@ -104,13 +104,13 @@ export function summaryLines({ runs, endings, exposedPpm, endedMs }: Summary, ef
 
 interface StageRow {
   readonly stage: number
-  readonly opened: Moment
-  readonly baked: Moment | undefined
-  readonly last: Moment
+  readonly opened: PhaseSnapshot
+  readonly baked: PhaseSnapshot | undefined
+  readonly last: PhaseSnapshot
   readonly phases: readonly string[]
 }
 
-function stagesOf(moments: readonly Moment[]): readonly StageRow[] {
+function stagesOf(moments: readonly PhaseSnapshot[]): readonly StageRow[] {
   const numbers = new Set(moments.map(({ stage }) => stage).filter((stage) => stage > 0))
   return [...numbers].flatMap((stage) => {
     const own = moments.filter((moment) => moment.stage === stage)

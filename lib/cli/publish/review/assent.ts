@@ -2,7 +2,7 @@ import { PPM } from '../../../base/units.ts'
 import { ballotOf, endorserOf } from '../../../records/authority/assent.ts'
 import type { Release } from '../../../records/authority/release.ts'
 import type { Output } from '../../frame/output.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration } from '../../frame/units.ts'
 
@@ -24,7 +24,7 @@ function shadowLine({ others, plan }: Release['policy']): string {
       ? 'it waits until one was able'
       : `after ${formatDuration(waitMs)} without any it is unchecked, and one node goes alone`
   const who = `the first ${first} able nodes try it before anybody cuts over`
-  return `shadow first: ${who}; ${amount(failures, 'failure')} halt it; ${rest}`
+  return `shadow first: ${who}; ${pluralize(failures, 'failure')} halt it; ${rest}`
 }
 
 function voteLines({ policy, head }: Pick<Release, 'policy' | 'head'>): readonly string[] {

@@ -1,10 +1,10 @@
 import { toHex, type Bytes } from '../../../base/bytes.ts'
 import type { Control } from '../../../records/authority/control.ts'
 import type { Revoke } from '../../../records/authority/revoke.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { releaseOf } from '../../../trust/belief/settle.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { findHeldRelease } from '../../../trust/belief/settle.ts'
 import type { Output } from '../../frame/output.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { formatShare } from '../../frame/units.ts'
 import { extLines } from './trust.ts'
@@ -17,7 +17,7 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
 }
 
 /** Formats a control statement for review. */
-export function controlLines(out: Output, control: Control, trustState: Believed | null): string[] {
+export function controlLines(out: Output, control: Control, trustState: TrustState | null): string[] {
   const { action, head, reason, exclude, lifts } = control
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,
@@ -31,7 +31,7 @@ export function controlLines(out: Output, control: Control, trustState: Believed
   if (action === 'resume' && lifts.length === 0) lines.push('  lifts nothing: goes on after a halt')
   if (exclude.length > 0) {
     const keys = exclude.map((key) => out.id(key)).join(' ')
-    lines.push(`  ${amount(exclude.length, 'reporting key')} count no more: ${keys}`)
+    lines.push(`  ${pluralize(exclude.length, 'reporting key')} count no more: ${keys}`)
   }
   if (reason !== '') lines.push(`  reason "${escapeText(reason)}"`)
   return [...lines, ...extLines(control.ext)]
@@ -49,29 +49,29 @@ export function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): 
 }
 
 /** `release cque4cxk  stable epoch 1 seq 4 "1.2.0"`, as far as this home knows it. */
-function releaseText(out: Output, id: Bytes, trustState: Believed | null): string {
-  const known = trustState === null ? null : releaseOf(trustState, id)
+function releaseText(out: Output, id: Bytes, trustState: TrustState | null): string {
+  const known = trustState === null ? null : findHeldRelease(trustState, id)
   if (known === null) return `release ${out.id(id)}, which is not here`
   const { channel, epoch, seq, label } = known.body
   return `release ${out.id(id)}  ${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
 }
 
-function floorLines(out: Output, { floor }: Control, trustState: Believed | null): string[] {
+function floorLines(out: Output, { floor }: Control, trustState: TrustState | null): string[] {
   if (floor.tag === 'self') return ['  floor: no node goes below the release it names']
   if (floor.tag === 'none') return []
   return [`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`]
 }
 
 /** Stages count from 1, in the field as in `watch`. */
-function stageText({ release, stage }: Control, trustState: Believed | null): string {
-  const plan = (trustState === null ? null : releaseOf(trustState, release))?.body.policy.plan
+function stageText({ release, stage }: Control, trustState: TrustState | null): string {
+  const plan = (trustState === null ? null : findHeldRelease(trustState, release))?.body.policy.plan
   const share = plan?.stages[stage - 1]?.sharePpm
   if (plan === undefined || share === undefined) return `${stage}, whose plan is not here`
   return `${stage} of ${plan.stages.length}: ${formatShare(share)} of the fleet`
 }
 
-function liftedText(out: Output, id: Bytes, trustState: Believed | null): string {
-  const held = trustState?.held.get(toHex(id))?.any
+function liftedText(out: Output, id: Bytes, trustState: TrustState | null): string {
+  const held = trustState?.held.get(toHex(id))?.parsed
   if (held?.tag === 'control') {
     const { action, reason } = held.known.body
     return `${action} ${out.id(id)}${reason === '' ? '' : ` "${escapeText(reason)}"`}`

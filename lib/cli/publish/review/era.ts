@@ -2,7 +2,7 @@ import { OtaError } from '../../../base/errors.ts'
 import type { Era } from '../../../records/authority/era.ts'
 import type { Readiness } from '../../../rollout/eras/share.ts'
 import { isTooSoon, type EraPlan } from '../../../rollout/eras/table.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
 import { extLines } from './trust.ts'
@@ -16,7 +16,7 @@ export function eraLines(era: Era): string[] {
     })
   }
   const share = `${formatShare(thresholdPpm)} of the fleet`
-  const asks = `${share} in ${amount(censuses, 'hourly census', 'hourly censuses')} in a row`
+  const asks = `${share} in ${pluralize(censuses, 'hourly census', 'hourly censuses')} in a row`
   const says = {
     announce: [`nothing changes yet; a date needs ${asks}`],
     date: dateLines(era),
@@ -43,7 +43,7 @@ function dateLines(era: Era): readonly string[] {
 
 /** One line of `era show`. */
 export function eraRow(plan: EraPlan, { share }: Readiness, nowMs: number): readonly string[] {
-  const heard = `${formatShare(share.ppm)} of ${amount(share.voices, 'node')} support it`
+  const heard = `${formatShare(share.ppm)} of ${pluralize(share.voices, 'node')} support it`
   const need = plan.thresholdPpm === 0 ? 'forced' : `needs ${formatShare(plan.thresholdPpm)}`
   return [escapeText(plan.name), standText(plan, nowMs), heard, need]
 }

@@ -1,16 +1,16 @@
 import { unreachable } from '../../../base/assert.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { explainTrust } from '../../../publish/drafts/found.ts'
-import { movedKeys } from '../../../publish/drafts/rotate.ts'
-import { nameOf, type Draft } from '../../../publish/papers/request.ts'
+import { diffRoleMembers } from '../../../publish/drafts/rotate.ts'
+import { draftName, type Draft } from '../../../publish/papers/request.ts'
 import { reviewRelease, type OwnBuild } from '../../../publish/review.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import type { Value } from '../../frame/output.ts'
-import type { Context } from '../../frame/program.ts'
-import { amount, escapeText } from '../../frame/text.ts'
-import { deskOf, treeAt } from '../desk.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import type { OutputValue } from '../../frame/output.ts'
+import type { CommandContext } from '../../frame/program.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
+import { createPublisherContext, resolveTree } from '../desk.ts'
 import { thisPlatform } from '../platform.ts'
 import { controlLines, revokeLines } from './control.ts'
 import { eraLines } from './era.ts'
@@ -19,23 +19,23 @@ import { trustChanges, trustLines } from './trust.ts'
 import type { SuspectedSecret } from '../../../publish/secrets.ts'
 import { warnOfSecrets } from '../secret-warnings.ts'
 
-export interface Looked {
-  readonly data: { readonly [key: string]: Value | undefined }
+export interface ReviewResult {
+  readonly data: { readonly [key: string]: OutputValue | undefined }
   /** What is signed, in one phrase. */
   readonly sentence: string
 }
 
-export interface Looking {
-  readonly desk: Desk
+export interface ReviewInput {
+  readonly desk: PublisherContext
   readonly draft: Draft
   /** Null: this home follows no network. */
-  readonly believed: Believed | null
+  readonly trustState: TrustState | null
   /** Null if the trust is unknown. */
   readonly trust: Trust | null
 }
 
 interface RenderedReview {
-  readonly data: Looked['data']
+  readonly data: ReviewResult['data']
   readonly lines: readonly string[]
   readonly secrets?: readonly SuspectedSecret[]
   readonly sentence: string
@@ -46,18 +46,18 @@ interface RenderedReview {
  * signed and nothing else, and what it changes. Throws `BUILD_MISMATCH` for a `--build` that gives
  * another tree, `UNSUPPORTED` for what this version cannot show.
  */
-export async function lookAt(context: Context, input: Looking): Promise<Looked> {
+export async function showReview(context: CommandContext, input: ReviewInput): Promise<ReviewResult> {
   const { out } = context
   const { draft, trust } = input
   const builds = await buildsOf(context)
   if (builds.length > 0 && draft.body.tag !== 'release') {
-    throw new OtaError('USAGE', `--build goes with a release, this is ${nameOf(draft)}`)
+    throw new OtaError('USAGE', `--build goes with a release, this is ${draftName(draft)}`)
   }
   const { data, lines, sentence, secrets = [] } = await render(context, input, builds)
   const unknown =
     trust === null ? ['trust unknown here: cannot determine the eligible signers'] : []
   out.result('review', data, [...lines, ...(isFirstTrust(draft) ? [] : unknown)])
-  if (trust !== null && !input.believed?.trust && !isFirstTrust(draft)) {
+  if (trust !== null && !input.trustState?.trust && !isFirstTrust(draft)) {
     const what = `trust ${trust.version}, which was signed here`
     out.note(`judged by ${what}: whether it is in force is not known on this machine`)
   }
@@ -71,8 +71,8 @@ function isFirstTrust({ body }: Draft): boolean {
 }
 
 async function render(
-  context: Context,
-  { desk: publisher, draft, believed: trustState, trust }: Looking,
+  context: CommandContext,
+  { desk: publisher, draft, trustState, trust }: ReviewInput,
   builds: readonly OwnBuild[]
 ): Promise<RenderedReview> {
   const { out } = context
@@ -82,10 +82,10 @@ async function render(
     case 'release': {
       const { release } = body
       const remember = !context.dryRun
-      const options = { believed: trustState, trust, builds, here: thisPlatform(), remember }
+      const options = { trustState, trust, builds, here: thisPlatform(), remember }
       const review = await reviewRelease(publisher, release, options)
       const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
-      const what = `release ${out.id(draft.id)} of ${name}, ${amount(files, 'file')}`
+      const what = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
       return {
         data: releaseData(draft, review),
         lines: releaseLines(out, draft, review),
@@ -126,12 +126,12 @@ async function render(
 }
 
 function showTrust(
-  { out }: Context,
+  { out }: CommandContext,
   draft: Draft,
   next: Trust,
   before: Trust | null
 ): RenderedReview {
-  const moved = before === null ? {} : movedKeys(before, next)
+  const moved = before === null ? {} : diffRoleMembers(before, next)
   const { version, epoch, expiresMs } = next
   const changes =
     before === null
@@ -140,12 +140,12 @@ function showTrust(
   return {
     data: { trust: draft.id, version, epoch, expiresMs, ...moved },
     lines: [...trustLines(out, next), ...(version === 1 ? [] : changes), ...explainTrust(next)],
-    sentence: `${nameOf(draft)} of ${escapeText(next.name)}`
+    sentence: `${draftName(draft)} of ${escapeText(next.name)}`
   }
 }
 
 /** `--build TREE` or `--build PLATFORM=TREE`, each its own; `--platform` names that of one. */
-async function buildsOf(context: Context): Promise<readonly OwnBuild[]> {
+async function buildsOf(context: CommandContext): Promise<readonly OwnBuild[]> {
   const { flags } = context
   const platform = flags.text('platform')
   const words = flags.list('build')
@@ -156,12 +156,12 @@ async function buildsOf(context: Context): Promise<readonly OwnBuild[]> {
   if (exclude.length > 0 && words.length === 0) {
     throw new OtaError('USAGE', '--exclude applies to --build; to change the release, pack again')
   }
-  const publisher = deskOf(context)
+  const publisher = createPublisherContext(context)
   const builds = words.map(async (arg) => {
     const named = /^([a-z0-9]+-[a-z0-9]+)=(.+)$/.exec(arg)
     const name = named?.[2] ?? arg
     return {
-      folder: await treeAt(context, publisher, name),
+      folder: await resolveTree(context, publisher, name),
       name,
       platform: named?.[1] ?? platform,
       exclude

@@ -10,7 +10,7 @@ const units: readonly (readonly [number, string])[] = [
 ]
 
 /** Converts a policy change from milliseconds and ppm to plan-file units, without rounding. */
-export function readable({ path, from, to }: Difference): Difference {
+export function formatPolicyChange({ path, from, to }: Difference): Difference {
   const [, name = path, unit = ''] = /^(.*?)(AtMs|Ms|Ppm)$/.exec(path) ?? []
   const read =
     unit === 'AtMs' ? momentOf : unit === 'Ms' ? durationOf : unit === 'Ppm' ? shareOf : null

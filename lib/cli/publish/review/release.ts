@@ -6,14 +6,14 @@ import type { OtaJson } from '../../../records/ota-json/types.ts'
 import type { Difference, FileLine } from '../../../publish/compare.ts'
 import type { Draft } from '../../../publish/papers/request.ts'
 import type { ParamsReview } from '../../../publish/params.ts'
-import { hooksOf, type ArtifactReview, type ReleaseReview } from '../../../publish/review.ts'
+import { listHooks, type ArtifactReview, type ReleaseReview } from '../../../publish/review.ts'
 import { formatSize } from '../../../base/units.ts'
 import type { Output } from '../../frame/output.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { downloadData, downloadLines } from '../cost.ts'
 import { planLine } from '../show.ts'
 import { assentLines } from './assent.ts'
-import { readable } from './policy.ts'
+import { formatPolicyChange } from './policy.ts'
 import { recipeData, sourceData, sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
 
@@ -107,7 +107,7 @@ export function releaseData(draft: Draft, review: ReleaseReview) {
                   was: fileData(was)
                 }))
               },
-        hooks: otaJson === null ? null : hooksOf(otaJson),
+        hooks: otaJson === null ? null : listHooks(otaJson),
         egress: otaJson?.network.expect ?? null,
         otaJson: changes.map((change) => ({ ...change })),
         params:
@@ -197,7 +197,7 @@ function patchLines(out: Output, { artifact, downloads }: ArtifactReview): strin
 /** Summarises `ota.json`, which the tree digest covers. */
 function otaLines(otaJson: OtaJson): string[] {
   const { start, state, network, listen, env, requires } = otaJson
-  const hooks = hooksOf(otaJson).map(escapeText).join(', ') || 'none'
+  const hooks = listHooks(otaJson).map(escapeText).join(', ') || 'none'
   const egress = network.expect.map(escapeText).join(', ') || 'none'
   const lines = [
     `start ${start.map(escapeText).join(' ')}`,
@@ -261,7 +261,7 @@ function fileList(out: Output, sign: string, texts: readonly string[]): string[]
 function policyLines(out: Output, { policy, last }: ReleaseReview): string[] {
   const beside = last === null ? 'the defaults' : 'the last release'
   if (policy.length === 0) return [`policy ${last === null ? 'default' : 'as the last release'}`]
-  return changeList(out, `policy against ${beside}:`, policy.map(readable))
+  return changeList(out, `policy against ${beside}:`, policy.map(formatPolicyChange))
 }
 
 function changeList(out: Output, what: string, changes: readonly Difference[]): string[] {
@@ -270,7 +270,7 @@ function changeList(out: Output, what: string, changes: readonly Difference[]): 
     ({ path, from, to }) => `  ${escapeText(path)}: ${escapeText(to)}, was ${escapeText(from)}`
   )
   const shown = cutList(out, lines, { shown: VALUES_SHOWN, sign: '~' })
-  return [`${what} ${amount(changes.length, 'value')} changed`, ...shown]
+  return [`${what} ${pluralize(changes.length, 'value')} changed`, ...shown]
 }
 
 function cutList(
@@ -286,5 +286,5 @@ function cutList(
 function attestLine({ attest }: ReleaseReview): string {
   if (attest === null) return 'attestations: the trust is not here to say how many'
   if (attest === 0) return 'attestations none needed'
-  return `attestations of ${amount(attest, 'organisation')} before any node installs it`
+  return `attestations of ${pluralize(attest, 'organisation')} before any node installs it`
 }

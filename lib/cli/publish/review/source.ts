@@ -3,7 +3,7 @@ import { toHex } from '../../../base/bytes.ts'
 import type { Source } from '../../../records/authority/release.ts'
 import type { Recipe } from '../../../records/recipe.ts'
 import type { Output } from '../../frame/output.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 
 const DEPENDENCIES_SHOWN = 24
 
@@ -29,7 +29,7 @@ export function recipeLines(recipe: Recipe, long: boolean): string[] {
     ...(env.size === 0 ? [] : [`  environment ${variables.join(' ')}`]),
     dependencies.length === 0
       ? '  dependencies none'
-      : `  ${amount(dependencies.length, 'dependency', 'dependencies')}, vendored`,
+      : `  ${pluralize(dependencies.length, 'dependency', 'dependencies')}, vendored`,
     ...shown.map(({ path, hash }) => `    ${escapeText(path)}  ${toHex(hash)}`),
     ...(more === 0 ? [] : [`    and ${more} more: --long lists them`])
   ]

@@ -4,7 +4,7 @@ import { ROLE, type Member, type Role } from '../../../records/authority/roles.t
 import type { Trust } from '../../../records/authority/trust.ts'
 import type { Ext } from '../../../records/codec/lists.ts'
 import type { Output } from '../../frame/output.ts'
-import { escapeText, table } from '../../frame/text.ts'
+import { escapeText, formatTable } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 
 /** The name of a role by its wire number; `role 9` for one of a later version. */
@@ -25,7 +25,7 @@ export function trustLines(out: Output, trust: Trust): string[] {
   const talks = access === 'members' ? ', nodes talk to members only' : ''
   return [
     `trust ${version} of ${escapeText(name)}  epoch ${epoch}  membership ${membership}`,
-    ...table(rows),
+    ...formatTable(rows),
     `${who}${talks}; gossip protocol ${protoLow} to ${protoHigh}`,
     `issued ${formatTime(trust.issuedMs)}, expires ${formatTime(trust.expiresMs)}`,
     ...extLines(trust.ext)

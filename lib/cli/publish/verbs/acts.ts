@@ -1,20 +1,20 @@
 import { unreachable } from '../../../base/assert.ts'
 import { equal, type Bytes } from '../../../base/bytes.ts'
 import { HOUR, SECOND } from '../../../base/units.ts'
-import type { Kept } from '../../../crowd/acts/types.ts'
-import { labelsOf } from '../../../publish/drafts/control.ts'
+import type { PersistedRecord } from '../../../crowd/acts/types.ts'
+import { signerLabels } from '../../../publish/drafts/control.ts'
 import { decodeEvidence } from '../../../records/evidence/envelope.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import { evidenceId } from '../../../trust/ids.ts'
-import { toShortName } from '../../../trust/names.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
 import { isLifted } from '../../../trust/views/permission.ts'
-import type { Value } from '../../frame/output.ts'
+import type { OutputValue } from '../../frame/output.ts'
 import { escapeText } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
 
 /** Single-key evidence as displayed by `log` and `show`. */
-export interface ActView {
+export interface EvidenceView {
   readonly id: Bytes
   readonly type: 'brake' | 'attest' | 'beacon' | 'endorse'
   readonly key: Bytes
@@ -26,31 +26,31 @@ export interface ActView {
   readonly standing: string
   /** In words, escaped. */
   readonly text: string
-  readonly facts: { readonly [name: string]: Value }
+  readonly facts: { readonly [name: string]: OutputValue }
 }
 
-export function actsOf(
-  trustState: Believed,
-  stored: readonly Kept[],
+export function evidenceViews(
+  trustState: TrustState,
+  stored: readonly PersistedRecord[],
   nowMs: number
-): readonly ActView[] {
+): readonly EvidenceView[] {
   // Skip the pool's one-byte markers.
   return stored
     .filter(({ wire }) => wire.byteLength > 1)
     .flatMap((one) => viewOf(trustState, one, nowMs) ?? [])
 }
 
-function viewOf(trustState: Believed, { wire, receivedMs }: Kept, nowMs: number): ActView | null {
+function viewOf(trustState: TrustState, { wire, receivedMs }: PersistedRecord, nowMs: number): EvidenceView | null {
   const evidence = decodeEvidence(wire, trustState.network)
   const { body, signer, tsS, subject } = evidence
   const common = {
     id: evidenceId(evidence),
     key: signer,
-    label: labelsOf(trustState, [signer])[0] ?? toShortName(signer),
+    label: signerLabels(trustState, [signer])[0] ?? toShortZ32(signer),
     issued: tsS * SECOND
   }
   const about = releaseOf(trustState, subject)
-  const what = about === null ? 'a release not here' : `release ${toShortName(about.id)}`
+  const what = about === null ? 'a release not here' : `release ${toShortZ32(about.id)}`
   switch (body.tag) {
     case 'brake': {
       const { reason, note } = body.brake
@@ -73,7 +73,7 @@ function viewOf(trustState: Believed, { wire, receivedMs }: Kept, nowMs: number)
       return { ...common, type: 'attest', ...describeAttestation(trustState, evidence, what) }
     case 'beacon': {
       const { trustVersion, trustId, digest } = body.beacon
-      const text = `trust ${trustVersion}  digest ${toShortName(digest)}  number ${evidence.seq}`
+      const text = `trust ${trustVersion}  digest ${toShortZ32(digest)}  number ${evidence.seq}`
       const facts = { trustVersion, trustId, digest, seq: evidence.seq }
       return { ...common, type: 'beacon', standing: 'newest', text, facts }
     }
@@ -98,7 +98,7 @@ function viewOf(trustState: Believed, { wire, receivedMs }: Kept, nowMs: number)
   }
 }
 
-function describeAttestation(trustState: Believed, evidence: Evidence, what: string) {
+function describeAttestation(trustState: TrustState, evidence: Evidence, what: string) {
   const { body, subject, stage } = evidence
   const treeDigest = body.tag === 'attest' ? body.attest.treeDigest : evidence.subject
   const release = releaseOf(trustState, subject)
@@ -107,14 +107,14 @@ function describeAttestation(trustState: Believed, evidence: Evidence, what: str
   const isOver = isLifted(trustState, evidenceId(evidence))
   const standing = isOver ? 'lifted' : isEqual ? 'equal' : 'DISPUTE'
   const platform = artifact === undefined ? `artifact ${stage}` : escapeText(artifact.platform)
-  const text = `${what} for ${platform}  built ${toShortName(treeDigest)}`
+  const text = `${what} for ${platform}  built ${toShortZ32(treeDigest)}`
   return { standing, text, facts: { release: release?.id ?? null, artifact: stage, treeDigest } }
 }
 
-function releaseOf({ held }: Believed, subject: Bytes) {
-  for (const { any } of held.values()) {
-    if (any.tag !== 'release') continue
-    if (equal(any.known.id.subarray(0, subject.byteLength), subject)) return any.known
+function releaseOf({ held }: TrustState, subject: Bytes) {
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release') continue
+    if (equal(parsed.known.id.subarray(0, subject.byteLength), subject)) return parsed.known
   }
   return null
 }

@@ -5,27 +5,27 @@ import type { Authority } from '../../../authority/authority.ts'
 import { ROLE, type RoleName } from '../../../records/authority/roles.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
-import { readActed } from '../../../publish/acts/acted.ts'
-import { compareBuild, refuseUntrue, type Compared } from '../../../publish/acts/attest.ts'
-import { checkBrakeTime, parseReason, refuseBrake } from '../../../publish/acts/brake.ts'
+import { readEvidenceJournal } from '../../../publish/acts/acted.ts'
+import { compareBuild, checkAttestIntent, type BuildComparison } from '../../../publish/acts/attest.ts'
+import { checkBrakeTime, parseReason, checkBrakeLimits } from '../../../publish/acts/brake.ts'
 import { signAttest, signBrake } from '../../../publish/acts/sign.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { currentTrust } from '../../../publish/drafts/control.ts'
 import { wipeKey, type SigningKey } from '../../../publish/papers/keyfile.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { evidenceId } from '../../../trust/ids.ts'
-import { toShortName } from '../../../trust/names.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
-import { actorOf, demandYes, openActor } from '../acting.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf, treeAt } from '../desk.ts'
-import { atStation } from '../online/at-station.ts'
-import { findReleased } from '../online/find.ts'
-import { networkOf } from '../online/network.ts'
+import { selectRoleKey, confirmSigning, openRoleKey } from '../acting.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext, resolveTree } from '../desk.ts'
+import { withPeer } from '../online/at-station.ts'
+import { findAdmittedRelease } from '../online/find.ts'
+import { readNetworkOptions } from '../online/network.ts'
 import { ownsFeed } from '../online/append.ts'
-import { sayOrRefuse, waitForPeers } from '../online/spread.ts'
+import { publishOrThrow, waitForPeers } from '../online/spread.ts'
 import { thisPlatform } from '../platform.ts'
 
 const REACH_MAX = 8
@@ -33,21 +33,21 @@ const REACH_MAX = 8
 const SETTLE_MS = 2_000
 
 /** `brake`: one key stops a rollout where it is, at once and for a day at most. */
-export async function brake(context: Context): Promise<Outcome> {
+export async function brake(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const release = await findReleased(context, publisher, authority, context.args[0] ?? '')
-  const { believed: trustState } = authority
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const release = await findAdmittedRelease(context, publisher, authority, context.args[0] ?? '')
+  const { trustState } = authority
   const trust = currentTrust(trustState).body
-  const request = { ...parseReason(flags.need('reason')), forMs: flags.duration('for') ?? DAY }
+  const request = { ...parseReason(flags.required('reason')), forMs: flags.duration('for') ?? DAY }
   checkBrakeTime(request.forMs)
   const how = reachOf(context)
-  const actor = await actorOf(context, publisher, trust, 'brake')
+  const actor = await selectRoleKey(context, publisher, trust, 'brake')
   const { label } = actor
   const { network } = trustState
   const nowMs = publisher.clock.wallMs()
-  refuseBrake(await readActed(publisher, label), { network, release, nowMs })
+  checkBrakeLimits(await readEvidenceJournal(publisher, label), { network, release, nowMs })
   const need = needOf(trust, 'brake')
   const forText = formatDuration(request.forMs)
   const data = {
@@ -60,9 +60,9 @@ export async function brake(context: Context): Promise<Outcome> {
   }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
   const what = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
-  await demandYes(context, `you brake ${what} for ${forText}, on every node. go on?`)
-  const key = await openActor(context, publisher, actor)
-  const published = await sayAs(context, publisher, authority, {
+  await confirmSigning(context, `you brake ${what} for ${forText}, on every node. go on?`)
+  const key = await openRoleKey(context, publisher, actor)
+  const published = await signAndPublish(context, publisher, authority, {
     key,
     how,
     feeds: false,
@@ -77,26 +77,26 @@ export async function brake(context: Context): Promise<Outcome> {
   const { id, peers } = published
   const alone = need === 1 ? '' : `; it acts once ${need} brake keys say so`
   const text = `brake ${out.id(id)} by ${label}: ${what} stands still for ${forText}${alone}`
-  out.result('brake', { ...data, brake: id, peers }, [text, heldBy(peers)])
+  out.result('brake', { ...data, brake: id, peers }, [text, deliveryMessage(peers)])
   return { data: { ...data, brake: id, peers } }
 }
 
 /** `attest`: publishes the digest a builder obtained for a release. */
-export async function attest(context: Context): Promise<Outcome> {
+export async function attest(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const release = await findReleased(context, publisher, authority, context.args[0] ?? '')
-  const { believed: trustState } = authority
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const release = await findAdmittedRelease(context, publisher, authority, context.args[0] ?? '')
+  const { trustState } = authority
   const trust = currentTrust(trustState).body
   refuseBoth(context)
   const dispute = flags.has('dispute')
   const how = reachOf(context)
-  const actor = await actorOf(context, publisher, trust, 'build')
+  const actor = await selectRoleKey(context, publisher, trust, 'build')
   const { label } = actor
   const organisation = organisationOf(trust, label)
   const { compared, name } = await compareLocalBuild(context, publisher, { authority, release })
-  refuseUntrue(compared, { folder: name, dispute })
+  checkAttestIntent(compared, { folder: name, dispute })
   const { artifact, treeDigest } = compared
   const data = {
     release: release.id,
@@ -110,9 +110,9 @@ export async function attest(context: Context): Promise<Outcome> {
   }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
   const what = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
-  if (dispute) await demandYes(context, `you dispute ${what}: no node installs it. go on?`)
-  const key = await openActor(context, publisher, actor)
-  const published = await sayAs(context, publisher, authority, {
+  if (dispute) await confirmSigning(context, `you dispute ${what}: no node installs it. go on?`)
+  const key = await openRoleKey(context, publisher, actor)
+  const published = await signAndPublish(context, publisher, authority, {
     key,
     how,
     feeds: await ownsFeed(publisher, trustState),
@@ -132,17 +132,17 @@ export async function attest(context: Context): Promise<Outcome> {
   const who = `${escapeText(organisation)} (${label})`
   const tree = `for ${artifact.platform}: tree ${out.id(treeDigest)}`
   const text = `${who} ${words} ${what} ${tree}`
-  const fed = appended === 0 ? [] : [`appended to ${amount(appended, 'feed')}`]
+  const fed = appended === 0 ? [] : [`appended to ${pluralize(appended, 'feed')}`]
   out.result('attest', { ...data, attest: id, peers, feeds: appended }, [
     text,
     ...fed,
-    heldBy(peers)
+    deliveryMessage(peers)
   ])
   return { data: { ...data, attest: id, peers, feeds: appended } }
 }
 
-function refuseBoth({ flags }: Context): void {
-  const build = flags.has('recipe') ? flags.text('build') : flags.need('build')
+function refuseBoth({ flags }: CommandContext): void {
+  const build = flags.has('recipe') ? flags.text('build') : flags.required('build')
   if (build === null || !flags.has('recipe')) return
   throw new OtaError('USAGE', '--build and --recipe exclude each other', {
     hint: '--recipe builds the source of the release itself'
@@ -151,17 +151,17 @@ function refuseBoth({ flags }: Context): void {
 
 /** Compares the release with `--build`, or with a fresh build of its source. */
 async function compareLocalBuild(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   request: { readonly authority: Authority; readonly release: KnownRelease }
-): Promise<{ readonly compared: Compared; readonly name: string }> {
+): Promise<{ readonly compared: BuildComparison; readonly name: string }> {
   const { out, flags } = context
   const { authority, release } = request
   const { source } = release.body
   const build = { platform: flags.text('platform'), here: thisPlatform() }
   if (!flags.has('recipe')) {
-    const name = flags.need('build')
-    const folder = await treeAt(context, publisher, name)
+    const name = flags.required('build')
+    const folder = await resolveTree(context, publisher, name)
     out.progress('packing', folder)
     const exclude = flags.list('exclude')
     return { compared: await compareBuild(publisher, release, { ...build, folder, exclude }), name }
@@ -186,24 +186,24 @@ interface PublishRequest {
 }
 
 /** Goes online, signs, wipes the key, and stays until peers have it. */
-export async function sayAs(
-  context: Context,
-  publisher: Desk,
+export async function signAndPublish(
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority,
   { key, how, feeds, sign }: PublishRequest
 ): Promise<{ readonly id: Bytes; readonly peers: number; readonly appended: number }> {
   try {
-    const network = how.alone ? null : await networkOf(context, publisher)
-    return await atStation(
+    const network = how.alone ? null : await readNetworkOptions(context, publisher)
+    return await withPeer(
       context,
       { desk: publisher, authority, network, feeds },
       async (peer) => {
         const evidence = await sign()
         wipeKey(key)
         const id = evidenceId(evidence)
-        const what = `${evidence.body.tag} ${toShortName(id)}`
+        const what = `${evidence.body.tag} ${toShortZ32(id)}`
         const sinceSteadyMs = publisher.clock.steadyMs()
-        await sayOrRefuse(peer, what, evidence)
+        await publishOrThrow(peer, what, evidence)
         const appended = feeds ? await peer.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
         const since = { what, reach: how.reach, sinceSteadyMs }
         const peers = await waitForPeers(context, publisher, peer, since)
@@ -220,17 +220,17 @@ interface Reach {
   readonly reach: number
 }
 
-export function reachOf({ flags }: Context): Reach {
+export function reachOf({ flags }: CommandContext): Reach {
   const reach = flags.count('reach', 1, REACH_MAX)
   const alone = flags.has('alone')
   if (alone && reach !== null) throw new OtaError('USAGE', '--alone and --reach exclude each other')
   return { alone, reach: reach ?? 1 }
 }
 
-export function heldBy(peers: number): string {
+export function deliveryMessage(peers: number): string {
   return peers === 0
     ? 'kept here, no peer has it: keep `ota-publish seed` running until nodes do'
-    : `${amount(peers, 'peer')} with it`
+    : `${pluralize(peers, 'peer')} with it`
 }
 
 function needOf(trust: Trust, role: RoleName): number {

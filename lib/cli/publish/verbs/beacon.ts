@@ -1,54 +1,54 @@
 import { OtaError } from '../../../base/errors.ts'
 import { MINUTE } from '../../../base/units.ts'
-import { skewMs as aheadMsMax } from '../../../crowd/answers.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../../crowd/answers.ts'
 import { currentTrust } from '../../../publish/drafts/control.ts'
 import { wipeKey } from '../../../publish/papers/keyfile.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
 import { evidenceId } from '../../../trust/ids.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount } from '../../frame/text.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
-import { actorOf, openActor } from '../acting.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf } from '../desk.ts'
-import { atStation } from '../online/at-station.ts'
+import { selectRoleKey, openRoleKey } from '../acting.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext } from '../desk.ts'
+import { withPeer } from '../online/at-station.ts'
 import { beaconEveryMs, runBeacon } from '../online/beacon.ts'
-import { firstLook } from '../online/look.ts'
-import { networkOf } from '../online/network.ts'
-import type { Station } from '../online/station.ts'
+import { waitForInitialSync } from '../online/look.ts'
+import { readNetworkOptions } from '../online/network.ts'
+import type { PublisherPeer } from '../online/station.ts'
 
 /** With a longer interval, one missed beacon makes nodes stale. */
 const EVERY_MAX_MS = 30 * MINUTE
 
 /** `beacon run`: publishes the trust state periodically until stopped. */
-export async function beaconRun(context: Context): Promise<Outcome> {
+export async function beaconRun(context: CommandContext): Promise<CommandResult> {
   const { flags, out, signal } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const trust = currentTrust(authority.believed).body
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const trust = currentTrust(authority.trustState).body
   const everyMs = flags.duration('every') ?? beaconEveryMs
   if (everyMs < MINUTE || everyMs > EVERY_MAX_MS) {
     throw new OtaError('USAGE', `--every is 1m to 30m, not ${formatDuration(everyMs)}`, {
       hint: 'nodes call what is older than an hour stale; the default is 10m'
     })
   }
-  flags.need('key')
-  const actor = await actorOf(context, publisher, trust, 'beacon')
+  flags.required('key')
+  const actor = await selectRoleKey(context, publisher, trust, 'beacon')
   const { label } = actor
-  const data = { key: label, everyMs, network: authority.believed.network }
+  const data = { key: label, everyMs, network: authority.trustState.network }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
-  const key = await openActor(context, publisher, actor)
+  const key = await openRoleKey(context, publisher, actor)
   try {
-    const network = await networkOf(context, publisher)
-    await atStation(context, { desk: publisher, authority, network }, async (peer) => {
+    const network = await readNetworkOptions(context, publisher)
+    await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
       // Sync first to learn of a newer trust or sequence numbers used elsewhere.
-      await firstLook(context, publisher, peer)
+      await waitForInitialSync(context, publisher, peer)
       warnSkew(context, peer)
       out.note(`a beacon every ${formatDuration(everyMs)} as ${label}; Ctrl-C stops it`)
       const ports = {
-        believed: () => authority.believed,
+        trustState: () => authority.trustState,
         kept: () => peer.pool.kept(),
-        say: peer.say.bind(peer),
+        say: peer.publish.bind(peer),
         told: (evidence: Evidence) => reportBeacon(context, peer, evidence)
       }
       await runBeacon(publisher, ports, { key, everyMs, signal })
@@ -59,15 +59,15 @@ export async function beaconRun(context: Context): Promise<Outcome> {
   }
 }
 
-function reportBeacon({ out }: Context, { wire }: Station, evidence: Evidence): void {
+function reportBeacon({ out }: CommandContext, { wire }: PublisherPeer, evidence: Evidence): void {
   const peers = wire?.peers().filter(({ ready }) => ready).length ?? 0
   const { seq, body } = evidence
   const version = body.tag === 'beacon' ? body.beacon.trustVersion : 0
-  const text = `beacon ${seq}  trust ${version}  to ${amount(peers, 'peer')}`
+  const text = `beacon ${seq}  trust ${version}  to ${pluralize(peers, 'peer')}`
   out.result('beacon', { beacon: evidenceId(evidence), seq, trust: version, peers }, text)
 }
 
-function warnSkew(context: Context, { wire }: Station): void {
+function warnSkew(context: CommandContext, { wire }: PublisherPeer): void {
   const skewMs = wire?.clockSkewMs() ?? 0
   if (Math.abs(skewMs) < aheadMsMax) return
   const off = formatDuration(Math.abs(skewMs))

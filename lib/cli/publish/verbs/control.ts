@@ -2,24 +2,24 @@
 import { fromText, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import { fromName } from '../../../trust/names.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import { fromZ32 } from '../../../trust/names.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import {
   draftControl,
-  inForce,
+  activeBlockers,
   type ControlOptions,
-  type InForce
+  type ReleaseBlocker
 } from '../../../publish/drafts/control.ts'
-import { heldRelease } from '../../../publish/drafts/propose.ts'
+import { requireRelease } from '../../../publish/drafts/propose.ts'
 import { highestSigned } from '../../../publish/papers/journal.ts'
-import { nameOf, requestOf } from '../../../publish/papers/request.ts'
+import { draftName, encodeDraftRequest } from '../../../publish/papers/request.ts'
 import type { Authority } from '../../../authority/authority.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
-import { findByName } from '../../../trust/find-by-name.ts'
+import { findByIdPrefix } from '../../../trust/find-by-name.ts'
 import { formatDuration } from '../../frame/units.ts'
-import { needAuthority, releaseNamed } from '../belief.ts'
-import { deskOf, writeLine, wrote } from '../desk.ts'
+import { requireAuthority, resolveRelease } from '../belief.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../desk.ts'
 import { floorOf } from './release.ts'
 
 /** Stages a plan can have. */
@@ -35,17 +35,17 @@ const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
 
 const none = { floor: null, stage: 0, lifts: [], exclude: [] }
 
-export async function pauseRelease(context: Context): Promise<Outcome> {
+export async function pauseRelease(context: CommandContext): Promise<CommandResult> {
   return await control(context, 'pause', none)
 }
 
-export async function abortRelease(context: Context): Promise<Outcome> {
+export async function abortRelease(context: CommandContext): Promise<CommandResult> {
   return await control(context, 'abort', { ...none, floor: context.flags.text('floor') })
 }
 
 /** `widen`: skips waiting, never the first bake, a halt or the signed list. */
-export async function widenRelease(context: Context): Promise<Outcome> {
-  const text = context.flags.need('to')
+export async function widenRelease(context: CommandContext): Promise<CommandResult> {
+  const text = context.flags.required('to')
   const stage = /^\d+$/.test(text) ? Number(text) : 0
   if (stage < 1 || stage > STAGES_MAX) {
     throw new OtaError('USAGE', `--to is the number of a stage, got "${escapeText(text)}"`, {
@@ -55,9 +55,9 @@ export async function widenRelease(context: Context): Promise<Outcome> {
   return await control(context, 'widen', { ...none, stage })
 }
 
-export async function resumeRelease(context: Context): Promise<Outcome> {
+export async function resumeRelease(context: CommandContext): Promise<CommandResult> {
   const lifts = context.flags.list('lift')
-  const exclude = context.flags.list('exclude').map(fromName)
+  const exclude = context.flags.list('exclude').map(fromZ32)
   return await control(context, 'resume', { ...none, lifts, exclude })
 }
 
@@ -70,15 +70,15 @@ interface ControlRequest {
 }
 
 async function control(
-  context: Context,
+  context: CommandContext,
   action: ControlOptions['action'],
   request: ControlRequest
-): Promise<Outcome> {
+): Promise<CommandResult> {
   const { out, flags, args } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const { believed: trustState } = authority
-  const release = heldRelease(trustState, releaseNamed(trustState, args[0] ?? ''))
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
+  const release = requireRelease(trustState, resolveRelease(trustState, args[0] ?? ''))
   const isResume = action === 'resume'
   const known = isResume ? await loadBlockers(context, publisher, authority, release) : []
   const lifts = isResume ? await chooseLifts(context, publisher, known, request.lifts) : []
@@ -96,7 +96,7 @@ async function control(
     nowMs: publisher.clock.wallMs()
   })
   const path = flags.text('output') ?? `${action}-${out.id(release.id)}.req`
-  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
   const number = draft.body.tag === 'control' ? draft.body.control.resume : 0
   const { stage } = request
@@ -110,9 +110,9 @@ async function control(
     request: path
   }
   const to = action === 'widen' ? `  to stage ${stage}` : ''
-  const text = `${nameOf(draft)} of release ${out.id(release.id)}${to}${lifted}: ${EFFECTS[action]}`
+  const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${EFFECTS[action]}`
   out.result(action, data, text)
-  out.note(`${wrote(context, path)}: signers review and sign it`)
+  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
 }
 
@@ -125,23 +125,23 @@ function reasonOf(text: string | null): string {
 
 /** Loads the release's blockers, querying peers if any are configured. */
 async function loadBlockers(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority,
   release: KnownRelease
-): Promise<readonly InForce[]> {
-  const { againstOf } = await import('../online/look.ts')
-  const { evidenceOf } = await import('../online/query-evidence.ts')
-  const pool = await evidenceOf(context, publisher, authority)
-  const against = againstOf(pool, release, publisher.clock.wallMs())
-  return inForce(authority.believed, release.id, against)
+): Promise<readonly ReleaseBlocker[]> {
+  const { releaseObjections } = await import('../online/look.ts')
+  const { loadEvidence } = await import('../online/query-evidence.ts')
+  const pool = await loadEvidence(context, publisher, authority)
+  const against = releaseObjections(pool, release, publisher.clock.wallMs())
+  return activeBlockers(authority.trustState, release.id, against)
 }
 
 /** Lists the blockers and returns those named or confirmed for lifting. */
 async function chooseLifts(
-  context: Context,
-  publisher: Desk,
-  known: readonly InForce[],
+  context: CommandContext,
+  publisher: PublisherContext,
+  known: readonly ReleaseBlocker[],
   named: readonly string[]
 ): Promise<readonly Bytes[]> {
   const { out } = context
@@ -151,7 +151,7 @@ async function chooseLifts(
     out.note(`in force: ${lineOf(context, publisher, blocker)}`)
   }
   const ids = known.map(({ id }) => id)
-  if (named.length > 0) return named.map((arg) => findByName(arg, ids, 'refusal in force'))
+  if (named.length > 0) return named.map((arg) => findByIdPrefix(arg, ids, 'refusal in force'))
   if (known.length === 0) {
     out.note('nothing is in force: this resumes after a halt')
     return []
@@ -165,9 +165,9 @@ async function chooseLifts(
 }
 
 function lineOf(
-  context: Context,
-  publisher: Desk,
-  { id, what, by, reason, untilMs }: InForce
+  context: CommandContext,
+  publisher: PublisherContext,
+  { id, what, by, reason, untilMs }: ReleaseBlocker
 ): string {
   const who = by.length === 0 ? '' : ` by ${by.map(escapeText).join(', ')}`
   const why = reason === '' ? '' : `  "${escapeText(reason)}"`

@@ -1,36 +1,36 @@
 import { OtaError } from '../../../base/errors.ts'
-import { endorserFor, isEndorser, signEndorse } from '../../../publish/acts/endorse.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import { requireEndorser, isEndorser, signEndorse } from '../../../publish/acts/endorse.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { listKeys, type SigningKey } from '../../../publish/papers/keyfile.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
-import { openActor } from '../acting.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf } from '../desk.ts'
+import { openRoleKey } from '../acting.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext } from '../desk.ts'
 import { ownsFeed } from '../online/append.ts'
-import { findReleased } from '../online/find.ts'
-import { elsewhereFor } from '../signer.ts'
-import { heldBy, reachOf, sayAs } from './alone.ts'
+import { findAdmittedRelease } from '../online/find.ts'
+import { externalSignerFor } from '../signer.ts'
+import { deliveryMessage, reachOf, signAndPublish } from './alone.ts'
 
 /** `endorse`: gives or withdraws the external endorsement a release requires. */
-export async function endorse(context: Context): Promise<Outcome> {
+export async function endorse(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const release = await findReleased(context, publisher, authority, context.args[0] ?? '')
-  const { network } = authority.believed
-  const { key, name } = endorserFor(release)
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const release = await findAdmittedRelease(context, publisher, authority, context.args[0] ?? '')
+  const { network } = authority.trustState
+  const { key, name } = requireEndorser(release)
   const request = { given: !flags.has('take-back'), forMs: flags.duration('for') }
   const how = reachOf(context)
   const data = { release: release.id, key, name, given: request.given, forMs: request.forMs }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
   const signer = await signerOf(context, publisher, release)
-  const published = await sayAs(context, publisher, authority, {
+  const published = await signAndPublish(context, publisher, authority, {
     key: signer,
     how,
-    feeds: await ownsFeed(publisher, authority.believed),
+    feeds: await ownsFeed(publisher, authority.trustState),
     sign: async () => {
       const by = { sign: signer.sign, nowMs: publisher.clock.wallMs() }
       return await signEndorse(network, release, request, by)
@@ -41,22 +41,22 @@ export async function endorse(context: Context): Promise<Outcome> {
   const { id, peers } = published
   out.result('endorse', { ...data, endorse: id, peers }, [
     `${escapeText(name)} ${words}`,
-    heldBy(peers)
+    deliveryMessage(peers)
   ])
   return { data: { ...data, endorse: id, peers } }
 }
 
 /** Uses `--sign-with`, which needs no key file, or else the local key. */
 async function signerOf(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   release: KnownRelease
 ): Promise<Pick<SigningKey, 'sign' | 'drawSecret'>> {
-  const { key, name } = endorserFor(release)
-  const sign = elsewhereFor(context, key)
+  const { key, name } = requireEndorser(release)
+  const sign = externalSignerFor(context, key)
   if (sign !== null) return { drawSecret: null, sign }
   const local = (await listKeys(publisher)).find((one) => isEndorser(release, one.key))
-  if (local !== undefined) return await openActor(context, publisher, local)
+  if (local !== undefined) return await openRoleKey(context, publisher, local)
   throw new OtaError('BAD_KEY', `no key here is that of "${name}", whom the release names`, {
     hint: 'sign where it lies: --sign-with "PROGRAM ARG...", which gets the bytes on its stdin'
   })

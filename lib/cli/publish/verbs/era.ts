@@ -1,71 +1,71 @@
 import { OtaError } from '../../../base/errors.ts'
 import { MINUTE } from '../../../base/units.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import { draftAnnounce, draftCancel, draftDate, usualTerms } from '../../../publish/drafts/era.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import { draftAnnounce, draftCancel, draftDate, defaultEraTerms } from '../../../publish/drafts/era.ts'
 import { highestSigned } from '../../../publish/papers/journal.ts'
-import { nameOf, requestOf, type Draft } from '../../../publish/papers/request.ts'
+import { draftName, encodeDraftRequest, type Draft } from '../../../publish/papers/request.ts'
 import type { Authority } from '../../../authority/authority.ts'
-import { heardFrom, readinessOf, type Heard } from '../../../rollout/eras/share.ts'
-import { erasOf, type EraDate } from '../../../rollout/eras/table.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { escapeText, table } from '../../frame/text.ts'
+import { collectEraReports, eraReadiness, type EraReports } from '../../../rollout/eras/share.ts'
+import { eraPlans, type EraDate } from '../../../rollout/eras/table.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { escapeText, formatTable } from '../../frame/text.ts'
 import { parseDuration, parseShare } from '../../frame/units.ts'
-import { parseMoment } from '../../../host/date-time.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf, writeLine, wrote } from '../desk.ts'
+import { parseDateTime } from '../../../host/date-time.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../desk.ts'
 import { eraData, eraRow } from '../review/era.ts'
 
 /** Longer than for `watch`, since the date affects the whole fleet. */
 const CENSUS_TIMEOUT_MS = MINUTE
 
 /** `era announce`: from now on every node says whether what it runs supports the era. */
-export async function eraAnnounce(context: Context): Promise<Outcome> {
+export async function eraAnnounce(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const notice = flags.text('notice')
   const share = flags.text('share')
   const terms = {
-    noticeMs: notice === null ? usualTerms.noticeMs : parseDuration(notice, '--notice'),
-    thresholdPpm: share === null ? usualTerms.thresholdPpm : parseShare(share, '--share'),
-    censuses: flags.count('censuses', 1, 4) ?? usualTerms.censuses
+    noticeMs: notice === null ? defaultEraTerms.noticeMs : parseDuration(notice, '--notice'),
+    thresholdPpm: share === null ? defaultEraTerms.thresholdPpm : parseShare(share, '--share'),
+    censuses: flags.count('censuses', 1, 4) ?? defaultEraTerms.censuses
   }
-  return await write(context, ({ believed: trustState }, name, drafting) =>
+  return await write(context, ({ trustState }, name, drafting) =>
     draftAnnounce(trustState, name, { terms, ...drafting })
   )
 }
 
 /** `era date`: when it begins; refused while too few support it. */
-export async function eraDate(context: Context): Promise<Outcome> {
+export async function eraDate(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const forced = flags.has('force')
   const onShort = flags.choice('if-short', ['postpone', 'fail']) ?? 'force'
   if (forced && onShort !== 'force') {
     throw new OtaError('USAGE', '--force begins it in any case, --if-short does not: give one')
   }
-  const publisher = deskOf(context)
+  const publisher = createPublisherContext(context)
   const date = dateOf(context, publisher.clock.wallMs())
   return await write(context, async (authority, name, drafting) => {
-    const { believed: trustState } = authority
-    const plan = erasOf(trustState).find((one) => one.name === name)
+    const { trustState } = authority
+    const plan = eraPlans(trustState).find((one) => one.name === name)
     const heard = await collectCensuses(context, publisher, authority)
-    const readiness = readinessOf(plan ?? { bit: 0, ...usualTerms }, heard)
+    const readiness = eraReadiness(plan ?? { bit: 0, ...defaultEraTerms }, heard)
     return draftDate(trustState, name, { date, onShort, forced, readiness, ...drafting })
   })
 }
 
 /** `era cancel`: it does not begin; what has begun stays. */
-export async function eraCancel(context: Context): Promise<Outcome> {
+export async function eraCancel(context: CommandContext): Promise<CommandResult> {
   const late = context.flags.has('force')
-  return await write(context, ({ believed: trustState }, name, drafting) =>
+  return await write(context, ({ trustState }, name, drafting) =>
     draftCancel(trustState, name, { late, ...drafting })
   )
 }
 
 /** `era show`: every era, when it begins, and how much of the fleet supports it. */
-export async function eraShow(context: Context): Promise<Outcome> {
+export async function eraShow(context: CommandContext): Promise<CommandResult> {
   const { out } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const plans = erasOf(authority.believed)
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const plans = eraPlans(authority.trustState)
   if (plans.length === 0) {
     out.note('no era is announced')
     return { data: { eras: 0 } }
@@ -73,11 +73,11 @@ export async function eraShow(context: Context): Promise<Outcome> {
   const heard = await collectCensuses(context, publisher, authority)
   const nowMs = publisher.clock.wallMs()
   const rows = plans.map((plan) => {
-    const readiness = readinessOf(plan, heard)
+    const readiness = eraReadiness(plan, heard)
     out.result('era', eraData(plan, readiness, nowMs), null)
     return eraRow(plan, readiness, nowMs)
   })
-  if (!out.options.json) for (const line of table(rows)) out.result('era', {}, line)
+  if (!out.options.json) for (const line of formatTable(rows)) out.result('era', {}, line)
   return { data: { eras: plans.length } }
 }
 
@@ -87,47 +87,47 @@ type Drafter = (
   drafting: { readonly nowMs: number; readonly signed: number }
 ) => Draft | Promise<Draft>
 
-async function write(context: Context, drafter: Drafter): Promise<Outcome> {
+async function write(context: CommandContext, drafter: Drafter): Promise<CommandResult> {
   const { out, args, flags } = context
   const [name = ''] = args
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const signed = await highestSigned(publisher, authority.believed.network, { tag: 'era', name })
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const signed = await highestSigned(publisher, authority.trustState.network, { tag: 'era', name })
   const drafting = { nowMs: publisher.clock.wallMs(), signed: signed ?? 0 }
   const draft = await drafter(authority, name, drafting)
   if (draft.body.tag !== 'era') throw new Error('an era is drafted here')
   const { action, seq, bit } = draft.body.era
   const path = flags.text('output') ?? `era-${name}-${seq}.req`
-  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const data = { era: name, action, seq, bit, statement: draft.id, request: path }
-  out.result(`era-${action}`, data, `${nameOf(draft)}: ${action} ${escapeText(name)}, word ${seq}`)
-  out.note(`${wrote(context, path)}: signers review and sign it`)
+  out.result(`era-${action}`, data, `${draftName(draft)}: ${action} ${escapeText(name)}, word ${seq}`)
+  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
 }
 
 /** Collects censuses from peers. */
 async function collectCensuses(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority
-): Promise<Heard> {
-  const { askPeers } = await import('../online/query-evidence.ts')
+): Promise<EraReports> {
+  const { queryPeers } = await import('../online/query-evidence.ts')
   const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
   const nowMs = (): number => publisher.clock.wallMs()
-  const pool = await askPeers({ ...context, timeoutMs }, publisher, authority, (heard) => {
+  const pool = await queryPeers({ ...context, timeoutMs }, publisher, authority, (heard) => {
     return heard.eraHeard(nowMs()).now.length
   })
-  return heardFrom(pool, nowMs())
+  return collectEraReports(pool, nowMs())
 }
 
-function dateOf({ flags }: Context, nowMs: number): EraDate {
+function dateOf({ flags }: CommandContext, nowMs: number): EraDate {
   const at = flags.text('at')
   const counter = flags.text('at-counter')
   if ((at === null) === (counter === null)) {
     throw new OtaError('USAGE', 'an era begins --at a time or --at-counter NAME:N: give one')
   }
   if (at !== null) {
-    const atMs = parseMoment(at, '--at', nowMs)
+    const atMs = parseDateTime(at, '--at', nowMs)
     // Round up to a whole minute.
     return { source: 'time', atMs: Math.ceil(atMs / MINUTE) * MINUTE }
   }

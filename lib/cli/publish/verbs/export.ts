@@ -1,37 +1,37 @@
-import { checkOutput } from '../../frame/place.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { exportBundle, wishedRelease } from '../../node/bundle/export.ts'
-import { outputOf } from '../../node/bundle/output.ts'
+import { checkOutputPath } from '../../frame/place.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { exportBundle, selectExportRelease } from '../../node/bundle/export.ts'
+import { resolveBundleOutput } from '../../node/bundle/output.ts'
 import { exportMirror } from '../../node/bundle/mirror.ts'
 import { OtaError } from '../../../base/errors.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import { needAuthority } from '../belief.ts'
-import { absolute, deskOf } from '../desk.ts'
-import { atStation } from '../online/at-station.ts'
-import { buildPatches, buildTree, isTreeHere, servedReleases } from '../online/cores.ts'
-import { shelfOf } from '../online/shelf.ts'
-import type { Station } from '../online/station.ts'
+import { requireAuthority } from '../belief.ts'
+import { absolute, createPublisherContext } from '../desk.ts'
+import { withPeer } from '../online/at-station.ts'
+import { buildPatches, buildTree, isTreeAvailable, servedReleases } from '../online/cores.ts'
+import { createExportDeps } from '../online/shelf.ts'
+import type { PublisherPeer } from '../online/station.ts'
 
 /** `export`: statements and bytes for nodes without peers, in one file or as a mirror. */
-export async function exportRelease(context: Context): Promise<Outcome> {
+export async function exportRelease(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args, signal } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
   const mirror = flags.text('mirror')
   if (mirror !== null && flags.text('output') !== null) {
     throw new OtaError('USAGE', 'a file and a mirror are two exports', {
       hint: 'give either -o FILE or --mirror DIR'
     })
   }
-  const file = mirror === null ? outputOf(flags.text('output')) : absolute(mirror)
-  const release = wishedRelease(authority.believed, args[0] ?? '')
-  if (mirror === null) await checkOutput(publisher.disk, file)
+  const file = mirror === null ? resolveBundleOutput(flags.text('output')) : absolute(mirror)
+  const release = selectExportRelease(authority.trustState, args[0] ?? '')
+  if (mirror === null) await checkOutputPath(publisher.disk, file)
   if (context.dryRun) return { message: `would write ${file}` }
-  return await atStation(context, { desk: publisher, authority, network: null }, async (peer) => {
-    const shelf = shelfOf(publisher, peer, authority)
+  return await withPeer(context, { desk: publisher, authority, network: null }, async (peer) => {
+    const shelf = createExportDeps(publisher, peer, authority)
     const onBytes = (bytes: number): void => out.progress('writing', `${bytes} bytes`)
-    const served = servedReleases(authority.believed)
+    const served = servedReleases(authority.trustState)
     if (mirror !== null) {
       const releases = release === null ? served : [release]
       await buildMissingCores(context, publisher, peer, releases)
@@ -60,13 +60,13 @@ function newest(served: readonly KnownRelease[]): readonly KnownRelease[] {
 
 /** Builds missing cores from their packed folders. */
 async function buildMissingCores(
-  context: Context,
-  publisher: Desk,
-  peer: Station,
+  context: CommandContext,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
   releases: readonly KnownRelease[]
 ): Promise<void> {
   for (const artifact of releases.flatMap(({ body }) => body.artifacts)) {
-    if (!(await isTreeHere(publisher, peer, artifact))) continue
+    if (!(await isTreeAvailable(publisher, peer, artifact))) continue
     context.out.progress('building cores', artifact.platform)
     await buildTree(publisher, peer, artifact)
     await buildPatches(publisher, peer, artifact)

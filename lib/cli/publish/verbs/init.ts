@@ -1,11 +1,11 @@
 import { OtaError } from '../../../base/errors.ts'
 import { DAY } from '../../../base/units.ts'
 import type { Card } from '../../../records/people.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import {
   explainTrust,
-  foundNetwork,
-  warningsOf,
+  draftInitialTrust,
+  trustWarnings,
   type Builder
 } from '../../../publish/drafts/found.ts'
 import { readCard } from '../../../publish/papers/card.ts'
@@ -16,11 +16,11 @@ import {
   wipeKey,
   type SigningKey
 } from '../../../publish/papers/keyfile.ts'
-import { requestOf, type Draft } from '../../../publish/papers/request.ts'
+import { encodeDraftRequest, type Draft } from '../../../publish/papers/request.ts'
 import { signDraft } from '../../../publish/sign.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { refuseOtherNetwork } from '../belief.ts'
-import { deskOf, keyMemory, newPassphrase, writeLine, wrote } from '../desk.ts'
+import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../desk.ts'
 import { Passphrases, openKey } from '../signer.ts'
 
 const MEMBERS_MAX = 64
@@ -29,13 +29,13 @@ const MANY_ONLY = 'card root release brake beacon draw builder attest enroller o
 const EXPIRES_MS = 365 * DAY
 
 /** `init`: the first trust as a request that every key in it signs; `--solo` does all of it. */
-export async function init(context: Context): Promise<Outcome> {
+export async function init(context: CommandContext): Promise<CommandResult> {
   return context.flags.has('solo') ? await initSolo(context) : await initMany(context)
 }
 
-async function initMany(context: Context): Promise<Outcome> {
+async function initMany(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const publisher = deskOf(context)
+  const publisher = createPublisherContext(context)
   for (const name of ['key', 'passphrase-fd', 'sign-with']) {
     if (flags.has(name)) throw new OtaError('USAGE', `--${name} goes with --solo only`)
   }
@@ -53,20 +53,20 @@ async function initMany(context: Context): Promise<Outcome> {
     builders: await readBuilders(publisher, flags.list('builder'))
   })
   const path = flags.text('output') ?? 't1.req'
-  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const data = reportTrust(context, draft)
-  context.out.note(`${wrote(context, path)}: every key in it signs: ota-publish sign ${path}`)
+  context.out.note(`${wroteMessage(context, path)}: every key in it signs: ota-publish sign ${path}`)
   return { data: { ...data, request: path } }
 }
 
 /** One person: one key in every role, signed and committed at once. */
-async function initSolo(context: Context): Promise<Outcome> {
+async function initSolo(context: CommandContext): Promise<CommandResult> {
   const { flags, out } = context
   for (const name of MANY_ONLY) {
     const given = flags.has(name) && (flags.list(name).length > 0 || flags.text(name) !== null)
     if (given) throw new OtaError('USAGE', `--solo and --${name} exclude each other`)
   }
-  const publisher = deskOf(context)
+  const publisher = createPublisherContext(context)
   // Fail before prompting for a passphrase.
   await refuseOtherNetwork(publisher, null)
   out.warn('one key in every role: whoever has it decides alone, and lost it ends the network')
@@ -99,7 +99,7 @@ async function initSolo(context: Context): Promise<Outcome> {
   }
 }
 
-async function soloKey(context: Context, publisher: Desk): Promise<SigningKey> {
+async function soloKey(context: CommandContext, publisher: PublisherContext): Promise<SigningKey> {
   const named = context.flags.text('key')
   const keys = await listKeys(publisher)
   if (named === null && keys.length > 1) {
@@ -118,7 +118,7 @@ async function soloKey(context: Context, publisher: Desk): Promise<SigningKey> {
   }
 }
 
-async function newSoloKey(context: Context, publisher: Desk, label: string): Promise<SigningKey> {
+async function newSoloKey(context: CommandContext, publisher: PublisherContext, label: string): Promise<SigningKey> {
   if (context.flags.has('sign-with')) {
     throw new OtaError('USAGE', `there is no key "${label}" that could sign elsewhere`, {
       hint: 'make its file first: ota-publish keys new --label L --sign-with W --public KEY'
@@ -149,7 +149,7 @@ interface Signers {
   readonly builders: readonly Builder[]
 }
 
-function draftTrust(context: Context, publisher: Desk, signers: Signers): Draft {
+function draftTrust(context: CommandContext, publisher: PublisherContext, signers: Signers): Draft {
   const { flags } = context
   const isOpen = flags.has('open')
   if (isOpen && signers.enrollers.length > 0) {
@@ -162,9 +162,9 @@ function draftTrust(context: Context, publisher: Desk, signers: Signers): Draft 
       hint: 'give --enroller CARD, or --open for a network that anyone may join'
     })
   }
-  return foundNetwork({
+  return draftInitialTrust({
     ...signers,
-    name: flags.need('name'),
+    name: flags.required('name'),
     root: flags.count('root', 1, MEMBERS_MAX),
     release: flags.count('release', 1, MEMBERS_MAX),
     brake: flags.count('brake', 1, MEMBERS_MAX),
@@ -177,7 +177,7 @@ function draftTrust(context: Context, publisher: Desk, signers: Signers): Draft 
   })
 }
 
-function reportTrust(context: Context, draft: Draft) {
+function reportTrust(context: CommandContext, draft: Draft) {
   const { body, id } = draft
   if (body.tag !== 'trust') return {}
   const lines = explainTrust(body.trust)
@@ -185,11 +185,11 @@ function reportTrust(context: Context, draft: Draft) {
   // `--solo` has already printed its warning.
   const isSolo = context.flags.has('solo')
   context.out.result('init', data, isSolo ? null : lines)
-  if (!isSolo) for (const warning of warningsOf(body.trust)) context.out.warn(warning)
+  if (!isSolo) for (const warning of trustWarnings(body.trust)) context.out.warn(warning)
   return data
 }
 
-async function readCards(publisher: Desk, paths: readonly string[]): Promise<readonly Card[]> {
+async function readCards(publisher: PublisherContext, paths: readonly string[]): Promise<readonly Card[]> {
   const cards: Card[] = []
   for (const path of paths) cards.push(await readCard(publisher, path))
   return cards
@@ -197,7 +197,7 @@ async function readCards(publisher: Desk, paths: readonly string[]): Promise<rea
 
 /** `ORG=CARD` each: a builder attests for an organisation. */
 async function readBuilders(
-  publisher: Desk,
+  publisher: PublisherContext,
   texts: readonly string[]
 ): Promise<readonly Builder[]> {
   const builders: Builder[] = []

@@ -1,6 +1,6 @@
 /** The `keys` commands. */
 import { OtaError } from '../../../base/errors.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import type { KeyInfo } from '../../../publish/papers/key-codec.ts'
 import {
   createKey,
@@ -10,19 +10,19 @@ import {
   type NewKey
 } from '../../../publish/papers/keyfile.ts'
 import { toLine } from '../../../publish/papers/line.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { table } from '../../frame/text.ts'
-import { deskOf, keyMemory, newPassphrase, writeLine, wrote } from '../desk.ts'
-import { elsewhereFor, readPublicKey } from '../signer.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { formatTable } from '../../frame/text.ts'
+import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../desk.ts'
+import { externalSignerFor, readPublicKey } from '../signer.ts'
 
 /**
  * `keys new`: a signing key under a pass phrase, a feed of its own, and the card to pass on. With
  * `--sign-with` the key stays where it is, and the file has its draw secret alone.
  */
-export async function keysNew(context: Context): Promise<Outcome> {
+export async function keysNew(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const publisher = deskOf(context)
-  const label = flags.need('label')
+  const publisher = createPublisherContext(context)
+  const label = flags.required('label')
   const path = flags.text('output') ?? `${label}.card`
   const taken = (await listKeys(publisher)).some((key) => key.label === label)
   if (taken) throw new OtaError('USAGE', `there is a key "${label}" already`)
@@ -38,14 +38,14 @@ export async function keysNew(context: Context): Promise<Outcome> {
     const data = { ...dataOf(info), card: path }
     const ids = `key ${context.out.id(info.key)}  feed ${context.out.id(info.feed)}`
     const where = info.isElsewhere ? '  signs elsewhere' : ''
-    context.out.result('key', data, `${wrote(context, path)}  ${ids}${where}`)
+    context.out.result('key', data, `${wroteMessage(context, path)}  ${ids}${where}`)
     return { data }
   } finally {
     passphrase.fill(0)
   }
 }
 
-async function readExternalKey(context: Context, publisher: Desk): Promise<NewKey['elsewhere']> {
+async function readExternalKey(context: CommandContext, publisher: PublisherContext): Promise<NewKey['elsewhere']> {
   const { flags } = context
   const arg = flags.text('public')
   if (flags.has('sign-with') !== (arg !== null)) {
@@ -55,12 +55,12 @@ async function readExternalKey(context: Context, publisher: Desk): Promise<NewKe
   }
   if (arg === null) return null
   const key = await readPublicKey(publisher, arg)
-  const sign = elsewhereFor(context, key)
+  const sign = externalSignerFor(context, key)
   return sign === null ? null : { key, sign }
 }
 
-export async function keysList(context: Context): Promise<Outcome> {
-  const keys = await listKeys(deskOf(context))
+export async function keysList(context: CommandContext): Promise<CommandResult> {
+  const keys = await listKeys(createPublisherContext(context))
   const { out } = context
   for (const key of keys) out.result('key', dataOf(key), null)
   if (!out.options.json) {
@@ -69,27 +69,27 @@ export async function keysList(context: Context): Promise<Outcome> {
       `key ${out.id(key)}`,
       `feed ${out.id(feed)}${isElsewhere ? '  signs elsewhere' : ''}`
     ])
-    for (const line of table(rows)) out.result('key', {}, line)
+    for (const line of formatTable(rows)) out.result('key', {}, line)
   }
   if (keys.length === 0) out.note('no key here yet: ota-publish keys new --label NAME')
   return { data: { keys: keys.map(dataOf) } }
 }
 
 /** `keys export`: the file stays encrypted under its pass phrase. */
-export async function keysExport(context: Context): Promise<Outcome> {
-  const publisher = deskOf(context)
-  const label = context.flags.need('label')
+export async function keysExport(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const label = context.flags.required('label')
   const path = context.flags.text('output') ?? `${label}.key`
   const bytes = toLine(await exportKey(publisher, label))
   if ((await publisher.disk.stat(path)) !== null)
     throw new OtaError('USAGE', `${path} exists already`)
   if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)
-  context.out.result('export', { label, file: path }, `${wrote(context, path)}, still encrypted`)
+  context.out.result('export', { label, file: path }, `${wroteMessage(context, path)}, still encrypted`)
   return { data: { label, file: path } }
 }
 
-export async function keysImport(context: Context): Promise<Outcome> {
-  const publisher = deskOf(context)
+export async function keysImport(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
   const path = context.args[0] ?? ''
   const line = await publisher.disk.read(path)
   if (line === null) throw new OtaError('USAGE', `there is no file ${path}`)

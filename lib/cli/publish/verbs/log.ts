@@ -1,25 +1,25 @@
 import { unreachable } from '../../../base/assert.ts'
 import { OtaError } from '../../../base/errors.ts'
-import type { Believed, Held } from '../../../trust/belief/believed.ts'
-import type { AnyKnown } from '../../../trust/belief/known.ts'
+import type { TrustState, HeldStatement } from '../../../trust/belief/believed.ts'
+import type { ParsedStatement } from '../../../trust/belief/known.ts'
 import { refusals } from '../../../trust/views/permission.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount, escapeText, table } from '../../frame/text.ts'
-import { findByName } from '../../../trust/find-by-name.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize, escapeText, formatTable } from '../../frame/text.ts'
+import { findByIdPrefix } from '../../../trust/find-by-name.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import type { Authority } from '../../../authority/authority.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import { labelsOf } from '../../../publish/drafts/control.ts'
-import { draftFrom, requestOf } from '../../../publish/papers/request.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf, writeLine, wrote } from '../desk.ts'
-import { actsOf, type ActView } from './acts.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import { signerLabels } from '../../../publish/drafts/control.ts'
+import { draftFromStatement, encodeDraftRequest } from '../../../publish/papers/request.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../desk.ts'
+import { evidenceViews, type EvidenceView } from './acts.ts'
 
 /** Loads the evidence, which no other offline command needs. */
-async function storedEvidence(publisher: Desk, authority: Authority): Promise<readonly ActView[]> {
-  const { keptEvidence } = await import('../online/look.ts')
-  const pool = await keptEvidence(publisher, authority)
-  return actsOf(authority.believed, pool.kept(), publisher.clock.wallMs())
+async function storedEvidence(publisher: PublisherContext, authority: Authority): Promise<readonly EvidenceView[]> {
+  const { loadStoredEvidence } = await import('../online/look.ts')
+  const pool = await loadStoredEvidence(publisher, authority)
+  return evidenceViews(authority.trustState, pool.kept(), publisher.clock.wallMs())
 }
 
 interface Line {
@@ -29,11 +29,11 @@ interface Line {
 }
 
 /** `log`: lists stored statements and evidence, oldest first. */
-export async function log(context: Context): Promise<Outcome> {
+export async function log(context: CommandContext): Promise<CommandResult> {
   const { out } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const { believed: trustState } = authority
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
   const held = [...trustState.held.values()].map((entry) =>
     statementLine(context, trustState, entry)
   )
@@ -41,27 +41,27 @@ export async function log(context: Context): Promise<Outcome> {
   const lines = [...held, ...acts].toSorted((a, b) => a.issued - b.issued)
   for (const { tell } of lines) tell()
   const rows = lines.map(({ cells }) => cells)
-  if (!out.options.json) for (const line of table(rows)) out.result('statement', {}, line)
+  if (!out.options.json) for (const line of formatTable(rows)) out.result('statement', {}, line)
   return { data: { statements: held.length, acts: acts.length } }
 }
 
-function statementLine({ out }: Context, trustState: Believed, entry: Held): Line {
-  const { id, statement } = entry.any.known
+function statementLine({ out }: CommandContext, trustState: TrustState, entry: HeldStatement): Line {
+  const { id, statement } = entry.parsed.known
   const data = {
     id,
-    type: entry.any.tag,
-    issued: issuedOf(entry.any),
-    standing: entry.standing.tag,
+    type: entry.parsed.tag,
+    issued: issuedOf(entry.parsed),
+    standing: entry.status.tag,
     signatures: statement.entries.length,
-    text: summarise(entry.any)
+    text: summarise(entry.parsed)
   }
-  const signatures = amount(data.signatures, 'signature')
+  const signatures = pluralize(data.signatures, 'signature')
   const standing = standingOf(trustState, entry)
   const cells = [out.id(id), data.type, formatTime(data.issued), standing, signatures, data.text]
   return { issued: data.issued, cells, tell: () => out.result('statement', data, null) }
 }
 
-function actLine({ out }: Context, { id, type, label, issued, standing, text }: ActView): Line {
+function actLine({ out }: CommandContext, { id, type, label, issued, standing, text }: EvidenceView): Line {
   const data = { id, type, issued, standing, signer: label, text }
   const who = `by ${escapeText(label)}`
   const cells = [out.id(id), type, formatTime(issued), standing, who, text]
@@ -69,18 +69,18 @@ function actLine({ out }: Context, { id, type, label, issued, standing, text }: 
 }
 
 /** `show ID`: prints a statement or piece of evidence with its signers. */
-export async function show(context: Context): Promise<Outcome> {
+export async function show(context: CommandContext): Promise<CommandResult> {
   const { args } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
-  const { believed: trustState } = authority
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
   const all = [...trustState.held.values()]
   const acts = await storedEvidence(publisher, authority)
-  const ids = [...all.map(({ any }) => any.known.id), ...acts.map((act) => act.id)]
-  const id = findByName(args[0] ?? '', ids, 'statement')
+  const ids = [...all.map(({ parsed }) => parsed.known.id), ...acts.map((act) => act.id)]
+  const id = findByIdPrefix(args[0] ?? '', ids, 'statement')
   const act = acts.find((entry) => entry.id === id)
   if (act !== undefined) return showAct(context, act)
-  const found = all.find(({ any }) => any.known.id === id)
+  const found = all.find(({ parsed }) => parsed.known.id === id)
   if (found === undefined) throw new OtaError('USAGE', `no statement "${args[0] ?? ''}" is known`)
   const outcome = showStatement(context, trustState, found)
   const path = context.flags.text('output')
@@ -88,13 +88,13 @@ export async function show(context: Context): Promise<Outcome> {
   // Export a request, with its existing signatures, for another signer.
   await writeLine(context, publisher, {
     path,
-    bytes: requestOf(draftFrom(found.any.known.statement))
+    bytes: encodeDraftRequest(draftFromStatement(found.parsed.known.statement))
   })
-  context.out.note(wrote(context, path))
+  context.out.note(wroteMessage(context, path))
   return outcome
 }
 
-function showAct({ out }: Context, act: ActView): Outcome {
+function showAct({ out }: CommandContext, act: EvidenceView): CommandResult {
   const { id, type, label, key, issued, standing, text, facts } = act
   const data = { id, type, issued, standing, signer: label, key, text, ...facts }
   out.result('act', data, [
@@ -105,33 +105,33 @@ function showAct({ out }: Context, act: ActView): Outcome {
   return { data }
 }
 
-function showStatement({ out }: Context, trustState: Believed, found: Held): Outcome {
-  const { id } = found.any.known
-  const signers = found.any.known.signers.map(
-    (key) => labelsOf(trustState, [key])[0] ?? out.id(key)
+function showStatement({ out }: CommandContext, trustState: TrustState, found: HeldStatement): CommandResult {
+  const { id } = found.parsed.known
+  const signers = found.parsed.known.signers.map(
+    (key) => signerLabels(trustState, [key])[0] ?? out.id(key)
   )
   const data = {
     id,
-    type: found.any.tag,
-    issued: issuedOf(found.any),
-    standing: found.standing.tag,
+    type: found.parsed.tag,
+    issued: issuedOf(found.parsed),
+    standing: found.status.tag,
     signers,
-    text: summarise(found.any)
+    text: summarise(found.parsed)
   }
   out.result('statement', data, [
-    `${found.any.tag} ${out.id(id)}  ${standingOf(trustState, found)}  ${summarise(found.any)}`,
+    `${found.parsed.tag} ${out.id(id)}  ${standingOf(trustState, found)}  ${summarise(found.parsed)}`,
     `issued ${formatTime(data.issued)}`,
     `signed by ${signers.map(escapeText).join(', ') || 'nobody who counts'}`
   ])
   return { data }
 }
 
-function issuedOf(any: AnyKnown): number {
+function issuedOf(any: ParsedStatement): number {
   if (any.tag === 'trust') return any.known.body.issuedMs
   return any.tag === 'other' ? 0 : any.known.body.head.issuedMs
 }
 
-function summarise(any: AnyKnown): string {
+function summarise(any: ParsedStatement): string {
   switch (any.tag) {
     case 'trust':
       return `trust ${any.known.body.version} of ${escapeText(any.known.body.name)}`
@@ -152,9 +152,9 @@ function summarise(any: AnyKnown): string {
   }
 }
 
-function standingOf(trustState: Believed, { any, standing }: Held): string {
-  if (any.tag !== 'release') return standing.tag
-  const { aborted, paused } = refusals(trustState, any.known.id)
+function standingOf(trustState: TrustState, { parsed, status }: HeldStatement): string {
+  if (parsed.tag !== 'release') return status.tag
+  const { aborted, paused } = refusals(trustState, parsed.known.id)
   if (aborted.length > 0) return 'aborted'
-  return paused.length > 0 ? 'paused' : standing.tag
+  return paused.length > 0 ? 'paused' : status.tag
 }

@@ -1,30 +1,30 @@
 import { OtaError } from '../../../base/errors.ts'
 import { checkPatchMemory } from '../../../host/maker/make.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { findLint } from '../../../publish/lint.ts'
-import { encodePackFile, keepPack, type Packed } from '../../../publish/pack.ts'
-import { lastBases, namedBases, type Base, type Earlier } from '../../../publish/patches/bases.ts'
-import { makePatchCore, type PatchesMade } from '../../../publish/patches/make.ts'
+import { encodePackFile, cachePack, type Packed } from '../../../publish/pack.ts'
+import { defaultPatchBases, namedBases, type PatchBase, type PatchBaseQuery } from '../../../publish/patches/bases.ts'
+import { makePatchCore, type PatchCoreResult } from '../../../publish/patches/make.ts'
 import type { MissingTree } from '../../../publish/patches/trees.ts'
 import { missingProgram } from '../../../publish/started.ts'
 import { clientAddressWarning } from '../../../records/ota-json/client-address.ts'
-import { checkOutput } from '../../frame/place.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import { checkOutputPath } from '../../frame/place.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
 import { parseSize } from '../../frame/units.ts'
-import { needAuthority, openAuthority, releaseNamed } from '../belief.ts'
-import { absolute, deskOf, treeAt, writePaper, wrote } from '../desk.ts'
+import { requireAuthority, openAuthority, resolveRelease } from '../belief.ts'
+import { absolute, createPublisherContext, resolveTree, writeOutputFile, wroteMessage } from '../desk.ts'
 import { lintText, packData, packLines } from '../cost.ts'
 import { thisPlatform } from '../platform.ts'
 import { findSecrets } from '../../../publish/secrets.ts'
 import { noteExcluded, warnOfSecrets } from '../secret-warnings.ts'
-import { keepExclude, packIncluded } from '../../../publish/exclusions.ts'
+import { saveExcludePatterns, packIncluded } from '../../../publish/exclusions.ts'
 
 /**
  * `pack`: the folder as it will be released, its digest and core keys, the patches to it from
  * earlier releases, and what each of them will cost a node. Nothing is uploaded.
  */
-export async function pack(context: Context): Promise<Outcome> {
+export async function pack(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args } = context
   if (args.length === 0) {
     throw new OtaError('USAGE', 'pack needs a tree, --source DIR or --git REPO', {
@@ -32,12 +32,12 @@ export async function pack(context: Context): Promise<Outcome> {
     })
   }
   const memoryBytes = patchMemory(context)
-  const publisher = deskOf(context)
-  const folder = await treeAt(context, publisher, args[0] ?? '')
+  const publisher = createPublisherContext(context)
+  const folder = await resolveTree(context, publisher, args[0] ?? '')
   const platform = flags.text('platform') ?? thisPlatform()
   out.progress('packing', folder)
   const output = flags.text('output')
-  if (output !== null) await checkOutput(publisher.disk, absolute(output))
+  if (output !== null) await checkOutputPath(publisher.disk, absolute(output))
   const exclude = flags.list('exclude')
   const packed = await packIncluded(publisher, folder, platform, exclude)
   noteExcluded(out, packed.excluded)
@@ -47,10 +47,10 @@ export async function pack(context: Context): Promise<Outcome> {
   const patches = await patchesTo(context, publisher, packed, { memoryBytes, missing })
   const file = { ...packed.file, artifact: { ...packed.file.artifact, patch: patches.core } }
   if (!context.dryRun) {
-    await keepPack(publisher, file, packed.pack)
-    await keepExclude(publisher, file.artifact.treeDigest, exclude)
+    await cachePack(publisher, file, packed.pack)
+    await saveExcludePatterns(publisher, file.artifact.treeDigest, exclude)
   }
-  await writePaper(context, publisher, { path, bytes: encodePackFile(file) })
+  await writeOutputFile(context, publisher, { path, bytes: encodePackFile(file) })
   const lint = [...(await findLint(publisher.disk, folder, packed.pack.manifest)), ...patches.lint]
   const gone = missingProgram(packed.otaJson, packed.pack.manifest)
   if (gone !== null) out.warn(`ota.json starts ${escapeText(gone)}, which is not in the tree`)
@@ -72,13 +72,13 @@ export async function pack(context: Context): Promise<Outcome> {
     secrets: secrets.map((secret) => ({ ...secret }))
   }
   out.result('pack', data, packLines(out, file.artifact, patches))
-  out.note(wrote(context, path))
+  out.note(wroteMessage(context, path))
   warnOfSecrets(out, secrets)
   return { data }
 }
 
 /** `--patch-memory` in bytes; `USAGE` below what the smallest window takes. */
-function patchMemory({ flags }: Context): number | null {
+function patchMemory({ flags }: CommandContext): number | null {
   const text = flags.text('patch-memory')
   if (text === null) return null
   const bytes = parseSize(text, '--patch-memory')
@@ -87,11 +87,11 @@ function patchMemory({ flags }: Context): number | null {
 }
 
 async function patchesTo(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   { file, pack: made }: Packed,
   { memoryBytes, missing }: { readonly memoryBytes: number | null; readonly missing: MissingTree[] }
-): Promise<PatchesMade> {
+): Promise<PatchCoreResult> {
   const { out, flags, signal } = context
   const { platform, treeDigest } = file.artifact
   const words = flags.list('patch-from')
@@ -125,23 +125,23 @@ async function patchesTo(
 
 /** Those of `--patch-from`, else the last three of each channel; none before there is a network. */
 async function basesFor(
-  { flags }: Context,
-  publisher: Desk,
-  tree: Pick<Earlier, 'platform' | 'treeDigest'>
-): Promise<readonly Base[]> {
+  { flags }: CommandContext,
+  publisher: PublisherContext,
+  tree: Pick<PatchBaseQuery, 'platform' | 'treeDigest'>
+): Promise<readonly PatchBase[]> {
   const words = flags.list('patch-from').flatMap((list) => list.split(','))
   if (words.length > 0) {
-    const { believed: trustState } = await needAuthority(publisher)
-    const ids = words.map((arg) => releaseNamed(trustState, arg))
-    return namedBases({ believed: trustState, ...tree }, ids)
+    const { trustState } = await requireAuthority(publisher)
+    const ids = words.map((arg) => resolveRelease(trustState, arg))
+    return namedBases({ trustState, ...tree }, ids)
   }
   const authority = await openAuthority(publisher)
-  return authority === null ? [] : lastBases({ believed: authority.believed, ...tree })
+  return authority === null ? [] : defaultPatchBases({ trustState: authority.trustState, ...tree })
 }
 
 const STOP_SEED = 'stop ota-publish seed while packing: it holds the store with the earlier trees'
 
-function missingTreeError({ out }: Context, { base, why: reason }: MissingTree): OtaError {
+function missingTreeError({ out }: CommandContext, { base, why: reason }: MissingTree): OtaError {
   const name = out.id(base.release.id)
   if (reason === 'locked') {
     const text = `the tree of ${name} is in a store that another command holds`
@@ -152,7 +152,7 @@ function missingTreeError({ out }: Context, { base, why: reason }: MissingTree):
   })
 }
 
-function reportMissing({ out }: Context, { base, why: reason }: MissingTree): void {
+function reportMissing({ out }: CommandContext, { base, why: reason }: MissingTree): void {
   const text = `no patch from ${out.id(base.release.id)}: its tree is not on this machine`
   if (reason === 'gone') out.note(text)
   else out.warn(`no patch from ${out.id(base.release.id)}: ${STOP_SEED}`)

@@ -1,17 +1,17 @@
 import { currentTrust } from '../../../publish/drafts/control.ts'
 import { makeInvite, parseLabel, writeInvite } from '../../../publish/drafts/invite.ts'
 import { wipeKey } from '../../../publish/papers/keyfile.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount } from '../../frame/text.ts'
-import { actorOf, openActor } from '../acting.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf, wrote } from '../desk.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize } from '../../frame/text.ts'
+import { selectRoleKey, openRoleKey } from '../acting.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext, wroteMessage } from '../desk.ts'
 
 /** `invite`: acts at once with one enrol key; the file it writes is a secret. */
-export async function invite(context: Context): Promise<Outcome> {
+export async function invite(context: CommandContext): Promise<CommandResult> {
   const { flags, out } = context
-  const publisher = deskOf(context)
-  const { believed: trustState } = await needAuthority(publisher)
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
   const slots = flags.count('slots', 1, 65_535) ?? 1
   const weight = flags.count('weight', 1, 65_535) ?? 1
   const labels = flags.list('label').map(parseLabel)
@@ -22,8 +22,8 @@ export async function invite(context: Context): Promise<Outcome> {
   const notAfterMs = untilMs === null ? 0 : nowMs + untilMs
   const mayVote = flags.has('vote')
   const options = { slots, labels, notAfterMs, nowMs, mayVote, weight }
-  const actor = await actorOf(context, publisher, currentTrust(trustState).body, 'enrol')
-  const key = await openActor(context, publisher, actor)
+  const actor = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
+  const key = await openRoleKey(context, publisher, actor)
   try {
     const file = await makeInvite(publisher, trustState, { key, options })
     await writeInvite(publisher, path, file)
@@ -32,8 +32,8 @@ export async function invite(context: Context): Promise<Outcome> {
   }
   const rights = mayVote ? ', each with a vote' : ''
   const weighs = weight === 1 ? '' : `, each of weight ${weight}`
-  const what = `${amount(slots, 'slot')}${weighs}${rights}`
-  const text = `${wrote(context, path)}  ${what}; whoever has the file can join`
+  const what = `${pluralize(slots, 'slot')}${weighs}${rights}`
+  const text = `${wroteMessage(context, path)}  ${what}; whoever has the file can join`
   out.result('invite', { slots, invite: path }, text)
   return { data: { slots, invite: path } }
 }

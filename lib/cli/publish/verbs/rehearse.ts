@@ -2,22 +2,22 @@ import { fromText } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { PPM } from '../../../base/units.ts'
 import type { Policy } from '../../../records/authority/policy.ts'
-import { metricsOf, withExtras } from '../../../rollout/plan/extras.ts'
+import { metricsOf, withGateExtensions } from '../../../rollout/plan/extras.ts'
 import { presetFor } from '../../../rollout/plan/presets.ts'
-import type { WorldOptions } from '../../../sim/options.ts'
-import type { Story } from '../../../sim/story.ts'
-import { summarise } from '../../../sim/summary.ts'
-import { typed, withoutFlags } from '../../frame/hinted.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount, table } from '../../frame/text.ts'
+import type { SimulationOptions } from '../../../sim/options.ts'
+import type { SimulationResult } from '../../../sim/story.ts'
+import { summariseRuns } from '../../../sim/summary.ts'
+import { shellJoin, withoutFlags } from '../../frame/hinted.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize, formatTable } from '../../frame/text.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
-import { deskOf, writePaper, wrote } from '../desk.ts'
+import { createPublisherContext, writeOutputFile, wroteMessage } from '../desk.ts'
 import { readPlan } from '../plan.ts'
 import { rehearsalPage } from '../rehearsal/page.ts'
-import { curvePicture, spreadPicture } from '../rehearsal/picture.ts'
-import { playOnce } from '../rehearsal/play.ts'
-import { anyRelease, playable } from '../rehearsal/playable.ts'
-import { effectWord, readWeather, weatherWords, type Weather } from '../rehearsal/weather.ts'
+import { adoptionChart, distributionChart } from '../rehearsal/picture.ts'
+import { runSimulation } from '../rehearsal/play.ts'
+import { anyRelease, toSimulatedPolicy } from '../rehearsal/playable.ts'
+import { formatEffect, readFaults, describeFaults, type InjectedFaults } from '../rehearsal/weather.ts'
 import {
   evidenceText,
   restLine,
@@ -34,19 +34,19 @@ const RUNS_MAX = 10_000
 const SEED_MAX = 2 ** 32 - 1
 
 /** `rehearse`: runs a rollout plan on a simulated fleet. */
-export async function rehearse(context: Context): Promise<Outcome> {
+export async function rehearse(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const requestedNodes = flags.count('nodes', 1, NODES_MAX) ?? 10_000
   const runs = flags.count('runs', 1, RUNS_MAX) ?? 1
   const seed = flags.count('seed', 0, SEED_MAX) ?? 1
   const basePpm = flags.share('base') ?? PPM / 100
-  const faults = readWeather(flags)
+  const faults = readFaults(flags)
   const { effect } = faults
   if (seed + runs - 1 > SEED_MAX) {
     throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} goes past ${SEED_MAX}`)
   }
-  const signed = (await readPlan(context, deskOf(context), requestedNodes, anyRelease)).policy
-  const { policy: played, given } = playable(signed)
+  const signed = (await readPlan(context, createPublisherContext(context), requestedNodes, anyRelease)).policy
+  const { policy: played, given } = toSimulatedPolicy(signed)
   const policy = withLatencyMetric(played, faults)
   // With a selector, simulate only the selected nodes.
   const nodes = signed.who.selector === '' ? requestedNodes : signed.plan.nodes
@@ -56,20 +56,20 @@ export async function rehearse(context: Context): Promise<Outcome> {
   const lies = lie === null ? null : { ...lie }
   const looks = shadows === null ? null : { ...shadows }
   const others = { offlinePpm, cut, lies, shadows: looks }
-  const facts = { nodes, plan, basePpm, effect: effectWord(effect), runs, seed, given, ...others }
-  const stages = policy.plan.small ? 'by rank' : amount(policy.plan.stages.length, 'stage')
+  const facts = { nodes, plan, basePpm, effect: formatEffect(effect), runs, seed, given, ...others }
+  const stages = policy.plan.small ? 'by rank' : pluralize(policy.plan.stages.length, 'stage')
   const words = [
-    amount(nodes, 'node'),
+    pluralize(nodes, 'node'),
     `plan ${plan} (${stages})`,
     `base ${formatShare(basePpm)}`,
-    ...weatherWords(faults),
+    ...describeFaults(faults),
     ...(given.length === 0 ? [] : [`given ${given.join(', ')}`])
   ]
   out.result('rehearse', facts, words.join('  '))
   if (policy.plan.small && effect.tag === 'latency') {
     out.warn('plan small has no control group and cannot detect higher latency')
   }
-  const stories: Story[] = []
+  const stories: SimulationResult[] = []
   for (let i = 0; i < runs; i++) {
     const story = await play(context, {
       ...faults,
@@ -82,33 +82,33 @@ export async function rehearse(context: Context): Promise<Outcome> {
     stories.push(story)
     reportRun(context, story, runs)
   }
-  const summary = summarise(stories)
+  const summary = summariseRuns(stories)
   if (runs > 1) {
     const lines = [
       ...summaryLines(summary, effect),
       ...stallLines(stories),
-      ...spreadPicture(stories)
+      ...distributionChart(stories)
     ]
     out.result('summary', { ...summary }, lines)
   }
   const page = flags.text('html')
   if (page !== null) {
     const argv = withoutFlags(context.terminal.argv, ['--html'])
-    const command = typed(['ota-publish', ...argv])
+    const command = shellJoin(['ota-publish', ...argv])
     const bytes = fromText(rehearsalPage({ facts: words, command, stories, summary }))
-    await writePaper(context, deskOf(context), { path: page, bytes })
-    out.result('page', { path: page }, `${wrote(context, page)}: open it in a browser`)
+    await writeOutputFile(context, createPublisherContext(context), { path: page, bytes })
+    out.result('page', { path: page }, `${wroteMessage(context, page)}: open it in a browser`)
   }
   return { data: { ...summary } }
 }
 
-async function play({ out, signal }: Context, options: WorldOptions): Promise<Story | null> {
+async function play({ out, signal }: CommandContext, options: SimulationOptions): Promise<SimulationResult | null> {
   const played = (forMs: number): void =>
     out.progress('rehearsing', `seed ${options.seed}, ${formatDuration(forMs)} played`)
-  return await playOnce(options, { signal, played })
+  return await runSimulation(options, { signal, played })
 }
 
-function reportRun({ out }: Context, story: Story, runs: number): void {
+function reportRun({ out }: CommandContext, story: SimulationResult, runs: number): void {
   const { moments, curve, ...facts } = story
   const lines = [storyLine(story)]
   if (runs === 1) {
@@ -116,9 +116,9 @@ function reportRun({ out }: Context, story: Story, runs: number): void {
       restLine(story),
       ...whyLines(story),
       ...shadowLines(story),
-      ...table(stageRows(story)),
+      ...formatTable(stageRows(story)),
       ...(story.stages > 1 ? [evidenceText] : []),
-      ...curvePicture(story)
+      ...adoptionChart(story)
     )
   }
   out.result(
@@ -136,8 +136,8 @@ function reportRun({ out }: Context, story: Story, runs: number): void {
 }
 
 /** Adds a p95 metric for a latency effect if the plan has no metrics. */
-function withLatencyMetric(policy: Policy, { effect }: Weather): Policy {
+function withLatencyMetric(policy: Policy, { effect }: InjectedFaults): Policy {
   if (effect.tag !== 'latency' || (metricsOf(policy) ?? []).length > 0) return policy
   const p95 = { name: 'p95', kind: 'latency', margin: 100, bad: 'up', denMin: 100 } as const
-  return withExtras(policy, { metrics: [p95], stops: [] })
+  return withGateExtensions(policy, { metrics: [p95], stops: [] })
 }

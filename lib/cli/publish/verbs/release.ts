@@ -1,50 +1,50 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
-import { slipText, typedText } from '../../../base/typed.ts'
+import { formatParseError, decodeUserText } from '../../../base/typed.ts'
 import { SECOND } from '../../../base/units.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import { proposeRelease, waitsFor, type Proposal } from '../../../publish/drafts/propose.ts'
-import { decodePackFile, knownFolder, readOtaJson, type PackFile } from '../../../publish/pack.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import { proposeRelease, precedingRollout, type Proposal } from '../../../publish/drafts/propose.ts'
+import { decodePackFile, packedFolder, readOtaJson, type PackFile } from '../../../publish/pack.ts'
 import { highestSigned } from '../../../publish/papers/journal.ts'
-import { requestOf } from '../../../publish/papers/request.ts'
+import { encodeDraftRequest } from '../../../publish/papers/request.ts'
 import { checkParamsOnly } from '../../../publish/params.ts'
 import { readSourceFile } from '../../../publish/source.ts'
 import type { Floor } from '../../../records/authority/head.ts'
 import type { Policy } from '../../../records/authority/policy.ts'
 import type { Release } from '../../../records/authority/release.ts'
-import { leastMs } from '../../../rollout/plan/policy.ts'
+import { minPlanDurationMs } from '../../../rollout/plan/policy.ts'
 import { withFixes } from '../../../rollout/plan/presets.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { formatDuration } from '../../frame/units.ts'
-import { needAuthority, releaseNamed } from '../belief.ts'
-import { fleetSeen } from '../online/census.ts'
-import { deskOf, writeLine, wrote } from '../desk.ts'
+import { requireAuthority, resolveRelease } from '../belief.ts'
+import { estimateFleetSize } from '../online/census.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../desk.ts'
 import { readPlan } from '../plan.ts'
 import { headLine } from '../review/release.ts'
-import { planLine, planWord } from '../show.ts'
+import { planLine, planSummary } from '../show.ts'
 
 /** A sequence number is a u32. */
 const SEQ_MAX = 0xffff_ffff
 
 /** `propose`: drafts a release and writes its signing request. */
-export async function propose(context: Context): Promise<Outcome> {
+export async function propose(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = deskOf(context)
-  const { believed: trustState } = await needAuthority(publisher)
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
   const parsed = context.flags.count('nodes', 1, 100_000_000)
   const { nodes, doubt } =
-    parsed === null ? await fleetSeen(publisher, trustState) : { nodes: parsed, doubt: null }
+    parsed === null ? await estimateFleetSize(publisher, trustState) : { nodes: parsed, doubt: null }
   const draft = proposeRelease(
     trustState,
-    await proposalOf(context, { desk: publisher, believed: trustState, nodes })
+    await proposalOf(context, { desk: publisher, trustState, nodes })
   )
   if (draft.body.tag !== 'release') throw new OtaError('INTERNAL', 'a proposal is a release')
   const { release } = draft.body
   await validateParams(context, publisher, trustState, release)
   const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
-  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
-  const waits = waitsFor(trustState, release)
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  const waits = precedingRollout(trustState, release)
   const data = {
     request: path,
     release: draft.id,
@@ -53,8 +53,8 @@ export async function propose(context: Context): Promise<Outcome> {
     seq: release.seq,
     label: release.label,
     census: nodes,
-    plan: planWord(release.policy),
-    leastMs: leastMs(release.policy),
+    plan: planSummary(release.policy),
+    leastMs: minPlanDurationMs(release.policy),
     waitsFor: waits?.id ?? null
   }
   const before = waits === null ? '' : `the rollout of ${out.id(waits.id)} has ended`
@@ -72,15 +72,15 @@ export async function propose(context: Context): Promise<Outcome> {
   // A plan file may set its own fleet size.
   if (doubt !== null && release.policy.plan.nodes === nodes) out.warn(doubt)
   warnShortTime(context, release.policy, publisher.clock.wallMs())
-  out.note(`${wrote(context, path)}: signers review and sign it`)
+  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
 }
 
 /** Checks that a `params` release has the previous release's code. */
 async function validateParams(
-  { out }: Context,
-  publisher: Desk,
-  trustState: Believed,
+  { out }: CommandContext,
+  publisher: PublisherContext,
+  trustState: TrustState,
   release: Release
 ): Promise<void> {
   if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
@@ -89,12 +89,12 @@ async function validateParams(
 }
 
 async function proposalOf(
-  context: Context,
+  context: CommandContext,
   {
     desk: publisher,
-    believed: trustState,
+    trustState,
     nodes
-  }: { desk: Desk; believed: Believed; nodes: number }
+  }: { desk: PublisherContext; trustState: TrustState; nodes: number }
 ): Promise<Proposal> {
   const { flags, args } = context
   const plan = await readPlan(context, publisher, nodes)
@@ -129,8 +129,8 @@ async function proposalOf(
 
 /** Returns the highest locally signed numbers, which must not be reused. */
 async function signedNumbers(
-  publisher: Desk,
-  { network, trust }: Believed,
+  publisher: PublisherContext,
+  { network, trust }: TrustState,
   channel: string
 ): Promise<Proposal['signed']> {
   const epoch = trust?.body.epoch ?? 1
@@ -142,7 +142,7 @@ async function signedNumbers(
 
 /** Pack files, and at most one source file among them. */
 async function readPacks(
-  publisher: Desk,
+  publisher: PublisherContext,
   paths: readonly string[]
 ): Promise<Pick<Proposal, 'packs' | 'source'>> {
   let source: Proposal['source'] = null
@@ -157,40 +157,40 @@ async function readPacks(
     source ??= parsed
     if (parsed !== null) continue
     const file = decodePackFile(bytes, path)
-    const folder = (await knownFolder(publisher, file.artifact.treeDigest)) ?? file.folder
+    const folder = (await packedFolder(publisher, file.artifact.treeDigest)) ?? file.folder
     packs.push({ file, otaJson: await readOtaJson(publisher, folder) })
   }
   return { packs, source }
 }
 
-async function readNotes(publisher: Desk, path: string | null): Promise<string> {
+async function readNotes(publisher: PublisherContext, path: string | null): Promise<string> {
   if (path === null) return ''
   const bytes = await publisher.disk.read(path)
   if (bytes === null) throw new OtaError('USAGE', `there is no file ${path}`)
-  const text = typedText(bytes)
+  const text = decodeUserText(bytes)
   if (typeof text === 'string') return text.normalize('NFC').trimEnd()
-  throw new OtaError('USAGE', `${path}, ${slipText(text)}`, { hint: text.hint })
+  throw new OtaError('USAGE', `${path}, ${formatParseError(text)}`, { hint: text.hint })
 }
 
-function namedBy(trustState: Believed, arg: string | null): Bytes | null {
-  return arg === null ? null : releaseNamed(trustState, arg)
+function namedBy(trustState: TrustState, arg: string | null): Bytes | null {
+  return arg === null ? null : resolveRelease(trustState, arg)
 }
 
 /** `self`, or the id of a release below which no node may go. */
-export function floorOf(trustState: Believed, arg: string | null): Floor {
+export function floorOf(trustState: TrustState, arg: string | null): Floor {
   if (arg === null) return { tag: 'none' }
   if (arg === 'self') return { tag: 'self' }
-  return { tag: 'release', id: releaseNamed(trustState, arg) }
+  return { tag: 'release', id: resolveRelease(trustState, arg) }
 }
 
 /** An `end` that lies before the last stage can open leaves the fleet on two releases. */
-function warnShortTime({ out }: Context, policy: Policy, nowMs: number): void {
+function warnShortTime({ out }: CommandContext, policy: Policy, nowMs: number): void {
   const { startAtMs, endAtMs } = policy.time
-  if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + leastMs(policy)) return
-  out.warn(`nobody starts it after its end, and its stages take ${formatDuration(leastMs(policy))}`)
+  if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
+  out.warn(`nobody starts it after its end, and its stages take ${formatDuration(minPlanDurationMs(policy))}`)
 }
 
-function warnShortBakes(context: Context, bakes: readonly number[]): void {
+function warnShortBakes(context: CommandContext, bakes: readonly number[]): void {
   const shortest = Math.min(...bakes)
   if (shortest >= 60 * SECOND) return
   context.out.warn(`bakes as short as ${formatDuration(shortest)} are for tests and demos`)

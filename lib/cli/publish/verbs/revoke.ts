@@ -1,40 +1,40 @@
 import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { currentTrust } from '../../../publish/drafts/control.ts'
-import { keptInvites, readInvite } from '../../../publish/drafts/invite.ts'
-import { draftRevoke, type Ended } from '../../../publish/drafts/revoke.ts'
+import { listIssuedInvites, readInvite } from '../../../publish/drafts/invite.ts'
+import { draftRevoke, type RevokeTarget } from '../../../publish/drafts/revoke.ts'
 import { wipeKey } from '../../../publish/papers/keyfile.ts'
 import type { Draft } from '../../../publish/papers/request.ts'
 import { signDraft } from '../../../publish/sign.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
-import { fromName } from '../../../trust/names.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
+import { fromZ32 } from '../../../trust/names.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
-import { findByName } from '../../../trust/find-by-name.ts'
-import { actorOf, demandYes, openActor, waitOf } from '../acting.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf } from '../desk.ts'
+import { findByIdPrefix } from '../../../trust/find-by-name.ts'
+import { selectRoleKey, confirmSigning, openRoleKey, readSeedCount } from '../acting.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext } from '../desk.ts'
 import { commitDraft } from '../online/commit.ts'
 
 /** `revoke`: ends invites or single slots at once, with one enrol key. */
-export async function revoke(context: Context): Promise<Outcome> {
+export async function revoke(context: CommandContext): Promise<CommandResult> {
   const { out, args } = context
-  const publisher = deskOf(context)
-  const { believed: trustState } = await needAuthority(publisher)
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
   const trust = currentTrust(trustState).body
-  const wait = waitOf(context, 1)
+  const wait = readSeedCount(context, 1)
   const targets = await parseTargets(publisher, trustState, args)
   const nowMs = publisher.clock.wallMs()
   const drafts = targets.map((item) => draftRevoke(trustState, item, nowMs))
-  const actor = await actorOf(context, publisher, trust, 'enrol')
+  const actor = await selectRoleKey(context, publisher, trust, 'enrol')
   const { label } = actor
   const names = targets.map((item) => nameOf(context, item)).join(', ')
   const data = targets.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
   if (context.dryRun) return { data: { revoked: data, dryRun: true } }
   const name = escapeText(trust.name)
-  await demandYes(context, `you revoke ${names} of ${name}: those nodes are no members. go on?`)
-  const key = await openActor(context, publisher, actor)
+  await confirmSigning(context, `you revoke ${names} of ${name}: those nodes are no members. go on?`)
+  const key = await openRoleKey(context, publisher, actor)
   const signed: { draft: Draft; entry: Awaited<ReturnType<typeof signDraft>> }[] = []
   try {
     for (const draft of drafts) {
@@ -60,10 +60,10 @@ export async function revoke(context: Context): Promise<Outcome> {
 
 /** Groups the arguments by invite. A whole invite overrides its slots. */
 async function parseTargets(
-  publisher: Desk,
-  trustState: Believed,
+  publisher: PublisherContext,
+  trustState: TrustState,
   words: readonly string[]
-): Promise<readonly Ended[]> {
+): Promise<readonly RevokeTarget[]> {
   const found = new Map<string, { invite: Bytes; slots: Set<number>; whole: boolean }>()
   for (const arg of words) {
     const { name, slot } = await splitTarget(publisher, arg)
@@ -86,7 +86,7 @@ async function parseTargets(
 
 /** `INVITE` or `INVITE:SLOT`; a file whose own name ends like that is the whole of its invite. */
 async function splitTarget(
-  publisher: Desk,
+  publisher: PublisherContext,
   arg: string
 ): Promise<{ readonly name: string; readonly slot: number | null }> {
   const match = /^(.+):(\d{1,5})$/.exec(arg)
@@ -98,8 +98,8 @@ async function splitTarget(
 
 /** Resolves an invite file, a full key, or the key prefix of a locally issued invite. */
 async function inviteNamed(
-  publisher: Desk,
-  trustState: Believed,
+  publisher: PublisherContext,
+  trustState: TrustState,
   name: string
 ): Promise<{ readonly invite: Bytes; readonly slots: number | null }> {
   if ((await publisher.disk.stat(name)) !== null || name.includes('/') || name.includes('.')) {
@@ -107,13 +107,13 @@ async function inviteNamed(
     if (equal(invite.network, trustState.network)) return invite
     throw new OtaError('WRONG_NETWORK', `${name} invites to another network than this home's`)
   }
-  const own = (await keptInvites(publisher)).filter((item) =>
+  const own = (await listIssuedInvites(publisher)).filter((item) =>
     equal(item.network, trustState.network)
   )
-  if (/^[a-z0-9]{52}$/.test(name) && !own.some(({ invite }) => equal(invite, fromName(name)))) {
-    return { invite: fromName(name), slots: null }
+  if (/^[a-z0-9]{52}$/.test(name) && !own.some(({ invite }) => equal(invite, fromZ32(name)))) {
+    return { invite: fromZ32(name), slots: null }
   }
-  const key = findByName(
+  const key = findByIdPrefix(
     name,
     own.map(({ invite }) => invite),
     'invite made here'
@@ -122,7 +122,7 @@ async function inviteNamed(
   return { invite: key, slots: stored?.slots ?? null }
 }
 
-function nameOf({ out }: Context, { invite, slots }: Ended): string {
+function nameOf({ out }: CommandContext, { invite, slots }: RevokeTarget): string {
   if (slots.length === 0) return `invite ${out.id(invite)}`
   return `slot ${slots.join(', ')} of invite ${out.id(invite)}`
 }

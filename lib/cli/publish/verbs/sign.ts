@@ -4,44 +4,44 @@ import { OtaError } from '../../../base/errors.ts'
 import type { Entry } from '../../../records/authority/statement.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
 import { encodeAnswer } from '../../../records/people.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import type { KeyInfo } from '../../../publish/papers/key-codec.ts'
 import { wipeKey } from '../../../publish/papers/keyfile.ts'
-import { nameOf, readAnswers, type Answers, type Draft } from '../../../publish/papers/request.ts'
-import { hasPart, isNamedDrawer, keysFor, signDraft } from '../../../publish/sign.ts'
-import { demandComplete, shortest, tally } from '../../../publish/tally.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import { draftName, readAnswers, type Answers, type Draft } from '../../../publish/papers/request.ts'
+import { isEligibleSigner, isNamedDrawer, selectSigningKeys, signDraft } from '../../../publish/sign.ts'
+import { requireQuorum, weakestQuorum, tally } from '../../../publish/tally.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import { releaseOf } from '../../../trust/belief/settle.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { amount } from '../../frame/text.ts'
-import { demandYes, waitOf } from '../acting.ts'
-import { openAuthority, readDraft, releaseNamed, trustFor, trustNamed } from '../belief.ts'
-import { deskOf, writeLine, wrote } from '../desk.ts'
-import { lookAt } from '../review/look.ts'
+import { findHeldRelease } from '../../../trust/belief/settle.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { pluralize } from '../../frame/text.ts'
+import { confirmSigning, readSeedCount } from '../acting.ts'
+import { openAuthority, readDraft, resolveRelease, effectiveTrust, referencedTrust } from '../belief.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../desk.ts'
+import { showReview } from '../review/look.ts'
 import { Passphrases, openKey } from '../signer.ts'
 import { tallyData } from '../tally-data.ts'
 
 /** `review`: everything a request says, decoded from the bytes that will be signed. */
-export async function review(context: Context): Promise<Outcome> {
-  const reviewed = await lookAt(context, await loadDraft(context))
+export async function review(context: CommandContext): Promise<CommandResult> {
+  const reviewed = await showReview(context, await loadDraft(context))
   return { data: reviewed.data }
 }
 
 /** `sign`: the review once more, a question, and one answer file per key. */
-export async function sign(context: Context): Promise<Outcome> {
+export async function sign(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const all = await loadDraft(context)
   const { desk: publisher, draft, trust } = all
-  const reviewed = await lookAt(context, all)
-  const keys = await keysFor(publisher, draft, { trust, label: flags.text('key') })
+  const reviewed = await showReview(context, all)
+  const keys = await selectSigningKeys(publisher, draft, { trust, label: flags.text('key') })
   const named = flags.text('output')
   if (named !== null && keys.length > 1) {
     throw new OtaError('USAGE', `${keys.length} keys here have a part in it, -o names one file`, {
       hint: `name one with --key: ${keys.map(({ label }) => label).join(', ')}`
     })
   }
-  await demandYes(context, `you sign: ${reviewed.sentence}. go on?`)
+  await confirmSigning(context, `you sign: ${reviewed.sentence}. go on?`)
   const files = keys.map(({ label }) => named ?? `${baseOf(context.args[0] ?? '')}.${label}.sig`)
   if (context.dryRun) return { data: { [draft.body.tag]: draft.id, files } }
   const entries = await signAll(context, all, { keys, files })
@@ -51,7 +51,7 @@ export async function sign(context: Context): Promise<Outcome> {
 
 /** Signs with one key after the other; each answer is on disk before the next is asked for. */
 async function signAll(
-  context: Context,
+  context: CommandContext,
   { desk: publisher, draft, trust, named }: LoadedDraft,
   { keys, files }: { readonly keys: readonly KeyInfo[]; readonly files: readonly string[] }
 ): Promise<readonly Entry[]> {
@@ -80,17 +80,17 @@ async function signAll(
 
 /** Reports progress towards the quorum, or why the signature does not count yet. */
 function reportSignature(
-  context: Context,
+  context: CommandContext,
   { draft, trust, named }: Pick<LoadedDraft, 'draft' | 'trust' | 'named'>,
   { entries, info, path }: { entries: readonly Entry[]; info: KeyInfo; path: string }
 ): void {
   const { out } = context
   const count = tally(draft, entries, { trust, named })
-  const side = shortest(count)
-  const counts = trust === null || hasPart(draft, trust, info.key)
+  const side = weakestQuorum(count)
+  const counts = trust === null || isEligibleSigner(draft, trust, info.key)
   const place = side === null || !counts ? '' : `  signature ${side.have} of ${side.need}`
   const data = { ...tallyData(draft, count), key: info.label, file: path, counts }
-  out.result('sign', data, `${wrote(context, path)}${place}`)
+  out.result('sign', data, `${wroteMessage(context, path)}${place}`)
   if (trust === null) {
     out.note('trust unknown here: whoever commits it sees whether this key counts')
   }
@@ -101,32 +101,32 @@ function reportSignature(
 }
 
 /** `verify`: who signed, who is missing; exit 10 while it is not enough. */
-export async function verify(context: Context): Promise<Outcome> {
-  const { desk: publisher, draft, believed: trustState, trust, named } = await loadDraft(context)
+export async function verify(context: CommandContext): Promise<CommandResult> {
+  const { desk: publisher, draft, trustState, trust, named } = await loadDraft(context)
   const { own } = await answersOf(context, publisher, draft, trustState)
   const count = tally(draft, [...draft.statement.entries, ...own], { trust, named })
   const data = tallyData(draft, count)
   const lines = count.sides.map(({ of, have, need, signers }) => {
     const who = signers.map(({ label }) => label).join(', ') || 'nobody'
-    return `${nameOf(draft)}  ${have} of ${need} signatures${of === '' ? '' : ` ${of}`}  ${who}`
+    return `${draftName(draft)}  ${have} of ${need} signatures${of === '' ? '' : ` ${of}`}  ${who}`
   })
-  const valid = amount(count.entries.length, 'valid signature')
-  const unknown = `${nameOf(draft)}  ${valid}, trust unknown`
+  const valid = pluralize(count.entries.length, 'valid signature')
+  const unknown = `${draftName(draft)}  ${valid}, trust unknown`
   context.out.result('verify', data, lines.length === 0 ? [unknown] : lines)
-  demandComplete(draft, count, context.args[0] ?? 'REQ')
+  requireQuorum(draft, count, context.args[0] ?? 'REQ')
   return { data }
 }
 
 /** `commit`: publishes a statement that has its quorum. */
-export async function commit(context: Context): Promise<Outcome> {
+export async function commit(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const { desk: publisher, draft, believed: trustState } = await loadDraft(context)
-  const wait = waitOf(context, 2)
+  const { desk: publisher, draft, trustState } = await loadDraft(context)
+  const wait = readSeedCount(context, 2)
   const dropped = flags.list('drop')
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
-    throw new OtaError('USAGE', `--drop goes with a trust, this is ${nameOf(draft)}`)
+    throw new OtaError('USAGE', `--drop goes with a trust, this is ${draftName(draft)}`)
   }
-  const givenUp = trustState === null ? [] : dropped.map((arg) => releaseNamed(trustState, arg))
+  const givenUp = trustState === null ? [] : dropped.map((arg) => resolveRelease(trustState, arg))
   const { own, releases } = await answersOf(context, publisher, draft, trustState)
   // Imported lazily because it loads the network stack.
   const { commitDraft } = await import('../online/commit.ts')
@@ -140,8 +140,8 @@ export async function commit(context: Context): Promise<Outcome> {
 }
 
 interface LoadedDraft {
-  readonly desk: Desk
-  readonly believed: Believed | null
+  readonly desk: PublisherContext
+  readonly trustState: TrustState | null
   readonly draft: Draft
   /** Null if the trust is unknown. */
   readonly trust: Trust | null
@@ -149,46 +149,46 @@ interface LoadedDraft {
   readonly named: Trust | null
 }
 
-async function loadDraft(context: Context): Promise<LoadedDraft> {
-  const publisher = deskOf(context)
+async function loadDraft(context: CommandContext): Promise<LoadedDraft> {
+  const publisher = createPublisherContext(context)
   const authority = await openAuthority(publisher)
-  const trustState = authority?.believed ?? null
+  const trustState = authority?.trustState ?? null
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
-  const trust = await trustFor(publisher, draft, trustState)
+  const trust = await effectiveTrust(publisher, draft, trustState)
   return {
     desk: publisher,
-    believed: trustState,
+    trustState,
     draft,
     trust,
-    named: await trustNamed(publisher, draft, trustState)
+    named: await referencedTrust(publisher, draft, trustState)
   }
 }
 
 async function answersOf(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   draft: Draft,
-  trustState: Believed | null
+  trustState: TrustState | null
 ): Promise<Answers> {
   return await readAnswers(publisher, context.args.slice(1), draft, heldReleases(trustState))
 }
 
-function heldReleases(trustState: Believed | null): readonly KnownRelease[] {
+function heldReleases(trustState: TrustState | null): readonly KnownRelease[] {
   if (trustState === null) return []
-  const ids: readonly Bytes[] = [...trustState.held.values()].map(({ any }) => any.known.id)
-  return ids.map((id) => releaseOf(trustState, id)).filter((known) => known !== null)
+  const ids: readonly Bytes[] = [...trustState.held.values()].map(({ parsed }) => parsed.known.id)
+  return ids.map((id) => findHeldRelease(trustState, id)).filter((known) => known !== null)
 }
 
 /** `--append`: the answer travels on the signer's own feed too. */
 async function appendOwn(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   draft: Draft,
   entries: readonly Entry[]
 ): Promise<void> {
   const { appendAnswer } = await import('../online/append.ts')
   const feeds = await appendAnswer(context, publisher, draft, entries)
-  context.out.note(`appended to ${amount(feeds, 'own feed')}: keep ota-publish seed running`)
+  context.out.note(`appended to ${pluralize(feeds, 'own feed')}: keep ota-publish seed running`)
 }
 
 function baseOf(arg: string): string {

@@ -6,17 +6,17 @@ import type { Authority } from '../../../authority/authority.ts'
 import type { Jail } from '../../../host/jail/jail.ts'
 import { buildRelease, buildSource, openSource, packBuilt } from '../../../host/source/build.ts'
 import { writeSource } from '../../../host/source/builder.ts'
-import { makeBundle, type BundleFrom } from '../../../host/source/git.ts'
-import { closeWorkshop, type Workshop } from '../../../host/source/workshop.ts'
-import type { Desk } from '../../../publish/desk.ts'
-import { knownBundle, needJail, packSource } from '../../../publish/source-core.ts'
-import { encodeSourceFile, keepSource } from '../../../publish/source.ts'
+import { makeBundle, type GitBundleSource } from '../../../host/source/git.ts'
+import { removeWorkspace, type BuildWorkspace } from '../../../host/source/workshop.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
+import { cachedBundle, requireJail, packSource } from '../../../publish/source-core.ts'
+import { encodeSourceFile, cacheSource } from '../../../publish/source.ts'
 import type { Artifact, Source } from '../../../records/authority/release.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
-import { absolute, deskOf, writePaper, wrote } from '../desk.ts'
-import { atStation } from '../online/at-station.ts'
-import { networkOf } from '../online/network.ts'
+import { absolute, createPublisherContext, writeOutputFile, wroteMessage } from '../desk.ts'
+import { withPeer } from '../online/at-station.ts'
+import { readNetworkOptions } from '../online/network.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../platform.ts'
 import { applyExclusions } from '../../../artifact/exclude.ts'
@@ -27,12 +27,12 @@ import { noteExcluded, warnOfSecrets } from '../secret-warnings.ts'
  * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
  * also builds it.
  */
-export async function packFromSource(context: Context): Promise<Outcome> {
+export async function packFromSource(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const from = bundleFrom(context)
-  const publisher = deskOf(context)
+  const publisher = createPublisherContext(context)
   const into = flags.text('into')
-  const jail = await needJail()
+  const jail = await requireJail()
   return await withTempFolder(publisher, async (work) => {
     const bundle = `${work}/bundle`
     out.progress('bundling', from.tag === 'git' ? from.repository : from.folder)
@@ -44,7 +44,7 @@ export async function packFromSource(context: Context): Promise<Outcome> {
     })
     const { tree, manifest } = opened.checkout
     const secrets = await findSecrets(publisher.disk, tree, manifest)
-    if (!context.dryRun) await keepSource(publisher, source, { bundle, tree })
+    if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
       into === null
         ? null
@@ -52,7 +52,7 @@ export async function packFromSource(context: Context): Promise<Outcome> {
             return await buildInto(context, publisher, { jail, work, source, into })
           })
     const path = flags.text('output') ?? `source-${source.commit.slice(0, 8)}.source`
-    await writePaper(context, publisher, { path, bytes: encodeSourceFile(source) })
+    await writeOutputFile(context, publisher, { path, bytes: encodeSourceFile(source) })
     const data = { ...sourceData(source), ...recipeData(opened.recipe), source: path, ...built }
     const size = formatSize(source.core.bytes)
     const ids = `listing ${out.id(source.listingHash)}  core ${out.id(source.core.key)}`
@@ -61,16 +61,16 @@ export async function packFromSource(context: Context): Promise<Outcome> {
       ...recipeLines(opened.recipe, out.options.long),
       ...(built === null ? [] : [`built ${built.into}  tree ${out.id(built.treeDigest)}`])
     ])
-    out.note(wrote(context, path))
+    out.note(wroteMessage(context, path))
     warnOfSecrets(out, secrets)
     return { data }
   })
 }
 
 async function excludedFrom(
-  { flags, out }: Context,
-  { disk }: Desk,
-  from: BundleFrom
+  { flags, out }: CommandContext,
+  { disk }: PublisherContext,
+  from: GitBundleSource
 ): Promise<readonly string[]> {
   const patterns = flags.list('exclude')
   if (from.tag === 'git') {
@@ -85,7 +85,7 @@ async function excludedFrom(
 }
 
 /** Prints the full output of a failed build step. */
-async function withBuildOutput<T>({ out }: Context, build: () => Promise<T>): Promise<T> {
+async function withBuildOutput<T>({ out }: CommandContext, build: () => Promise<T>): Promise<T> {
   try {
     return await build()
   } catch (error) {
@@ -114,8 +114,8 @@ function addCommitHint(error: unknown): unknown {
  * `USAGE` for a release without a source, otherwise errors of `openSource` and `buildSource`.
  */
 export async function withRecipe<T>(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   request: { readonly source: Source | null; readonly authority: Authority },
   use: (folder: string) => Promise<T>
 ): Promise<T> {
@@ -126,9 +126,9 @@ export async function withRecipe<T>(
       hint: 'attest your own build of it with --build DIR'
     })
   }
-  const jail = await needJail()
+  const jail = await requireJail()
   return await withTempFolder(publisher, async (work) => {
-    const bundle = (await knownBundle(publisher, source)) ?? `${work}/bundle`
+    const bundle = (await cachedBundle(publisher, source)) ?? `${work}/bundle`
     if (bundle.startsWith(work))
       await fetchBundle(context, publisher, { source, authority, bundle })
     const workspace = { disk: publisher.disk, jail, folder: `${work}/shop`, signal }
@@ -142,14 +142,14 @@ export async function withRecipe<T>(
       )
       return await use(folder)
     } finally {
-      await closeWorkshop(workspace)
+      await removeWorkspace(workspace)
     }
   })
 }
 
 async function fetchBundle(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   {
     source,
     authority,
@@ -160,8 +160,8 @@ async function fetchBundle(
     readonly bundle: string
   }
 ): Promise<void> {
-  const network = context.flags.has('alone') ? null : await networkOf(context, publisher)
-  await atStation(context, { desk: publisher, authority, network }, async (peer) => {
+  const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
+  await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
     context.out.progress('fetching the source', formatSize(source.core.bytes))
     const late = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
     const signal = AbortSignal.any([context.signal, late])
@@ -173,8 +173,8 @@ async function fetchBundle(
 
 /** Builds twice as a builder would: the tree is used only if it comes out equal. */
 async function buildInto(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   build: {
     readonly jail: Jail
     readonly work: string
@@ -206,19 +206,19 @@ async function buildInto(
 }
 
 async function packOnce(
-  { disk }: Desk,
-  workspace: Workshop,
+  { disk }: PublisherContext,
+  workspace: BuildWorkspace,
   what: { readonly bundle: string; readonly source: Source; readonly platform: string }
 ): Promise<Pack> {
   try {
     const opened = await openSource(workspace, what.bundle, what.source)
     return await packBuilt(disk, await buildSource(workspace, opened), what.platform)
   } finally {
-    await closeWorkshop(workspace)
+    await removeWorkspace(workspace)
   }
 }
 
-function bundleFrom({ flags, args }: Context): BundleFrom {
+function bundleFrom({ flags, args }: CommandContext): GitBundleSource {
   const [folder, repository, name] = [flags.text('source'), flags.text('git'), flags.text('tag')]
   if (args.length > 0) {
     throw new OtaError(
@@ -239,8 +239,8 @@ function bundleFrom({ flags, args }: Context): BundleFrom {
 }
 
 /** Runs with a temporary folder that is always removed. */
-async function withTempFolder<T>(publisher: Desk, run: (work: string) => Promise<T>): Promise<T> {
-  const random = toHex(publisher.dice.fill(alloc(8)))
+async function withTempFolder<T>(publisher: PublisherContext, run: (work: string) => Promise<T>): Promise<T> {
+  const random = toHex(publisher.random.fill(alloc(8)))
   const work = `${publisher.places.home}/work/${random}`
   await publisher.disk.makeFolder(work, 0o700)
   try {

@@ -3,33 +3,33 @@ import { OtaError } from '../../../base/errors.ts'
 import { DAY } from '../../../base/units.ts'
 import { ROLE, type RoleName } from '../../../records/authority/roles.ts'
 import type { Card } from '../../../records/people.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { currentTrust } from '../../../publish/drafts/control.ts'
-import { explainTrust, warningsOf } from '../../../publish/drafts/found.ts'
+import { explainTrust, trustWarnings } from '../../../publish/drafts/found.ts'
 import {
   dropEverywhere,
-  movedKeys,
+  diffRoleMembers,
   proposeTrust,
   replaceSigner,
   type Rotation
 } from '../../../publish/drafts/rotate.ts'
 import { readCard } from '../../../publish/papers/card.ts'
 import { highestSigned } from '../../../publish/papers/journal.ts'
-import { nameOf, requestOf } from '../../../publish/papers/request.ts'
-import type { Believed } from '../../../trust/belief/believed.ts'
+import { draftName, encodeDraftRequest } from '../../../publish/papers/request.ts'
+import type { TrustState } from '../../../trust/belief/believed.ts'
 import { formatJoin } from '../../../trust/join.ts'
-import { fromName } from '../../../trust/names.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
-import { needAuthority } from '../belief.ts'
-import { deskOf, writeLine, wrote } from '../desk.ts'
+import { fromZ32 } from '../../../trust/names.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
+import { requireAuthority } from '../belief.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../desk.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'
 
 const EXPIRES_MS = 365 * DAY
 const FEEDS_MAX = 4
 
 /** `trust show`: prints the current roles and thresholds. */
-export async function trustShow(context: Context): Promise<Outcome> {
-  const { believed: trustState } = await needAuthority(deskOf(context))
+export async function trustShow(context: CommandContext): Promise<CommandResult> {
+  const { trustState } = await requireAuthority(createPublisherContext(context))
   const { body, id } = currentTrust(trustState)
   const join = formatJoin(trustState.network, { version: body.version, id })
   const roles = body.roles.map(({ role, threshold, members }) => ({
@@ -45,9 +45,9 @@ export async function trustShow(context: Context): Promise<Outcome> {
 }
 
 /** `trust propose`: the next trust as a request; the root keys of both trusts sign it. */
-export async function trustPropose(context: Context): Promise<Outcome> {
-  const publisher = deskOf(context)
-  const { believed: trustState } = await needAuthority(publisher)
+export async function trustPropose(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
   const { flags } = context
   const add = []
   for (const text of flags.list('add')) add.push(await newcomer(publisher, text))
@@ -56,33 +56,33 @@ export async function trustPropose(context: Context): Promise<Outcome> {
     return { role, label: value }
   })
   const feeds = feedsOf(context)
-  return await draft(context, { desk: publisher, believed: trustState }, { add, drop, feeds })
+  return await draft(context, { desk: publisher, trustState }, { add, drop, feeds })
 }
 
 /** `trust rotate`: replaces a signer in every role. */
-export async function trustRotate(context: Context): Promise<Outcome> {
-  const publisher = deskOf(context)
-  const { believed: trustState } = await needAuthority(publisher)
+export async function trustRotate(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
   const { body } = currentTrust(trustState)
-  const label = context.flags.need('drop')
-  const card = await readCard(publisher, context.flags.need('add'))
+  const label = context.flags.required('drop')
+  const card = await readCard(publisher, context.flags.required('add'))
   const feeds = feedsOf(context) ?? feedsWith(context, body.feeds, card)
   return await draft(
     context,
-    { desk: publisher, believed: trustState },
+    { desk: publisher, trustState },
     { ...replaceSigner(body, label, card), feeds }
   )
 }
 
 /** `trust revoke`: removes signers from every role. */
-export async function trustRevoke(context: Context): Promise<Outcome> {
-  const publisher = deskOf(context)
-  const { believed: trustState } = await needAuthority(publisher)
+export async function trustRevoke(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
   const { body } = currentTrust(trustState)
   const drop = context.args.flatMap((label) => dropEverywhere(body, label))
   return await draft(
     context,
-    { desk: publisher, believed: trustState },
+    { desk: publisher, trustState },
     { add: [], drop, feeds: feedsOf(context) }
   )
 }
@@ -90,10 +90,10 @@ export async function trustRevoke(context: Context): Promise<Outcome> {
 type Moves = Pick<Rotation, 'add' | 'drop' | 'feeds'>
 
 async function draft(
-  context: Context,
-  { desk: publisher, believed: trustState }: { readonly desk: Desk; readonly believed: Believed },
+  context: CommandContext,
+  { desk: publisher, trustState }: { readonly desk: PublisherContext; readonly trustState: TrustState },
   moves: Moves
-): Promise<Outcome> {
+): Promise<CommandResult> {
   const { flags, out } = context
   const before = currentTrust(trustState).body
   const request = proposeTrust(trustState, {
@@ -110,27 +110,27 @@ async function draft(
   if (request.body.tag !== 'trust') throw new OtaError('INTERNAL', 'a rotation is a trust')
   const next = request.body.trust
   const path = flags.text('output') ?? `t${next.version}.req`
-  await writeLine(context, publisher, { path, bytes: requestOf(request) })
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(request) })
   const data = {
     trust: request.id,
     version: next.version,
-    ...movedKeys(before, next),
+    ...diffRoleMembers(before, next),
     request: path
   }
   out.result('propose', data, [...trustChanges(out, before, next), ...explainTrust(next)])
-  for (const warning of warningsOf(next)) out.warn(warning)
-  out.note(`${wrote(context, path)}: ${nameOf(request)} needs the root keys of both trusts`)
+  for (const warning of trustWarnings(next)) out.warn(warning)
+  out.note(`${wroteMessage(context, path)}: ${draftName(request)} needs the root keys of both trusts`)
   return { data }
 }
 
 /** Feeds of `--feed`; null keeps those there are. */
-function feedsOf({ flags }: Context): readonly Bytes[] | null {
+function feedsOf({ flags }: CommandContext): readonly Bytes[] | null {
   const feeds = flags.list('feed')
-  return feeds.length === 0 ? null : feeds.map(fromName)
+  return feeds.length === 0 ? null : feeds.map(fromZ32)
 }
 
 /** A trust does not record feed owners, so the new feed is added if there is room. */
-function feedsWith({ out }: Context, feeds: readonly Bytes[], card: Card): readonly Bytes[] | null {
+function feedsWith({ out }: CommandContext, feeds: readonly Bytes[], card: Card): readonly Bytes[] | null {
   if (feeds.length < FEEDS_MAX) return [...feeds, card.feed]
   out.warn(`the feeds stay as they are, without that of ${card.label}: name them all with --feed`)
   return null
@@ -147,7 +147,7 @@ function needOf(text: string): Rotation['need'][number] {
 }
 
 /** `ROLE=CARD`, and `build=ORG=CARD`: a builder attests for an organisation. */
-async function newcomer(publisher: Desk, text: string): Promise<Rotation['add'][number]> {
+async function newcomer(publisher: PublisherContext, text: string): Promise<Rotation['add'][number]> {
   const { role, value } = pair(text, '--add ROLE=CARD')
   if (role !== 'build') return { role, card: await readCard(publisher, value), organisation: null }
   const at = value.indexOf('=')

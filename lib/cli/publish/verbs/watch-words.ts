@@ -1,17 +1,17 @@
 /** Formats rollout and beacon status for `watch`. */
 import { DAY } from '../../../base/units.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
-import { toShortName } from '../../../trust/names.ts'
-import type { Value } from '../../frame/output.ts'
-import type { Context } from '../../frame/program.ts'
-import { amount, escapeText } from '../../frame/text.ts'
+import { toShortZ32 } from '../../../trust/names.ts'
+import type { OutputValue } from '../../frame/output.ts'
+import type { CommandContext } from '../../frame/program.ts'
+import { pluralize, escapeText } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
-import type { Row, Word } from '../online/sight.ts'
-import { planWord } from '../show.ts'
+import type { ChannelStatus, BeaconStatus } from '../online/sight.ts'
+import { planSummary } from '../show.ts'
 
 /** A rollout for `--json`. */
-export function dataOf(row: Row) {
+export function rolloutData(row: ChannelStatus) {
   const { channel, release, view, nodes, running } = row
   const { body, id } = release
   const { phase, stage, stages, widthPpm, treated, controls, failures, good, e, reasons } = view
@@ -46,7 +46,7 @@ export function dataOf(row: Row) {
   }
 }
 
-function assentData({ assent }: Row): { readonly [key: string]: Value } {
+function assentData({ assent }: ChannelStatus): { readonly [key: string]: OutputValue } {
   const { shadows, votes, endorsement } = assent
   return {
     shadows: shadows && { ...shadows },
@@ -55,40 +55,40 @@ function assentData({ assent }: Row): { readonly [key: string]: Value } {
   }
 }
 
-function brakesData({ brakes }: Row): Value {
+function brakesData({ brakes }: ChannelStatus): OutputValue {
   return brakes.live.map(({ id, label, reason, note, untilMs }) => {
     return { id, label, reason, note, until: untilMs }
   })
 }
 
-function disputesData(row: Row): Value {
+function disputesData(row: ChannelStatus): OutputValue {
   return disputesOf(row).map(({ id, label, organisation, treeDigest }) => {
     return { id, label, organisation, treeDigest }
   })
 }
 
 /** Organisations that attest every platform of the release. */
-function organisationsOf({ attested }: Row): readonly string[] {
+function organisationsOf({ attested }: ChannelStatus): readonly string[] {
   const [first, ...rest] = attested.map(({ organisations }) => organisations)
   return (first ?? []).filter((name) => rest.every((names) => names.includes(name)))
 }
 
-function disputesOf({ attested }: Row) {
+function disputesOf({ attested }: ChannelStatus) {
   return attested.flatMap(({ conflicts }) => conflicts)
 }
 
-export function abortCommand(row: Row): string {
-  return `ota-publish abort ${toShortName(row.release.id)} --reason "${haltWords(row)}"`
+export function abortCommand(row: ChannelStatus): string {
+  return `ota-publish abort ${toShortZ32(row.release.id)} --reason "${haltReason(row)}"`
 }
 
 /** Why it was halted, as the reason of an abort. */
-export function haltWords({ view }: Row): string {
+export function haltReason({ view }: ChannelStatus): string {
   const control = view.small ? '' : ` beside ${view.controls} controls`
-  const figures = `${amount(view.failures, 'failure')} in ${view.treated} treated${control}`
+  const figures = `${pluralize(view.failures, 'failure')} in ${view.treated} treated${control}`
   return `halted: ${figures}`
 }
 
-function stateOf({ view, halted, aborted, completed }: Row): string {
+function stateOf({ view, halted, aborted, completed }: ChannelStatus): string {
   if (aborted) return 'aborted'
   if (halted) return 'halted'
   if (completed) return 'completed'
@@ -96,7 +96,7 @@ function stateOf({ view, halted, aborted, completed }: Row): string {
 }
 
 /** A rollout in one line, and one more for votes, each brake and each dispute. */
-export function linesOf(context: Context, row: Row): readonly string[] {
+export function rolloutLines(context: CommandContext, row: ChannelStatus): readonly string[] {
   const { out } = context
   const { channel, release, view, nodes, running } = row
   const state = stateOf(row)
@@ -104,11 +104,11 @@ export function linesOf(context: Context, row: Row): readonly string[] {
     channel,
     out.id(release.id),
     `"${escapeText(release.body.label)}"`,
-    amount(nodes, 'node'),
+    pluralize(nodes, 'node'),
     `${running} running it`,
     state
   ]
-  if (view.phase === 'none') parts.push(planWord(release.body.policy))
+  if (view.phase === 'none') parts.push(planSummary(release.body.policy))
   else {
     const width = formatShare(view.widthPpm)
     parts.push(
@@ -117,7 +117,7 @@ export function linesOf(context: Context, row: Row): readonly string[] {
         : `stage ${view.stage} of ${view.stages} (${width})`
     )
     if (!view.small) parts.push(`${view.treated} treated ${view.controls} control`)
-    parts.push(amount(view.failures, 'failure'))
+    parts.push(pluralize(view.failures, 'failure'))
     if (!view.small) parts.push(`evidence ${view.e.toFixed(1)}`)
     if (view.reading.tag !== 'none') parts.push(`verdict ${view.reading.tag}`)
   }
@@ -130,7 +130,7 @@ export function linesOf(context: Context, row: Row): readonly string[] {
 }
 
 /** Shows any shadow results, votes and endorsement. */
-function assentLines({ assent: { shadows, votes, endorsement } }: Row): readonly string[] {
+function assentLines({ assent: { shadows, votes, endorsement } }: ChannelStatus): readonly string[] {
   const lines: string[] = []
   if (shadows !== null) {
     const { ok, failed, unable } = shadows
@@ -141,7 +141,7 @@ function assentLines({ assent: { shadows, votes, endorsement } }: Row): readonly
   return lines.map((line) => `  ${escapeText(line)}`)
 }
 
-function againstLines({ out }: Context, row: Row): readonly string[] {
+function againstLines({ out }: CommandContext, row: ChannelStatus): readonly string[] {
   const brakes = row.brakes.live.map(({ id, label, reason, note, untilMs }) => {
     const why = escapeText(reason === 'other' ? note : `${reason}: ${note}`)
     const until = formatTime(untilMs)
@@ -156,7 +156,7 @@ function againstLines({ out }: Context, row: Row): readonly string[] {
 }
 
 /** Freshness for `--json`. */
-export function wordData({ freshness, claim }: Word): { readonly [key: string]: Value } {
+export function freshnessData({ freshness, claim }: BeaconStatus): { readonly [key: string]: OutputValue } {
   const age = freshness.state === 'none' ? null : freshness.ageMs
   const named =
     claim === null
@@ -166,9 +166,9 @@ export function wordData({ freshness, claim }: Word): { readonly [key: string]: 
 }
 
 /** Describes freshness, or trust expiry if there are no beacons. */
-export function wordLine({ freshness, claim }: Word, trust: Trust | null, nowMs: number): string {
+export function freshnessLine({ freshness, claim }: BeaconStatus, trust: Trust | null, nowMs: number): string {
   const days = trust === null ? 0 : Math.floor((trust.expiresMs - nowMs) / DAY)
-  const none = `freshness none: no beacon, trust expires in ${amount(days, 'day')}`
+  const none = `freshness none: no beacon, trust expires in ${pluralize(days, 'day')}`
   if (freshness.state === 'none') return none
   const old = freshness.ageMs === null ? 'none was heard' : `${formatDuration(freshness.ageMs)} old`
   const age = freshness.state === 'fresh' ? '' : `: the newest beacon is ${old}`

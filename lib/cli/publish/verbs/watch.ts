@@ -3,19 +3,19 @@ import { OtaError, isOtaError } from '../../../base/errors.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
 import { sleep } from '../../../base/sleep.ts'
-import type { Desk } from '../../../publish/desk.ts'
+import type { PublisherContext } from '../../../publish/desk.ts'
 import { draftControl } from '../../../publish/drafts/control.ts'
-import { nameOf, readAnswers, requestOf, type Draft } from '../../../publish/papers/request.ts'
-import { shortest, tally } from '../../../publish/tally.ts'
-import type { Context, Outcome } from '../../frame/program.ts'
+import { draftName, readAnswers, encodeDraftRequest, type Draft } from '../../../publish/papers/request.ts'
+import { weakestQuorum, tally } from '../../../publish/tally.ts'
+import type { CommandContext, CommandResult } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
-import { needAuthority, releaseNamed } from '../belief.ts'
-import { deskOf, writeLine, wrote } from '../desk.ts'
-import { atStation } from '../online/at-station.ts'
-import { firstLook } from '../online/look.ts'
-import { networkOf } from '../online/network.ts'
-import { Sight, type Row } from '../online/sight.ts'
-import { abortCommand, dataOf, haltWords, linesOf, wordData, wordLine } from './watch-words.ts'
+import { requireAuthority, resolveRelease } from '../belief.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../desk.ts'
+import { withPeer } from '../online/at-station.ts'
+import { waitForInitialSync } from '../online/look.ts'
+import { readNetworkOptions } from '../online/network.ts'
+import { RolloutObserver, type ChannelStatus } from '../online/sight.ts'
+import { abortCommand, rolloutData, haltReason, rolloutLines, freshnessData, freshnessLine } from './watch-words.ts'
 
 const POLL_MS = SECOND
 
@@ -23,23 +23,23 @@ const POLL_MS = SECOND
  * `watch`: shows each channel's rollout as a read-only peer. `--once` prints after the initial sync
  * or timeout and exits 0 regardless of state.
  */
-export async function watch(context: Context): Promise<Outcome> {
+export async function watch(context: CommandContext): Promise<CommandResult> {
   const { signal, flags } = context
-  const publisher = deskOf(context)
-  const authority = await needAuthority(publisher)
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
   const about =
-    context.args[0] === undefined ? null : releaseNamed(authority.believed, context.args[0])
+    context.args[0] === undefined ? null : resolveRelease(authority.trustState, context.args[0])
   const printer = new StatusPrinter(context, publisher, authority)
   const asked = new Set<string>()
-  const network = await networkOf(context, publisher)
-  return await atStation(context, { desk: publisher, authority, network }, async (peer) => {
-    const observer = new Sight(publisher, authority, peer)
-    await firstLook(context, publisher, peer)
+  const network = await readNetworkOptions(context, publisher)
+  return await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+    const observer = new RolloutObserver(publisher, authority, peer)
+    await waitForInitialSync(context, publisher, peer)
     do {
       const rows = observer
-        .look()
+        .poll()
         .filter(({ release }) => about === null || equal(about, release.id))
-      const data = printer.tell(rows, observer)
+      const data = printer.print(rows, observer)
       if (flags.has('once')) return { data }
       for (const row of rows) {
         if (!isOpenHalt(row) || asked.has(toHex(row.release.id))) continue
@@ -54,38 +54,38 @@ export async function watch(context: Context): Promise<Outcome> {
 
 /** Prints status only when it changes. */
 class StatusPrinter {
-  readonly #context: Context
-  readonly #publisher: Desk
+  readonly #context: CommandContext
+  readonly #publisher: PublisherContext
   readonly #authority: Authority
   #rows = ''
   #freshness = ''
 
-  constructor(context: Context, publisher: Desk, authority: Authority) {
+  constructor(context: CommandContext, publisher: PublisherContext, authority: Authority) {
     this.#context = context
     this.#publisher = publisher
     this.#authority = authority
   }
 
-  tell(rows: readonly Row[], observer: Sight) {
+  print(rows: readonly ChannelStatus[], observer: RolloutObserver) {
     const { out, flags } = this.#context
     const beacons = observer.freshness()
-    const trust = this.#authority.believed.trust?.body ?? null
-    const lines = rows.map((row) => linesOf(this.#context, row))
+    const trust = this.#authority.trustState.trust?.body ?? null
+    const lines = rows.map((row) => rolloutLines(this.#context, row))
     if (lines.flat().join('\n') !== this.#rows) {
       this.#rows = lines.flat().join('\n')
       for (const [index, row] of rows.entries()) {
-        out.result('rollout', dataOf(row), lines[index] ?? null)
+        out.result('rollout', rolloutData(row), lines[index] ?? null)
         if (isOpenHalt(row) && !this.#mayAsk()) out.note(`next: ${abortCommand(row)}`)
       }
     }
     const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
     if (summary !== this.#freshness) {
       this.#freshness = summary
-      const line = wordLine(beacons, trust, this.#publisher.clock.wallMs())
-      out.result('freshness', wordData(beacons), line)
+      const line = freshnessLine(beacons, trust, this.#publisher.clock.wallMs())
+      out.result('freshness', freshnessData(beacons), line)
     }
     if (flags.has('once') && rows.length === 0) out.note('no release is admitted yet')
-    return { rollouts: rows.map(dataOf), freshness: wordData(beacons) }
+    return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons) }
   }
 
   #mayAsk(): boolean {
@@ -93,11 +93,11 @@ class StatusPrinter {
   }
 }
 
-function isOpenHalt({ halted, aborted }: Row): boolean {
+function isOpenHalt({ halted, aborted }: ChannelStatus): boolean {
   return halted && !aborted
 }
 
-function hasTerminal({ terminal, out }: Context): boolean {
+function hasTerminal({ terminal, out }: CommandContext): boolean {
   return terminal.stdin.isTTY === true && !out.options.json
 }
 
@@ -106,25 +106,25 @@ function hasTerminal({ terminal, out }: Context): boolean {
  * roll back a halted release.
  */
 export async function offerAbort(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   authority: Authority,
-  row: Row
+  row: ChannelStatus
 ): Promise<void> {
   if (!hasTerminal(context)) return
   const { out } = context
-  const { believed: trustState } = authority
+  const { trustState } = authority
   const { release, view } = row
   const what = `release ${out.id(release.id)} "${escapeText(release.body.label)}"`
   const reasons = view.reasons.length === 0 ? '' : ` (${view.reasons.join('; ')})`
-  out.note(`${what} of ${release.body.channel} is ${haltWords(row)}${reasons}`)
+  out.note(`${what} of ${release.body.channel} is ${haltReason(row)}${reasons}`)
   if (!(await context.confirm('draft an abort and sign it?'))) {
     out.note(`later: ${abortCommand(row)}`)
     return
   }
   const draft = draftControl(trustState, release, {
     action: 'abort',
-    reason: haltWords(row),
+    reason: haltReason(row),
     floor: { tag: 'none' },
     stage: 0,
     lifts: [],
@@ -133,8 +133,8 @@ export async function offerAbort(
     nowMs: publisher.clock.wallMs()
   })
   const path = `abort-${out.id(release.id)}.req`
-  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
-  out.note(wrote(context, path))
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  out.note(wroteMessage(context, path))
   const files = await signHere(context, path)
   out.result(
     'abort',
@@ -145,7 +145,7 @@ export async function offerAbort(
 }
 
 /** Returns the answer files written; none if the user cannot or does not sign. */
-async function signHere(context: Context, path: string): Promise<readonly string[]> {
+async function signHere(context: CommandContext, path: string): Promise<readonly string[]> {
   const { sign } = await import('./sign.ts')
   try {
     const { data } = await sign({ ...context, args: [path] })
@@ -167,15 +167,15 @@ interface Signed {
 }
 
 async function printNextSteps(
-  context: Context,
-  publisher: Desk,
+  context: CommandContext,
+  publisher: PublisherContext,
   { draft, path, files, authority }: Signed
 ): Promise<void> {
-  const trust = authority.believed.trust?.body ?? null
+  const trust = authority.trustState.trust?.body ?? null
   const given = context.dryRun ? [] : files
   const { own: entries } = await readAnswers(publisher, given, draft, [])
-  const side = shortest(tally(draft, entries, { trust }))
-  if (side === null) throw new OtaError('TRUST_GAP', `${nameOf(draft)} names an unknown trust`)
+  const side = weakestQuorum(tally(draft, entries, { trust }))
+  if (side === null) throw new OtaError('TRUST_GAP', `${draftName(draft)} names an unknown trust`)
   const answers = files.length === 0 ? 'SIG...' : files.join(' ')
   const commit = `ota-publish commit ${path} ${answers}`
   if (side.have >= side.need) {

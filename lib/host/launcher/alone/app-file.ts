@@ -1,9 +1,9 @@
 import type { Limits } from '../../rights/limits.ts'
-import { endingOf, fieldsOf, orderOf } from '../asked/orders.ts'
-import type { Passing, SpawnOrder } from '../config.ts'
-import type { Patience } from '../patience.ts'
-import type { Ending } from '../slot.ts'
-import type { KeptApp } from './stand-in.ts'
+import { parseShutdownOptions, fieldsOf, parseSpawnOrder } from '../asked/orders.ts'
+import type { PassOptions, SpawnOrder } from '../config.ts'
+import type { DrainTimeouts } from '../patience.ts'
+import type { ShutdownOptions } from '../slot.ts'
+import type { SavedApp } from './stand-in.ts'
 
 // The format of `run/app.json`, written without a schema library: the launcher loads no packages.
 
@@ -23,16 +23,16 @@ const orderNames: Names<SpawnOrder> = {
   pass: 'pass',
   limits: 'limits'
 }
-const passNames: Names<Passing> = {
+const passNames: Names<PassOptions> = {
   level: 'level',
   mode: 'mode',
   sockets: 'sockets',
   watchdogMs: 'watchdogMs'
 }
-const socketNames: Names<Passing['sockets'][number]> = { name: 'name', spares: 'spares' }
+const socketNames: Names<PassOptions['sockets'][number]> = { name: 'name', spares: 'spares' }
 const limitNames: Names<Limits> = { memory: 'memory', pids: 'pids', nofile: 'nofile' }
-const endingNames: Names<Ending> = { drain: 'drain', graceMs: 'graceMs', allMs: 'allMs' }
-const drainNames: Names<Patience> = {
+const endingNames: Names<ShutdownOptions> = { drain: 'drain', graceMs: 'graceMs', allMs: 'allMs' }
+const drainNames: Names<DrainTimeouts> = {
   lingerMs: 'lingerMs',
   drainMaxMs: 'drainMaxMs',
   stallMaxMs: 'stallMaxMs'
@@ -44,7 +44,7 @@ function stored<T extends object>(value: T, names: NoInfer<Names<T>>): object {
   return Object.fromEntries(keys.map((key) => [names[key], value[key]]))
 }
 
-export function encodeAppFile(app: KeptApp): string {
+export function encodeAppFile(app: SavedApp): string {
   const { pass, limits } = app.order
   const { drain } = app.ending
   return JSON.stringify({
@@ -62,12 +62,12 @@ export function encodeAppFile(app: KeptApp): string {
 }
 
 /** Validates the file like a request from a daemon; throws if it is invalid. */
-export function decodeAppFile(text: string): KeptApp {
+export function decodeAppFile(text: string): SavedApp {
   const fields = fieldsOf(JSON.parse(text), 'app')
   const listens: unknown[] = Array.isArray(fields['listens']) ? fields['listens'] : []
   return {
-    order: orderOf(fields['run']),
+    order: parseSpawnOrder(fields['run']),
     listens: listens.map((listen) => fieldsOf(listen, 'address')),
-    ending: endingOf(fieldsOf(fields['ending'], 'ending'))
+    ending: parseShutdownOptions(fieldsOf(fields['ending'], 'ending'))
   }
 }

@@ -6,7 +6,7 @@ import type { SpawnOrder } from '../config.ts'
 import type { Request } from '../asked/orders.ts'
 import { readPointer } from '../own/papers.ts'
 import { isSystemError } from '../../failure.ts'
-import type { Ending } from '../slot.ts'
+import type { ShutdownOptions } from '../slot.ts'
 import { decodeAppFile, encodeAppFile } from './app-file.ts'
 
 /** How long to wait for a daemon to take control. */
@@ -15,25 +15,25 @@ const daemonWaitMs = 60_000
 const missedMax = 3
 
 /** Everything needed to start the app without a daemon. */
-export interface KeptApp {
+export interface SavedApp {
   readonly order: SpawnOrder
   /** The original `listen` requests. */
   readonly listens: readonly Request[]
-  readonly ending: Ending
+  readonly ending: ShutdownOptions
 }
 
-export interface StandInParts {
+export interface FallbackStarterDeps {
   readonly home: string
   readonly log: Log
-  readonly start: (app: KeptApp) => Promise<void>
+  readonly start: (app: SavedApp) => Promise<void>
 }
 
 /**
  * Starts the last app if no daemon does, for example after a reboot with a damaged key. It starts
  * only the committed release, and only before any daemon has taken control.
  */
-export class StandIn {
-  readonly #deps: StandInParts
+export class FallbackStarter {
+  readonly #deps: FallbackStarterDeps
   readonly #path: string
   readonly #listens = new Map<string, Request>()
   #isOver = false
@@ -42,7 +42,7 @@ export class StandIn {
   #written = ''
   readonly #queue = new SerialQueue()
 
-  constructor(deps: StandInParts) {
+  constructor(deps: FallbackStarterDeps) {
     this.#deps = deps
     this.#path = join(deps.home, 'run', 'app.json')
   }
@@ -53,13 +53,13 @@ export class StandIn {
   }
 
   /** A daemon ended by itself. */
-  missed(): void {
+  onDaemonExit(): void {
     this.#missed++
     if (this.#missed >= missedMax) void this.start()
   }
 
   /** A daemon took control, or the launcher ends. */
-  over(): void {
+  disable(): void {
     this.#isOver = true
     if (this.#timer !== null) clearTimeout(this.#timer)
   }
@@ -67,7 +67,7 @@ export class StandIn {
   /** Starts the app at most once. False if there is none or a daemon is in control. */
   async start(): Promise<boolean> {
     if (this.#isOver) return false
-    this.over()
+    this.disable()
     const { home, log, start } = this.#deps
     const app = await this.#load()
     const pointer = readPointer(home)
@@ -87,7 +87,7 @@ export class StandIn {
   }
 
   /** Saves the app in the background. */
-  note(order: SpawnOrder, ending: Ending): void {
+  save(order: SpawnOrder, ending: ShutdownOptions): void {
     // A process first started in `wait` mode must restart live.
     const run = { ...order, ...(order.pass && { pass: { ...order.pass, mode: 'live' as const } }) }
     const text = encodeAppFile({ order: run, listens: [...this.#listens.values()], ending })
@@ -111,7 +111,7 @@ export class StandIn {
     })
   }
 
-  async #load(): Promise<KeptApp | null> {
+  async #load(): Promise<SavedApp | null> {
     const text = await readFile(this.#path, 'utf8').catch(() => null)
     if (text === null) return null
     try {

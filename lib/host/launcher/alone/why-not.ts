@@ -1,7 +1,7 @@
 import type { AppSlot } from '../slot.ts'
 
 /** The reason the app cannot keep running without the launcher; null if it can. */
-export function whyNotAlone(slots: readonly AppSlot[], pid: number | null): string | null {
+export function detachBlocker(slots: readonly AppSlot[], pid: number | null): string | null {
   if (slots.length > 1) return 'a hand-over is in progress'
   if (pid === null) return 'no app is running'
   const isProxied = slots.some(({ serving }) => serving === 'relay' || serving === 'hold')

@@ -1,25 +1,25 @@
 /** Validates requests from the daemon, which the launcher does not trust. */
 import type { ProxyProtocol } from '../../../records/ota-json/types.ts'
 import type { Limits } from '../../rights/limits.ts'
-import { stopSignals, type Passing, type Serving, type SpawnOrder } from '../config.ts'
-import { plain } from '../start.ts'
-import type { Ending } from '../slot.ts'
+import { stopSignals, type PassOptions, type ServingMode, type SpawnOrder } from '../config.ts'
+import { defaultPassOptions } from '../start.ts'
+import type { ShutdownOptions } from '../slot.ts'
 
 
 export type Request = Readonly<Record<string, unknown>>
 
-export function slotOf(value: unknown): 'a' | 'b' {
+export function parseSlot(value: unknown): 'a' | 'b' {
   if (value !== 'a' && value !== 'b') throw new Error('no such slot')
   return value
 }
 
-export function textOf(request: Request, key: string): string {
+export function requireString(request: Request, key: string): string {
   const value = request[key]
   if (typeof value !== 'string') throw new Error(`missing ${key}`)
   return value
 }
 
-export function servingOf(value: unknown): Serving {
+export function servingOf(value: unknown): ServingMode {
   return value === 'hold' || value === 'pass' ? value : 'relay'
 }
 
@@ -45,7 +45,7 @@ export function signalOf(value: unknown): NodeJS.Signals {
   return found
 }
 
-export function endingOf({ drain, graceMs }: Request): Ending {
+export function parseShutdownOptions({ drain, graceMs }: Request): ShutdownOptions {
   const fields = new Map<string, unknown>(Object.entries(drain ?? {}))
   const lingerMs = Number(fields.get('lingerMs') ?? 0)
   const drainMaxMs = Number(fields.get('drainMaxMs') ?? 0)
@@ -54,18 +54,18 @@ export function endingOf({ drain, graceMs }: Request): Ending {
   return { drain: drain === null ? null : limits, graceMs: Number(graceMs) }
 }
 
-export function orderOf(run: unknown): SpawnOrder {
+export function parseSpawnOrder(run: unknown): SpawnOrder {
   const fields = fieldsOf(run, 'run')
   const argv = texts(fields['argv'])
   if (argv.length === 0) throw new Error('no program')
   const env: [string, string][] = []
   for (const [key, value] of Object.entries(fields['env'] ?? {})) env.push([key, String(value)])
   return {
-    release: textOf(fields, 'release'),
-    gen: textOf(fields, 'gen'),
+    release: requireString(fields, 'release'),
+    gen: requireString(fields, 'gen'),
     argv,
     env: Object.fromEntries(env),
-    cwd: textOf(fields, 'cwd'),
+    cwd: requireString(fields, 'cwd'),
     ports: texts(fields['ports']),
     signal: stopSignals.find((name) => name === fields['signal']) ?? 'SIGTERM',
     pass: passOf(fields['pass']),
@@ -86,8 +86,8 @@ function proxyProtocolOf(value: unknown): Readonly<Record<string, ProxyProtocol>
 
 const spareMax = 64
 
-function passOf(value: unknown): Passing {
-  if (value === undefined) return plain
+function passOf(value: unknown): PassOptions {
+  if (value === undefined) return defaultPassOptions
   const { level, mode, sockets, watchdogMs } = fieldsOf(value, 'pass')
   const asked = Array.isArray(sockets) ? sockets : []
   return {
@@ -99,7 +99,7 @@ function passOf(value: unknown): Passing {
       if (!(Number.isInteger(spares) && spares >= 0 && spares <= spareMax)) {
         throw new Error('invalid number of spares')
       }
-      return { name: textOf(fields, 'name'), spares }
+      return { name: requireString(fields, 'name'), spares }
     }),
     watchdogMs: typeof watchdogMs === 'number' && watchdogMs > 0 ? watchdogMs : 0
   }

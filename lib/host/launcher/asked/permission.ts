@@ -1,17 +1,17 @@
 import { realpathSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
-import { judgeListen, judgeSpawn, type Allowed, type AskedSpawn } from '../../rights/allowed.ts'
+import { listenViolation, spawnViolation, type LauncherPolicy, type SpawnRequest } from '../../rights/allowed.ts'
 
 /** The launcher settings that restrict requests. */
 interface Grants {
   readonly home: string
-  readonly user?: Allowed['user']
-  readonly addresses?: Allowed['addresses']
+  readonly user?: LauncherPolicy['user']
+  readonly addresses?: LauncherPolicy['addresses']
 }
 
 /** Checks daemon requests against the launcher policy, resolving symlinks each time. */
-export class Permission {
+export class RequestGuard {
   readonly #grants: Grants
 
   constructor(grants: Grants) {
@@ -19,18 +19,18 @@ export class Permission {
   }
 
   /** `NO_PERMISSION` for anything but a program in a version folder of this home, as its user. */
-  toSpawn({ cwd, argv, env }: Pick<AskedSpawn, 'argv' | 'cwd' | 'env'>): void {
+  checkSpawn({ cwd, argv, env }: Pick<SpawnRequest, 'argv' | 'cwd' | 'env'>): void {
     const { uid = null, gid = null } = this.#grants.user ?? {}
     const real = isAbsolute(cwd) ? realpathSync(cwd) : cwd
-    refuse(judgeSpawn(this.#allowed(), { cwd: real, argv, env, uid, gid }))
+    refuse(spawnViolation(this.#allowed(), { cwd: real, argv, env, uid, gid }))
   }
 
   /** `NO_PERMISSION` for an address that the launcher was not told to hold. */
-  toListen(address: string): void {
-    refuse(judgeListen(this.#allowed(), address))
+  checkListen(address: string): void {
+    refuse(listenViolation(this.#allowed(), address))
   }
 
-  #allowed(): Allowed {
+  #allowed(): LauncherPolicy {
     const { home, user = null, addresses = null } = this.#grants
     return { root: realpathSync(home), user, addresses }
   }

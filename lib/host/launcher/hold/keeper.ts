@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { runningNode } from '../own/running-node.ts'
-import { forgetPid, notePid } from '../pids.ts'
+import { removePidFile, writePidFile } from '../pids.ts'
 import { isSystemError } from '../../failure.ts'
 import type { RawSocket } from '../raw.ts'
 import type { DrainLimits } from '../stall.ts'
@@ -13,7 +13,7 @@ const settleMs = 2_000
 const none: HoldCounts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 
 /** Supervises the hold proxy process (slot `p`) and tells it where to route. */
-export class HoldKeeper {
+export class HoldSupervisor {
   readonly #pids: string
   readonly #drains = new Map<number, (lost: number) => void>()
   readonly #sockets = new Map<string, () => RawSocket | undefined>()
@@ -106,7 +106,7 @@ export class HoldKeeper {
       return
     }
     this.#child = child
-    if (child.pid !== undefined) notePid(this.#pids, 'p', child.pid)
+    if (child.pid !== undefined) writePidFile(this.#pids, 'p', child.pid)
     // Sending to an exited process fails; the `exit` handler deals with it.
     child.on('error', () => undefined)
     child.on('message', (message) => this.#onMessage(message))
@@ -137,7 +137,7 @@ export class HoldKeeper {
   #ended(child: ChildProcess): void {
     if (this.#child !== child) return
     this.#child = null
-    forgetPid(this.#pids, 'p')
+    removePidFile(this.#pids, 'p')
     for (const resolve of this.#drains.values()) resolve(0)
     this.#drains.clear()
     this.#before = this.counts

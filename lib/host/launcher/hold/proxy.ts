@@ -15,7 +15,7 @@ export interface HoldBounds {
   readonly ms: number
 }
 
-export const usualBounds: HoldBounds = { requests: 1_024, bytes: 16 * 1_048_576, ms: 10_000 }
+export const defaultHoldBounds: HoldBounds = { requests: 1_024, bytes: 16 * 1_048_576, ms: 10_000 }
 
 /** The process that serves: its own port for each listen name. */
 export interface Upstream {
@@ -69,7 +69,7 @@ export class HoldProxy {
   #lastStallMs = 0
   #counts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 
-  constructor(bounds: HoldBounds = usualBounds) {
+  constructor(bounds: HoldBounds = defaultHoldBounds) {
     this.#bounds = bounds
   }
 

@@ -1,7 +1,7 @@
 import { closeSync, constants, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { errorCode } from '../../../base/errors.ts'
-import { ifPossible } from '../../failure.ts'
+import { bestEffort } from '../../failure.ts'
 
 const digits = 16
 
@@ -40,7 +40,7 @@ export class Incarnation {
   #write(next: number): number {
     // A read-only disk must not block a start. Numbers still rise within this launcher, and the
     // next one stops leftover processes first.
-    ifPossible(() => writeDurable(this.#path, String(next).padStart(digits, '0') + '\n'))
+    bestEffort(() => writeDurable(this.#path, String(next).padStart(digits, '0') + '\n'))
     return next
   }
 }

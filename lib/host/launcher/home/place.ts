@@ -1,11 +1,11 @@
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import locks from 'fs-native-extensions'
-import { ifPossible } from '../../failure.ts'
+import { bestEffort } from '../../failure.ts'
 
 /** The kernel releases the lock when the process exits. */
-export interface Place {
-  leave(): void
+export interface LauncherLock {
+  release(): void
 }
 
 /**
@@ -13,15 +13,15 @@ export interface Place {
  * only the PID file guards it. Kept apart from the PID code, which must load without native
  * packages.
  */
-export function takePlace(run: string): Place | null {
+export function takeLauncherLock(run: string): LauncherLock | null {
   let lock: number | null = null
-  ifPossible(() => {
+  bestEffort(() => {
     lock = openSync(join(run, 'launcher.lock'), 'a', 0o600)
   })
-  if (lock === null) return { leave: () => undefined }
+  if (lock === null) return { release: () => undefined }
   const fd: number = lock
   const release = (): void => closeSync(fd)
-  if (locks.tryLock(fd)) return { leave: release }
+  if (locks.tryLock(fd)) return { release }
   release()
   return null
 }

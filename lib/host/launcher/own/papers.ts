@@ -10,15 +10,15 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { errorCode } from '../../../base/errors.ts'
-import { readablePointer, type Pointer } from '../../../records/pointer.ts'
+import { tryDecodePointer, type Pointer } from '../../../records/pointer.ts'
 
 /** Null if `current` is missing or unreadable. */
 export function readPointer(home: string): Pointer | null {
-  return readablePointer(readOrNull(join(home, 'current')))
+  return tryDecodePointer(readOrNull(join(home, 'current')))
 }
 
 /** Resets self-update after a package change, so that the new package runs. True if it did. */
-export function beginFrom(home: string, packaged: string): boolean {
+export function resetToPackaged(home: string, packaged: string): boolean {
   const path = join(home, 'packaged')
   if (readOrNull(path)?.toString().trim() === packaged) return false
   // The marker is written last, so an interrupted reset is repeated.

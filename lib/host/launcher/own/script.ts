@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
  * The script in a tree's `["node", SCRIPT]` start command; null for any other command or a file
  * outside the tree. Not cached, because folders can be damaged.
  */
-export function daemonIn(tree: string): string | null {
+export function findDaemonScript(tree: string): string | null {
   const [program, script, ...more] = startOf(tree)
   if (program !== 'node' || script === undefined || more.length > 0) return null
   const path = resolve(tree, script)

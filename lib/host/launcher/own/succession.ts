@@ -1,16 +1,16 @@
 import { execFile } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { isCrashLoop, noteExit } from '../../../cutover/keepalive.ts'
+import { isCrashLoop, recordExit } from '../../../cutover/keepalive.ts'
 import type { Log } from '../../../base/ports.ts'
-import type { LauncherView, OwnDaemon, SlotView } from '../config.ts'
-import { orderOf, slotOf } from '../asked/orders.ts'
+import type { LauncherView, PackagedDaemon, SlotView } from '../config.ts'
+import { parseSpawnOrder, parseSlot } from '../asked/orders.ts'
 import { runningNode } from './running-node.ts'
 import { ControlServer } from '../server.ts'
 import { socketPath } from '../socket-path.ts'
 import { packagedName } from './packaged.ts'
-import { beginFrom, readPointer } from './papers.ts'
-import { daemonIn } from './script.ts'
+import { resetToPackaged, readPointer } from './papers.ts'
+import { findDaemonScript } from './script.ts'
 
 type Name = 'a' | 'b'
 
@@ -19,10 +19,10 @@ const silentMax = 3
 const verifyTimeoutMs = 120_000
 const none = { connections: 0, open: 0, lost: 0 }
 
-export interface SuccessionParts {
+export interface DaemonSelectorDeps {
   /** The self-update home. */
   readonly home: string
-  readonly own: OwnDaemon
+  readonly own: PackagedDaemon
   readonly log: Log
   /** Replaces the running daemon with the one that `program` returns. */
   readonly exchange: () => void
@@ -37,8 +37,8 @@ export interface SuccessionParts {
  * is stopped, and the new one resumes from the journal. A daemon that crashes, never takes control
  * or is damaged falls back to its predecessor, and finally to the packaged one.
  */
-export class Succession {
-  readonly #deps: SuccessionParts
+export class DaemonSelector {
+  readonly #deps: DaemonSelectorDeps
   readonly #server: ControlServer
   readonly #slots: Record<Name, SlotView | null> = { a: null, b: null }
   /** Not started again by this launcher. */
@@ -53,7 +53,7 @@ export class Succession {
   #isGreeted = false
   #next: { readonly slot: Name; readonly release: string; readonly gen: string } | null = null
 
-  constructor(deps: SuccessionParts) {
+  constructor(deps: DaemonSelectorDeps) {
     this.#deps = deps
     this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
   }
@@ -64,7 +64,7 @@ export class Succession {
     const run = join(home, 'run')
     mkdirSync(run, { recursive: true, mode: 0o700 })
     this.#packaged = await packagedName(own.script, own.version)
-    if (beginFrom(home, this.#packaged)) log('own-daemon-begun', { packaged: this.#packaged })
+    if (resetToPackaged(home, this.#packaged)) log('own-daemon-begun', { packaged: this.#packaged })
     const pointer = readPointer(home)
     // A daemon on trial is started by its predecessor, which counts the starts.
     const isTried = pointer?.phase === 'trial'
@@ -84,7 +84,7 @@ export class Succession {
     if (next !== null) this.#select(next.slot, next.release, next.gen)
     while (this.#release !== this.#packaged) {
       const tree = join(this.#deps.home, 'versions', this.#release)
-      const script = daemonIn(tree)
+      const script = findDaemonScript(tree)
       if (script !== null && (await this.#verify(tree))) {
         return packaged.map((arg) => (arg === this.#deps.own.script ? script : arg))
       }
@@ -115,7 +115,7 @@ export class Succession {
   exited(final: boolean, nowMs: number): boolean {
     this.#pid = null
     this.#next = null
-    this.#exits = noteExit(this.#exits, nowMs)
+    this.#exits = recordExit(this.#exits, nowMs)
     if (this.#release === this.#packaged) return false
     this.#silent = this.#isGreeted ? 0 : this.#silent + 1
     const { length } = this.#exits
@@ -126,7 +126,7 @@ export class Succession {
   }
 
   /** Performs a pending replacement once no app hand-over is in progress. */
-  look(): void {
+  reconcile(): void {
     if (this.#next !== null && !this.#deps.isBusy()) this.#deps.exchange()
   }
 
@@ -136,10 +136,10 @@ export class Succession {
       case 'list':
         return this.#view()
       case 'spawn':
-        this.#spawn(slotOf(request['slot']), orderOf(request['run']))
+        this.#spawn(parseSlot(request['slot']), parseSpawnOrder(request['run']))
         return {}
       case 'end':
-        this.#end(slotOf(request['slot']))
+        this.#end(parseSlot(request['slot']))
         return {}
       // It has no addresses and no control stream, and is always started again.
       case 'keep':
@@ -159,14 +159,14 @@ export class Succession {
     if (release === this.#release && this.#pid !== null) {
       this.#live = slot
       this.#set(slot, { status: 'up', pid: this.#pid })
-      this.#server.tell({ slot, what: 'started', pid: this.#pid, ports: {} })
+      this.#server.emit({ slot, what: 'started', pid: this.#pid, ports: {} })
     } else if (this.#unfit.has(release)) {
       this.#set(slot, { status: 'down' })
-      this.#server.tell({ slot, what: 'spawn-failed', errno: 'ECHILD' })
+      this.#server.emit({ slot, what: 'spawn-failed', errno: 'ECHILD' })
     } else {
       log('own-daemon-next', { release })
       this.#next = { slot, release, gen }
-      this.look()
+      this.reconcile()
     }
   }
 
@@ -174,7 +174,7 @@ export class Succession {
   #end(slot: Name): void {
     this.#slots[slot] = null
     if (this.#next?.slot === slot) this.#next = null
-    this.#server.tell({ slot, what: 'ended', lost: 0 })
+    this.#server.emit({ slot, what: 'ended', lost: 0 })
   }
 
   /** Marks the running release unfit and selects its predecessor. */
