@@ -1,7 +1,7 @@
 /** The package's public API. */
-export { EXIT, type Code } from './base/codes.ts'
+export { EXIT, type Code } from './base/error-codes.ts'
 export { isOtaError, OtaError, type Facts } from './base/errors.ts'
-export { connect } from './subscribe/link.ts'
+export { connect } from './subscribe/connect.ts'
 export { subscribe } from './subscribe/subscribe.ts'
 export type {
   ConnectOptions,
@@ -9,7 +9,7 @@ export type {
   NodeLink,
   NodeStatus,
   NodeWhy
-} from './subscribe/link-types.ts'
+} from './subscribe/connect-types.ts'
 export type {
   EraInfo,
   FailureCause,
@@ -24,4 +24,4 @@ export type {
   SubscriptionEvent,
   SubscriptionEventOf,
   SubscriptionEventTag
-} from './subscribe/subscription.ts'
+} from './subscribe/subscribe-types.ts'

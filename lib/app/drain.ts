@@ -2,7 +2,7 @@
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node:http'
 import { Server, type Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
-import { currentIncarnation } from './life.ts'
+import { currentIncarnation } from './incarnation.ts'
 
 export interface DrainOptions {
   /** How long an idle keep-alive connection stays open. Should cover the clients' think time. */

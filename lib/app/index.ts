@@ -5,6 +5,6 @@
  */
 export { drain, track, type DrainOptions } from './drain.ts'
 export type { Era } from './era.ts'
-export { ota, watchdog, type Handlers, type Ota, type Send, type Verb } from './ota.ts'
+export { ota, watchdog, type Handlers, type Ota, type Send, type Verb } from './control-stream.ts'
 export type { Params, ParamsListener, ParamValue, RestartListener } from './params.ts'
 export { Door, sockets, type Inherited } from './sockets.ts'

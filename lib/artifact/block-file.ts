@@ -3,8 +3,8 @@ import { alloc, concat, equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
-import { CoreHasher } from './corekey.ts'
-import { readExactly } from './sequence.ts'
+import { CoreHasher } from './core-hasher.ts'
+import { readExactly } from './content-sequence.ts'
 
 /** Size of the little-endian length prefix of each block. */
 const lengthBytes = 4

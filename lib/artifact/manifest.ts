@@ -4,9 +4,9 @@ import { OtaError } from '../base/errors.ts'
 import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
 import { GIB } from '../base/units.ts'
 import { hash } from '../trust/hash.ts'
-import { checkSymlinks } from './links.ts'
-import { badPath, checkPath, foldPathCase, ancestorFolders, pathFromBytes } from './paths.ts'
-import { ByteReader, ByteWriter } from './varint.ts'
+import { checkSymlinks } from './symlink-rules.ts'
+import { badPath, checkPath, foldPathCase, ancestorFolders, pathFromBytes } from './path-rules.ts'
+import { ByteReader, ByteWriter } from './byte-codec.ts'
 
 export type TreeEntry =
   | {

@@ -5,10 +5,10 @@ import { fileBytesMax, pathDepthMax, treeEntriesMax } from '../base/limits.ts'
 import { GIB, MIB } from '../base/units.ts'
 import type { Disk, Stat } from '../base/ports.ts'
 import { Hasher } from '../trust/hash.ts'
-import { TaskPool } from './lanes.ts'
+import { TaskPool } from './task-pool.ts'
 import type { Manifest, TreeEntry } from './manifest.ts'
-import { badPath } from './paths.ts'
-import { readInto } from './sequence.ts'
+import { badPath } from './path-rules.ts'
+import { readInto } from './content-sequence.ts'
 
 /** Read buffer size, so that large files are never fully in memory. */
 const bufferBytes = MIB

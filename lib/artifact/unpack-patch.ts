@@ -5,13 +5,13 @@ import { fileBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { Hasher } from '../trust/hash.ts'
-import { TaskPool } from './lanes.ts'
+import { TaskPool } from './task-pool.ts'
 import { encodeManifest, treeDigest, type Manifest } from './manifest.ts'
-import { applyWindow, matchesDigestPrefix } from './patch/apply.ts'
-import { completeManifest, decodeDelta, type NewTree } from './patch/delta-read.ts'
-import type { StreamDescriptor } from './patch/desc.ts'
-import type { FileEntry } from './patch/delta.ts'
-import { ConcatenatedFiles } from './patch/joined.ts'
+import { applyWindow, matchesDigestPrefix } from './patch/apply-window.ts'
+import { completeManifest, decodeDelta, type NewTree } from './patch/tree-delta-reader.ts'
+import type { StreamDescriptor } from './patch/stream-descriptor.ts'
+import type { FileEntry } from './patch/tree-delta.ts'
+import { ConcatenatedFiles } from './patch/concatenated-files.ts'
 import {
   maxBufferedLiteralBytes,
   bufferedLiterals,
@@ -19,11 +19,11 @@ import {
   StreamedLiterals,
   type Literals
 } from './patch/literals.ts'
-import { decodePatchHeader, payloadSize, maxPatchHeaderBytes, type PatchHeader } from './patch/file.ts'
-import { badPatch } from './patch/sink.ts'
-import { unpackStream } from './patch/stream-coder.ts'
+import { decodePatchHeader, payloadSize, maxPatchHeaderBytes, type PatchHeader } from './patch/format.ts'
+import { badPatch } from './patch/byte-sink.ts'
+import { unpackStream } from './patch/stream-compression.ts'
 import { scanTree } from './scan.ts'
-import { makeFolders, makeLinks, installedFileMode, prepareStagingFolder, writeBufferBytes, sealStagingFolder } from './stage.ts'
+import { makeFolders, makeLinks, installedFileMode, prepareStagingFolder, writeBufferBytes, sealStagingFolder } from './staging-folder.ts'
 import { verifyTree } from './verify.ts'
 
 /** Random access to a patch. `size` comes from the patch core index. */

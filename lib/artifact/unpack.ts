@@ -5,11 +5,11 @@ import { chunkBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { hash, Hasher } from '../trust/hash.ts'
-import { checkContentHash, ContentReader } from './content.ts'
-import { readHead, type TreeHead } from './head.ts'
-import { TaskPool } from './lanes.ts'
-import { LocalTreeIndex } from './local.ts'
-import type { FileContent } from './sequence.ts'
+import { checkContentHash, ContentReader } from './content-reader.ts'
+import { readHead, type TreeHead } from './tree-head.ts'
+import { TaskPool } from './task-pool.ts'
+import { LocalTreeIndex } from './local-tree-index.ts'
+import type { FileContent } from './content-sequence.ts'
 import {
   copyVerified,
   makeFolders,
@@ -18,7 +18,7 @@ import {
   prepareStagingFolder,
   writeBufferBytes,
   sealStagingFolder
-} from './stage.ts'
+} from './staging-folder.ts'
 import type { TreeEntry } from './manifest.ts'
 import { verifyTree } from './verify.ts'
 

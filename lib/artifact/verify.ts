@@ -3,7 +3,7 @@ import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { totalFileBytes, encodeManifest, treeDigest, type Manifest, type TreeEntry } from './manifest.ts'
-import { badPath } from './paths.ts'
+import { badPath } from './path-rules.ts'
 import { scanTree } from './scan.ts'
 
 /** The signed properties that a folder must match. */

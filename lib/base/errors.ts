@@ -1,5 +1,5 @@
 /** The error class for operational failures, and helpers for inspecting thrown values. */
-import { EXIT, type Code } from './codes.ts'
+import { EXIT, type Code } from './error-codes.ts'
 
 /** Machine-readable details of an error: numbers, names and ids, never sentences. */
 export type Facts = Readonly<Record<string, string | number | boolean | null>>

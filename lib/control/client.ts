@@ -1,6 +1,6 @@
 /** HTTP client for the daemon's control socket. */
 import { request, type IncomingMessage } from 'node:http'
-import { EXIT, type Code } from '../base/codes.ts'
+import { EXIT, type Code } from '../base/error-codes.ts'
 import { OtaError } from '../base/errors.ts'
 
 const defaultTimeoutMs = 10_000

@@ -1,10 +1,10 @@
 import { rm } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { fromText } from '../base/bytes.ts'
-import { EXIT } from '../base/codes.ts'
+import { EXIT } from '../base/error-codes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import { socketLineBytesMax } from '../base/limits.ts'
-import { Resource } from '../base/life.ts'
+import { Resource } from '../base/resource.ts'
 import type { ControlApi } from './api.ts'
 
 /**

@@ -1,5 +1,5 @@
 import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
-import type { Pointer } from '../records/pointer.ts'
+import type { Pointer } from '../records/current-pointer.ts'
 
 /** The independent records of what is installed. Any of them can be missing or outdated. */
 export interface PointerRecords {

@@ -1,6 +1,6 @@
 import type { QuarantineReason } from '../records/journal-line.ts'
-import type { Pair, Pointer, ReleaseName } from '../records/pointer.ts'
-import type { Reason } from './reasons.ts'
+import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
+import type { Reason } from './failure-reasons.ts'
 import type { CheckRequirement, SlotName, Verdicts } from './state.ts'
 
 /**

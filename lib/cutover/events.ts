@@ -1,5 +1,5 @@
-import type { ReleaseName } from '../records/pointer.ts'
-import type { Reason } from './reasons.ts'
+import type { ReleaseName } from '../records/current-pointer.ts'
+import type { Reason } from './failure-reasons.ts'
 import type { HandoverPlan, SlotName, Verdict } from './state.ts'
 
 /** Inputs of the cutover state machine. An event with an outdated op number is ignored. */

@@ -1,8 +1,8 @@
 /** Rules for quarantining a release on this node and for lifting the quarantine. */
 import { DAY, HOUR, MINUTE } from '../base/units.ts'
 import type { QuarantineLine, QuarantineReason, UnquarantineLine } from '../records/journal-line.ts'
-import type { ReleaseName } from '../records/pointer.ts'
-import type { Reason } from './reasons.ts'
+import type { ReleaseName } from '../records/current-pointer.ts'
+import type { Reason } from './failure-reasons.ts'
 import type { Quarantine, CutoverState } from './state.ts'
 
 /** Automatic retry delays for `host` failures. After the last, the operator must act (S78). */

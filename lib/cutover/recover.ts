@@ -1,14 +1,14 @@
 import type { JournalDraft } from '../records/journal-line.ts'
-import type { Pointer } from '../records/pointer.ts'
-import { stopForDownMigration, beginRollback } from './edges/back.ts'
+import type { Pointer } from '../records/current-pointer.ts'
+import { stopForDownMigration, beginRollback } from './edges/rollback.ts'
 import { journalPointers } from './choose-pointer.ts'
-import { applyLine, compactLines, emptyState } from './fold.ts'
+import { applyLine, compactLines, emptyState } from './journal-replay.ts'
 import { bothUseControlStream, ensureServing } from './edges/handover.ts'
-import { isControlRestart, isBefore, rehearsalsMax } from './edges/op.ts'
-import { resendParams, beginParamsTrial } from './edges/told.ts'
+import { isControlRestart, isBefore, rehearsalsMax } from './edges/operation.ts'
+import { resendParams, beginParamsTrial } from './edges/params-update.ts'
 import { finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, Slot, SlotName, CutoverState } from './state.ts'
-import { isUp, otherSlot, StepBuilder, type Step } from './edges/turn.ts'
+import { isUp, otherSlot, StepBuilder, type Step } from './step-builder.ts'
 
 /** The stored state and running processes found at daemon startup. */
 export interface RecoveryInput {

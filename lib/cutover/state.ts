@@ -1,7 +1,7 @@
 /** State types of the cutover state machine, which installs releases on one node. */
 import type { OpStateName, QuarantineReason } from '../records/journal-line.ts'
-import type { Pair, Pointer, ReleaseName } from '../records/pointer.ts'
-import type { Reason } from './reasons.ts'
+import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
+import type { Reason } from './failure-reasons.ts'
 
 export type SlotName = 'a' | 'b'
 

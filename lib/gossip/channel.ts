@@ -1,7 +1,7 @@
 import Protomux, { type Encoding, type Message, type MuxChannel } from 'protomux'
 import { alloc, concat, copy, fromText, type Bytes } from '../base/bytes.ts'
-import { inBackground } from '../base/life.ts'
-import { FRAME, type FrameNumber } from '../records/frames/index.ts'
+import { inBackground } from '../base/resource.ts'
+import { FRAME, type FrameNumber } from '../records/frames/frame-numbers.ts'
 
 const protocol = 'upswell/gossip/1'
 /** Queue length at which evidence frames are dropped. */

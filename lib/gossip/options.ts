@@ -1,13 +1,13 @@
 /** The dependencies, options and peer snapshot of `GossipNetwork`. */
 import type { Bytes } from '../base/bytes.ts'
-import type { EvidencePool } from '../crowd/ports.ts'
+import type { EvidencePool } from '../evidence/gossip-interface.ts'
 import type { Running } from '../records/frames/hello.ts'
 import type { KeyPair } from '../trust/keys.ts'
-import type { HostPort } from './door/address.ts'
-import type { PeerCacheStore } from './door/passive.ts'
-import type { GossipAuthority } from './source.ts'
-import type { NewestRelease } from './versions/advice.ts'
-import type { PeerVerdict } from './versions/verdict.ts'
+import type { HostPort } from './discovery/peer-address.ts'
+import type { PeerCacheStore } from './discovery/peer-cache.ts'
+import type { GossipAuthority } from './authority-source.ts'
+import type { NewestRelease } from './versions/version-exchange.ts'
+import type { PeerVerdict } from './versions/peer-verdict.ts'
 
 export interface GossipDeps {
   readonly authority: GossipAuthority

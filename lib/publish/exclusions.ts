@@ -2,8 +2,8 @@
 import { applyExclusions } from '../artifact/exclude.ts'
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { toZ32 } from '../trust/names.ts'
-import type { PublisherContext } from './desk.ts'
+import { toZ32 } from '../trust/z32.ts'
+import type { PublisherContext } from './context.ts'
 import { packFolder, paramsFile, type Packed } from './pack.ts'
 
 /** `packFolder` without the paths that `.otaignore` and `patterns` match. */

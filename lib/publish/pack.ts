@@ -1,7 +1,7 @@
 /** Packs a folder into an artifact and caches its metadata for review and commit. */
 import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { compressOnThisThread } from '../artifact/encoder.ts'
+import { compressOnThisThread } from '../artifact/compression.ts'
 import { decodeManifest, encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
 import { packTree, type Pack } from '../artifact/pack.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
@@ -9,8 +9,8 @@ import { decodeParams, keepParams } from '../records/ota-json/params.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
-import { fromZ32, toZ32, toShortZ32 } from '../trust/names.ts'
-import type { PublisherContext } from './desk.ts'
+import { fromZ32, toZ32, toShortZ32 } from '../trust/z32.ts'
+import type { PublisherContext } from './context.ts'
 import * as json from '../records/json-format.ts'
 
 /** An artifact and the folder it was packed from. */

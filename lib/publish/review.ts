@@ -8,17 +8,17 @@ import type { Policy } from '../records/authority/policy.ts'
 import type { Artifact, Release } from '../records/authority/release.ts'
 import { ROLE } from '../records/authority/roles.ts'
 import type { Trust } from '../records/authority/trust.ts'
-import { stateIncompatibilities } from '../records/ota-json/change.ts'
+import { stateIncompatibilities } from '../records/ota-json/state-compatibility.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
-import type { Recipe } from '../records/recipe.ts'
+import type { Recipe } from '../records/build-recipe.ts'
 import { defaultPolicy } from '../rollout/plan/defaults.ts'
-import type { TrustState } from '../trust/belief/believed.ts'
-import type { KnownRelease } from '../trust/belief/known.ts'
-import { roleMembers } from '../trust/belief/quorum.ts'
-import { compareManifests, diffDocuments, type Difference, type FileChanges } from './compare.ts'
-import type { PublisherContext } from './desk.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import type { KnownRelease } from '../trust/state/known-statement.ts'
+import { roleMembers } from '../trust/state/quorum.ts'
+import { compareManifests, diffDocuments, type Difference, type FileChanges } from './diff.ts'
+import type { PublisherContext } from './context.ts'
 import { saveExcludePatterns } from './exclusions.ts'
-import { matchingArtifact, previousRelease } from './last.ts'
+import { matchingArtifact, previousRelease } from './previous-release.ts'
 import {
   cachePack,
   packedFolder,
@@ -29,10 +29,10 @@ import {
   readOtaJson,
   readParams
 } from './pack.ts'
-import { reviewParams, type TreeParams, type ParamsReview } from './params.ts'
-import { cachedRecipe } from './source.ts'
-import { expandPolicy } from './spelled.ts'
-import { readDownloadSizes, type Downloads } from './patches/downloads.ts'
+import { reviewParams, type TreeParams, type ParamsReview } from './params-review.ts'
+import { cachedRecipe } from './source-cache.ts'
+import { expandPolicy } from './expand-policy.ts'
+import { readDownloadSizes, type Downloads } from './patches/download-sizes.ts'
 import { findSecrets, type SuspectedSecret } from './secrets.ts'
 
 /** Locally available information about one artifact. */

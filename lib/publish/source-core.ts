@@ -1,14 +1,14 @@
 /** Validates source bundles and exposes them as hypercore blocks. */
-import { CoreHasher } from '../artifact/corekey.ts'
+import { CoreHasher } from '../artifact/core-hasher.ts'
 import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { bundleBlockBytes } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
-import { findJail, type Jail } from '../host/jail/jail.ts'
-import { hashBundle, openSource, type VerifiedSource } from '../host/source/build.ts'
+import { findJail, type Jail } from '../host/sandbox/jail/jail.ts'
+import { hashBundle, openSource, type VerifiedSource } from '../builder/build.ts'
 import type { CoreRef, Source } from '../records/authority/release.ts'
-import type { PublisherContext } from './desk.ts'
-import { bundlePath } from './source.ts'
+import type { PublisherContext } from './context.ts'
+import { bundlePath } from './source-cache.ts'
 
 /** Throws `CANNOT_BUILD` if no sandbox is available. Builds never run without one. */
 export async function requireJail(): Promise<Jail> {

@@ -1,14 +1,14 @@
 /** Counts a draft's signatures against the quorums it needs. */
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { decodeEntry, normaliseEntries } from '../records/authority/entries.ts'
+import { decodeEntry, normaliseEntries } from '../records/authority/signature-entries.ts'
 import { ROLE, type Member } from '../records/authority/roles.ts'
 import type { Entry, Signature } from '../records/authority/statement.ts'
 import type { Trust } from '../records/authority/trust.ts'
-import { trustKeys } from '../trust/belief/quorum.ts'
+import { trustKeys } from '../trust/state/quorum.ts'
 import { checkProof } from '../trust/draw.ts'
 import { verify } from '../trust/keys.ts'
-import { draftName, roleNumberOf, type Draft } from './papers/request.ts'
+import { draftName, roleNumberOf, type Draft } from './drafts/request.ts'
 
 export interface TallyOptions {
   /** The newest known trust, which determines the signers. */

@@ -8,12 +8,12 @@ import {
   offlineRecordsMax,
   statementBytesMax
 } from '../base/limits.ts'
-import { decodeBody } from './authority/body.ts'
+import { decodeBody } from './authority/statement-body.ts'
 import type { CoreRef } from './authority/release.ts'
 import { decodeStatement, STATEMENT } from './authority/statement.ts'
 import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
-import { list } from './codec/lists.ts'
-import { id, key, uint, within } from './codec/values.ts'
+import { list } from './codec/collections.ts'
+import { id, key, uint, within } from './codec/primitives.ts'
 
 export const bundleTag = fromText('upswell/bundle/1')
 

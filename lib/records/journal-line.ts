@@ -9,7 +9,7 @@ import {
   type Pair,
   type Pointer,
   type ReleaseName
-} from './pointer.ts'
+} from './current-pointer.ts'
 
 /** The states of an upgrade in forward order, each named after the step it has made durable. */
 export const OP_STATES = [

@@ -5,8 +5,8 @@ import { coreBlockBytesMax, offlineCoresMax, offlineRecordsMax } from '../base/l
 import type { CoreRef } from './authority/release.ts'
 import { coreRef } from './bundle.ts'
 import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
-import { list } from './codec/lists.ts'
-import { id, u8, uint } from './codec/values.ts'
+import { list } from './codec/collections.ts'
+import { id, u8, uint } from './codec/primitives.ts'
 import type { AuthId } from './frames/authority.ts'
 
 /** The list of a mirror's files. File names are the ids in z-base-32. */

@@ -2,8 +2,8 @@ import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { SerialQueue } from '../base/queue.ts'
-import type { PersistedRecord } from '../crowd/acts/types.ts'
-import type { Pool } from '../crowd/pool.ts'
+import type { PersistedRecord } from '../evidence/roles/types.ts'
+import type { Pool } from '../evidence/pool.ts'
 import { hash } from '../trust/hash.ts'
 
 const magic = fromText('upswell/evidence/1\n')

@@ -1,6 +1,6 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { MINUTE } from '../base/units.ts'
-import type { TrustState } from '../trust/belief/believed.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
 
 const peersRequired = 4
 const feedsRequired = 2

@@ -1,13 +1,13 @@
 /** Loads or creates a replica's key pair and membership. */
 import { alloc, fromText, toText, type Bytes } from '../base/bytes.ts'
-import type { Code } from '../base/codes.ts'
+import type { Code } from '../base/error-codes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import type { Random, Disk } from '../base/ports.ts'
 import { decodeMembership } from '../records/authority/membership.ts'
-import { decodeInviteFile, type InviteFile } from '../records/people.ts'
+import { decodeInviteFile, type InviteFile } from '../records/signer-exchange.ts'
 import { claimSlot } from '../trust/invites.ts'
 import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
-import { tryDecodeZ32, toZ32 } from '../trust/names.ts'
+import { tryDecodeZ32, toZ32 } from '../trust/z32.ts'
 import { wipe } from '../trust/secretbox.ts'
 
 const seedBytes = 32

@@ -1,11 +1,11 @@
 import type { Authority } from '../authority/authority.ts'
 import type { Clock, Random, Log } from '../base/ports.ts'
 import { MINUTE } from '../base/units.ts'
-import type { Pool } from '../crowd/pool.ts'
+import type { Pool } from '../evidence/pool.ts'
 import type { GossipOptions } from '../gossip/options.ts'
-import { GossipNetwork } from '../gossip/wire.ts'
-import { newestCompleted } from '../rollout/decide/completed.ts'
-import { admittedReleases } from '../trust/belief/order.ts'
+import { GossipNetwork } from '../gossip/gossip-network.ts'
+import { newestCompleted } from '../rollout/decide/completed-release.ts'
+import { admittedReleases } from '../trust/state/release-order.ts'
 import type { Identity } from './identity.ts'
 
 interface ReplicaState {

@@ -1,11 +1,11 @@
 import type { Authority } from '../authority/authority.ts'
 import type { Bytes } from '../base/bytes.ts'
-import { inBackground, Resource, type Closable } from '../base/life.ts'
+import { inBackground, Resource, type Closable } from '../base/resource.ts'
 import type { Clock } from '../base/ports.ts'
-import type { Pool } from '../crowd/pool.ts'
-import type { OfferResult } from '../crowd/ports.ts'
-import type { ReleaseStore } from '../feed/store.ts'
-import type { GossipNetwork } from '../gossip/wire.ts'
+import type { Pool } from '../evidence/pool.ts'
+import type { OfferResult } from '../evidence/gossip-interface.ts'
+import type { ReleaseStore } from '../feed/release-store.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
 
 /** First byte of a feed block that holds evidence instead of a statement. */
 const evidenceByte = 0x01

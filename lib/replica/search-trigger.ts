@@ -1,7 +1,7 @@
 import { toHex } from '../base/bytes.ts'
 import { HOUR, MINUTE } from '../base/units.ts'
-import type { PoolView } from '../crowd/pool-view.ts'
-import type { GossipNetwork } from '../gossip/wire.ts'
+import type { PoolView } from '../evidence/pool-view.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
 
 /** How long beacons may be missing before the alarm and the search start (S37). */
 const overdueMs = HOUR

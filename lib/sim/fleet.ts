@@ -1,11 +1,11 @@
 import { alloc, equal, toHex, type Bytes } from '../base/bytes.ts'
-import type { Tiers } from '../crowd/bands.ts'
-import { Pool } from '../crowd/pool.ts'
-import type { PoolSeat } from '../crowd/sets/seats.ts'
+import type { Tiers } from '../evidence/stage-bands.ts'
+import { Pool } from '../evidence/pool.ts'
+import type { PoolSeat } from '../evidence/membership/pool-seat.ts'
 import { hash } from '../trust/hash.ts'
 import { Agent } from './agent.ts'
 import type { SimNetwork } from './network.ts'
-import type { FleetCounts } from './story.ts'
+import type { FleetCounts } from './result.ts'
 
 /**
  * The simulated machines. An agent is instantiated when first needed and freed when it is done, so

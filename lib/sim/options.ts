@@ -1,9 +1,9 @@
 /** The parameters of a rollout simulation. */
-import type { Tiers } from '../crowd/bands.ts'
+import type { Tiers } from '../evidence/stage-bands.ts'
 import type { Policy } from '../records/authority/policy.ts'
-import type { Evidence } from '../records/evidence/evidence.ts'
-import type { Effect } from './fate.ts'
-import type { Misreporting } from './liars.ts'
+import type { Evidence } from '../records/evidence/types.ts'
+import type { Effect } from './failure-model.ts'
+import type { Misreporting } from './false-reports.ts'
 
 export interface SimulationOptions {
   /** An integer from 0 to 2³² − 1. */

@@ -1,5 +1,5 @@
 import { PPM } from '../base/units.ts'
-import type { SimulationEnding, SimulationResult } from './story.ts'
+import type { SimulationEnding, SimulationResult } from './result.ts'
 
 /** Statistics over several simulation runs of one plan. */
 export interface SimulationSummary {

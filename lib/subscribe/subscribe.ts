@@ -1,14 +1,14 @@
 import { OtaError, type Facts } from '../base/errors.ts'
-import { inBackground } from '../base/life.ts'
-import { realClock } from '../host/clock.ts'
-import { realRandom } from '../host/dice.ts'
-import { realDisk } from '../host/disk.ts'
+import { inBackground } from '../base/resource.ts'
+import { realClock } from '../host/system/clock.ts'
+import { realRandom } from '../host/system/random.ts'
+import { realDisk } from '../host/system/disk.ts'
 import type { ParamValue } from '../records/ota-json/types.ts'
-import { parseJoin } from '../trust/join.ts'
-import { toZ32 } from '../trust/names.ts'
-import { EventStream } from './events.ts'
-import { SubscriptionNode } from './follower.ts'
-import type { SubscriptionIo } from './parts.ts'
+import { parseJoin } from '../trust/join-string.ts'
+import { toZ32 } from '../trust/z32.ts'
+import { EventStream } from './event-stream.ts'
+import { SubscriptionNode } from './subscription-node.ts'
+import type { SubscriptionIo } from './components.ts'
 import type {
   EraInfo,
   FailureCause,
@@ -22,7 +22,7 @@ import type {
   SubscriptionEventOf,
   SubscriptionEventTag,
   VoteChoice
-} from './subscription.ts'
+} from './subscribe-types.ts'
 
 /**
  * Subscribes to a network's releases. Opening starts immediately; errors surface through `ready()`

@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts'
 import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { hash } from './hash.ts'
-import { BatchHasher } from './many/hashes.ts'
+import { BatchHasher } from './batch-hash/batch-hasher.ts'
 import { wipe } from './secretbox.ts'
 
 /** Levels of an anchor's Merkle tree. */

@@ -1,7 +1,7 @@
 /** Content-derived ids of statements, networks and evidence. */
 import { alloc, type Bytes } from '../base/bytes.ts'
 import { encodeCanonical, STATEMENT, type Statement } from '../records/authority/statement.ts'
-import type { Evidence } from '../records/evidence/evidence.ts'
+import type { Evidence } from '../records/evidence/types.ts'
 import { hash } from './hash.ts'
 
 /** The network field of trust 1. Its own id is the network id, so it cannot contain it. */

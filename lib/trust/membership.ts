@@ -1,13 +1,13 @@
 /** Verifies a node's membership: an invite, and a certificate for one of its slots. */
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
-import type { Code } from '../base/codes.ts'
+import type { Code } from '../base/error-codes.ts'
 import { MINUTE } from '../base/units.ts'
 import type { Certificate, Invite, Membership } from '../records/authority/membership.ts'
-import { isCritical } from '../records/codec/lists.ts'
-import type { TrustState } from './belief/believed.ts'
+import { isCritical } from '../records/codec/collections.ts'
+import type { TrustState } from './state/trust-state.ts'
 import { hash } from './hash.ts'
 import { isKey, verify } from './keys.ts'
-import { hasKey } from './belief/quorum.ts'
+import { hasKey } from './state/quorum.ts'
 
 /** A verified membership, which binds a node key to a slot of an invite. */
 export interface Seat {

@@ -1,9 +1,9 @@
 /** Signs statements, and signs and verifies evidence. */
 import type { Bytes } from '../base/bytes.ts'
-import { encodeEntry } from '../records/authority/entries.ts'
+import { encodeEntry } from '../records/authority/signature-entries.ts'
 import type { Entry } from '../records/authority/statement.ts'
 import { encodeEvidence, sealEvidence } from '../records/evidence/envelope.ts'
-import type { Evidence, EvidenceDraft } from '../records/evidence/evidence.ts'
+import type { Evidence, EvidenceDraft } from '../records/evidence/types.ts'
 import { sign, verify, type KeyPair } from './keys.ts'
 
 /**

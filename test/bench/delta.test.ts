@@ -1,15 +1,15 @@
 /** Tests the delta benchmark's helpers and nearest-match selection. */
 import * as fc from 'fast-check'
 import test from 'brittle'
-import { MatchFinder } from '../../lib/artifact/patch/match.ts'
-import { alignTarget } from '../../lib/artifact/patch/parse.ts'
-import { suffixArray } from '../../lib/artifact/patch/suffix.ts'
+import { MatchFinder } from '../../lib/artifact/patch/match-finder.ts'
+import { alignTarget } from '../../lib/artifact/patch/align.ts'
+import { suffixArray } from '../../lib/artifact/patch/suffix-array.ts'
 import { concat, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { noise } from '../artifact/trees.ts'
-import { knownPairs, pairsFor } from './delta/pairs.ts'
+import { noise } from '../support/artifact/trees.ts'
+import { knownPairs, pairsFor } from './delta/release-pairs.ts'
 import { speedTable, table } from './delta/report.ts'
-import type { Row } from './delta/rows.ts'
+import type { Row } from './delta/measure-pair.ts'
 import { bestOther, geometricMean, checkTargets } from './delta/targets.ts'
 
 test('pairs are named by their id, or as two versions from a registry', (t) => {

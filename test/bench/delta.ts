@@ -1,8 +1,8 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { cacheFolder } from './delta/obtain.ts'
-import { pairsFor, type Pair } from './delta/pairs.ts'
+import { cacheFolder } from './delta/download.ts'
+import { pairsFor, type Pair } from './delta/release-pairs.ts'
 import {
   bytesTable,
   costTable,
@@ -12,11 +12,11 @@ import {
   targetTable,
   wireTable
 } from './delta/report.ts'
-import { measure, parseRow, type Row } from './delta/rows.ts'
-import { isInstalled } from './delta/run.ts'
+import { measure, parseRow, type Row } from './delta/measure-pair.ts'
+import { isInstalled } from './delta/run-command.ts'
 import { checkTargets, setMissingTools } from './delta/targets.ts'
-import { tools } from './delta/yardsticks.ts'
-import { readFlags } from '../tools/flags.ts'
+import { tools } from './delta/baselines.ts'
+import { readFlags } from '../support/flags.ts'
 
 /**
  * Compares update sizes with other delta tools on third-party releases.

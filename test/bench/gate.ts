@@ -7,12 +7,12 @@
  * `--cell` filters rows by name; `operators` selects the collusion table and `history` the
  * historical-controls table. `--rows` saves finished rows so that a run can resume.
  */
-import { cells, allAnalyses, runGateScenario, type GateScenario, type Outcome } from './gate/cells.ts'
-import { days, runHistoryScenario } from './gate/history.ts'
-import { runCollusion, collusions } from './gate/operators.ts'
-import { Rows } from './gate/rows.ts'
-import { verdictMs } from './gate/speed.ts'
-import { readFlags } from '../tools/flags.ts'
+import { cells, allAnalyses, runGateScenario, type GateScenario, type Outcome } from './gate/scenarios.ts'
+import { days, runHistoryScenario } from './gate/historical-controls.ts'
+import { runCollusion, collusions } from './gate/collusion.ts'
+import { Rows } from './gate/saved-rows.ts'
+import { verdictMs } from './gate/verdict-time.ts'
+import { readFlags } from '../support/flags.ts'
 
 const { values } = readFlags({
   options: {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { table } from './delta/report.ts'
 import { quantile, thinkMs, type Sample } from './handover/load.ts'
 import { Peer } from './handover/peer.ts'
-import { freePort, nginxReload, plainRestart } from './handover/rivals.ts'
+import { freePort, nginxReload, plainRestart } from './handover/baselines.ts'
 import {
   exclusive,
   countResources,
@@ -15,7 +15,7 @@ import {
   undisturbed,
   type Exclusive
 } from './handover/rounds.ts'
-import { readFlags } from '../tools/flags.ts'
+import { readFlags } from '../support/flags.ts'
 
 /**
  * Measures latency and lost requests during handovers.

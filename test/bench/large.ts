@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { assert } from '../../lib/base/assert.ts'
 import { MIB } from '../../lib/base/units.ts'
-import { realDisk } from '../../lib/host/disk.ts'
+import { realDisk } from '../../lib/host/system/disk.ts'
 import { daemonFlags } from '../../lib/host/launcher/run.ts'
-import { writeLargeTree } from './large/tree.ts'
+import { writeLargeTree } from './large/generate-tree.ts'
 import type { JobResult, Job } from './large/worker.ts'
-import { readFlags } from '../tools/flags.ts'
+import { readFlags } from '../support/flags.ts'
 
 /**
  * Measures publishing and installing a tree of 10,000 files and 300 MB.

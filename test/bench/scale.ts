@@ -1,13 +1,13 @@
 import { alloc, concat } from '../../lib/base/bytes.ts'
-import { shardBitsFor } from '../../lib/gossip/door/shards.ts'
+import { shardBitsFor } from '../../lib/gossip/discovery/topic-shards.ts'
 import { encodeHave, encodePush, encodeWant } from '../../lib/records/frames/evidence.ts'
-import { SeededRandom } from '../../lib/sim/dice.ts'
+import { SeededRandom } from '../../lib/sim/random.ts'
 import { growGraph } from './scale/graph.ts'
 import { runGossipModel, type Sizes } from './scale/model.ts'
 import { growShards, splitting } from './scale/shards.ts'
 import { rowOf, type Row } from './scale/outcome.ts'
-import { runRealGossip } from './scale/real.ts'
-import { readFlags } from '../tools/flags.ts'
+import { runRealGossip } from './scale/real-gossip.ts'
+import { readFlags } from '../support/flags.ts'
 
 /**
  * Measures how one statement propagates through 1,000 to 1,000,000 nodes.

@@ -1,13 +1,13 @@
 import sodium from 'sodium-native'
 import { assert } from '../../lib/base/assert.ts'
-import { DeferredStatements } from '../../lib/authority/parked.ts'
-import { IntakeBatch } from '../../lib/authority/round.ts'
-import { StatementRequests } from '../../lib/authority/wants.ts'
+import { DeferredStatements } from '../../lib/authority/deferred-statements.ts'
+import { IntakeBatch } from '../../lib/authority/intake-batch.ts'
+import { StatementRequests } from '../../lib/authority/statement-exchange.ts'
 import { decodeStatement, type Statement } from '../../lib/records/authority/statement.ts'
-import type { TrustState } from '../../lib/trust/belief/believed.ts'
-import { emptyTrustState } from '../../lib/trust/belief/settle.ts'
+import type { TrustState } from '../../lib/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../lib/trust/state/derive-state.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
-import { foundNetwork, makeRelease, signRelease, testNowMs, wire } from '../tools/people.ts'
+import { foundNetwork, makeRelease, signRelease, testNowMs, wire } from '../support/statements.ts'
 
 /**
  * Compares statement admission with raw signature verification.

@@ -1,6 +1,6 @@
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { publish, type Final, type DemoSigner, type Publish } from './proc.ts'
+import { publish, type Final, type DemoSigner, type Publish } from './processes.ts'
 import type { Shipped } from './releases.ts'
 
 /** Runs the signing workflow for three signers with separate keys and stores. */

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import type { ChildProcess } from 'node:child_process'
 import { callDaemon } from '../../lib/control/client.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { start, stop } from './proc.ts'
-import { reservePort } from '../tools/ports.ts'
+import { start, stop } from './processes.ts'
+import { reservePort } from '../support/ports.ts'
 
 /** The fields of `ota-node status --json` that demos use. */
 export interface NodeStatus {

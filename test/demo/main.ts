@@ -10,8 +10,8 @@ import { readOptions, type Options } from './options.ts'
 import { summaryRows, evaluateDemo, type Outcome } from './outcome.ts'
 import { writeDemoReleases, type Shipped } from './releases.ts'
 import { DemoRollout } from './rollout.ts'
-import { DemoReporter } from './show.ts'
-import { runDemo } from './stage.ts'
+import { DemoReporter } from './reporter.ts'
+import { runDemo } from './run-demo.ts'
 
 /** Resources to clean up at the end. */
 interface Resources {

@@ -4,9 +4,9 @@ import type { Ceremony } from './ceremony.ts'
 import type { Fleet } from './fleet.ts'
 import type { Load } from './load.ts'
 import type { BadReleaseResult, GoodReleaseResult } from './outcome.ts'
-import { start, stop } from './proc.ts'
+import { start, stop } from './processes.ts'
 import type { Shipped } from './releases.ts'
-import type { DemoReporter } from './show.ts'
+import type { DemoReporter } from './reporter.ts'
 
 /** Timeout for each awaited condition. */
 const timeoutMs = 120_000

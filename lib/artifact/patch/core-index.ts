@@ -1,8 +1,8 @@
 /** The index in block 0 of a patch core, which lists its routes: patches and the solid stream. */
 import { equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { KIB } from '../../base/units.ts'
-import { ByteReader } from '../varint.ts'
-import { badPatch, ByteSink } from './sink.ts'
+import { ByteReader } from '../byte-codec.ts'
+import { badPatch, ByteSink } from './byte-sink.ts'
 
 const magic = fromText('OPC1')
 const indexBytesMax = 4 * KIB

@@ -4,9 +4,9 @@ import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { noop } from '../../base/noop.ts'
 import { KIB, MIB } from '../../base/units.ts'
-import { ByteReader } from '../varint.ts'
-import type { StreamDescriptor } from './desc.ts'
-import { badPatch } from './sink.ts'
+import { ByteReader } from '../byte-codec.ts'
+import type { StreamDescriptor } from './stream-descriptor.ts'
+import { badPatch } from './byte-sink.ts'
 
 /** Streams up to this size are decompressed at once, which is faster for many short steps. */
 export const maxBufferedLiteralBytes = 2 * MIB

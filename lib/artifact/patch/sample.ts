@@ -1,6 +1,6 @@
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { KIB } from '../../base/units.ts'
-import type { MatchFinder } from './match.ts'
+import type { MatchFinder } from './match-finder.ts'
 
 const blockBytes = 4 * KIB
 /**

@@ -1,7 +1,7 @@
 /** Serialises patch operations into four streams. */
 import type { Bytes } from '../../base/bytes.ts'
-import { ByteSink } from './sink.ts'
-import type { PatchOp } from './parse.ts'
+import { ByteSink } from './byte-sink.ts'
+import type { PatchOp } from './align.ts'
 
 /** The streams of one window. Each is compressed separately. */
 export interface PatchStreams {

@@ -1,5 +1,5 @@
-import { runMain } from '../frame/main.ts'
-import { nodeProgram } from './table.ts'
+import { runMain } from '../shared/run-main.ts'
+import { nodeProgram } from './program.ts'
 
 const commandGraceMs = 60_000
 /** The launcher enforces `stop.timeout` itself; this exceeds the longest one plus the drain. */

@@ -1,4 +1,4 @@
-import type { FlagTable } from '../frame/flags.ts'
+import type { FlagTable } from '../shared/flags.ts'
 import { networkFlags } from './flags.ts'
 
 /** Flags of commands that write a draft, or the pack it is made from. */

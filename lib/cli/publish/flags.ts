@@ -1,5 +1,5 @@
 /** Flag definitions for `ota-publish` commands. */
-import type { FlagTable } from '../frame/flags.ts'
+import type { FlagTable } from '../shared/flags.ts'
 
 /** Flags of commands that go online. */
 export const networkFlags: FlagTable = {

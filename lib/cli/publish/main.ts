@@ -1,5 +1,5 @@
-import { runMain } from '../frame/main.ts'
-import { publishProgram } from './table.ts'
+import { runMain } from '../shared/run-main.ts'
+import { publishProgram } from './program.ts'
 
 /** `ota-publish` on this process. */
 export async function publishMain(): Promise<void> {

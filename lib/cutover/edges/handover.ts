@@ -1,12 +1,12 @@
 /** Transitions of the handover, from starting the new process to writing the pointer. */
 import { assert } from '../../base/assert.ts'
-import type { Pointer } from '../../records/pointer.ts'
+import type { Pointer } from '../../records/current-pointer.ts'
 import type { SlotEvent } from '../events.ts'
-import type { Reason } from '../reasons.ts'
+import type { Reason } from '../failure-reasons.ts'
 import type { Op, SlotName } from '../state.ts'
-import { failureReason } from './failure.ts'
-import { isControlRestart } from './op.ts'
-import { nextSeq, otherSlot, type StepBuilder } from './turn.ts'
+import { failureReason } from './failure-reason.ts'
+import { isControlRestart } from './operation.ts'
+import { nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /** How long to wait for the new process to load before the old one releases its lock. */
 const loadTimeoutMs = 10_000

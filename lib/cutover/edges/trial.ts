@@ -2,13 +2,13 @@
 import { assert } from '../../base/assert.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { SlotEvent } from '../events.ts'
-import { backoffMs, isCrashLoop } from '../keepalive.ts'
+import { backoffMs, isCrashLoop } from '../restart-backoff.ts'
 import type { Op, SlotName } from '../state.ts'
-import { beginRollback, rollbackTargetForOp } from './back.ts'
-import { failureReason } from './failure.ts'
+import { beginRollback, rollbackTargetForOp } from './rollback.ts'
+import { failureReason } from './failure-reason.ts'
 import { newSlot, abortHandover } from './handover.ts'
-import { isControlRestart } from './op.ts'
-import { isUp, versionsInUse, nextSeq, otherSlot, type StepBuilder } from './turn.ts'
+import { isControlRestart } from './operation.ts'
+import { isUp, versionsInUse, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /** Maximum number of starts during a trial, including the first. */
 const bootsMax = 3

@@ -4,7 +4,7 @@ import { OtaError } from '../../base/errors.ts'
 import { coreBlockBytesMax, offlineRecordsBytesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { formatSize } from '../../base/units.ts'
-import { CoreHasher } from '../../artifact/corekey.ts'
+import { CoreHasher } from '../../artifact/core-hasher.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import {
   bundleSumBytes,
@@ -18,8 +18,8 @@ import {
   type BundleHead,
   type SignedRecord
 } from '../../records/bundle.ts'
-import { toShortZ32 } from '../../trust/names.ts'
-import { HashingFileReader } from './file.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { HashingFileReader } from './file-io.ts'
 import type { CoreSource } from './write.ts'
 
 const retryHint = 'copy it again, or export it again'

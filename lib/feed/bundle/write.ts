@@ -3,7 +3,7 @@ import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { offlineRecordsBytesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
-import { CoreHasher } from '../../artifact/corekey.ts'
+import { CoreHasher } from '../../artifact/core-hasher.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import {
   bundleTag,
@@ -13,7 +13,7 @@ import {
   readSignedRecord,
   type SignedRecord
 } from '../../records/bundle.ts'
-import { writeAtomically, type HashingFileWriter } from './file.ts'
+import { writeAtomically, type HashingFileWriter } from './file-io.ts'
 
 /** A core and a source for its blocks. */
 export interface CoreSource {

@@ -4,10 +4,10 @@ import { offlineRecordsBytesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import { compareSignedRecords, readSignedRecord, type SignedRecord } from '../../records/bundle.ts'
-import { toZ32 } from '../../trust/names.ts'
+import { toZ32 } from '../../trust/z32.ts'
 import { checkNetwork, type Bundle, type ReadBundleOptions } from '../bundle/read.ts'
-import { createFolderTransport } from './door.ts'
-import { MirrorClient } from './mirror.ts'
+import { createFolderTransport } from './transport.ts'
+import { MirrorClient } from './mirror-client.ts'
 
 /**
  * Reads and verifies a mirror folder as if it were a bundle, writing nothing. Throws `USAGE` if the

@@ -1,6 +1,6 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
-import { leafHash } from '../../artifact/corekey.ts'
+import { leafHash } from '../../artifact/core-hasher.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import type { AuthId } from '../../records/frames/authority.ts'
 import {
@@ -10,10 +10,10 @@ import {
   encodeMirrorIndex,
   type BlockEntry
 } from '../../records/mirror.ts'
-import { toZ32 } from '../../trust/names.ts'
-import { writeAtomically } from '../bundle/file.ts'
+import { toZ32 } from '../../trust/z32.ts'
+import { writeAtomically } from '../bundle/file-io.ts'
 import { coreMismatchError, type CoreSource } from '../bundle/write.ts'
-import { CoreMerkleTree } from './tree.ts'
+import { CoreMerkleTree } from './merkle-tree.ts'
 
 export interface MirrorContents {
   readonly network: Bytes

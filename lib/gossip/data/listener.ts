@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net'
-import { inBackground } from '../../base/life.ts'
+import { inBackground } from '../../base/resource.ts'
 import { noop } from '../../base/noop.ts'
 
 /** Beyond this many pending handshakes, the oldest is dropped. */

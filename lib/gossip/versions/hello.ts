@@ -1,10 +1,10 @@
 import { SECOND } from '../../base/units.ts'
 import { HELLO_FEATURE, HELLO_ROLE, type Hello } from '../../records/frames/hello.ts'
-import { wireVersions } from '../../records/frames/standing.ts'
-import { compareOrder } from '../../trust/belief/order.ts'
+import { wireVersions } from '../../records/frames/version-exchange.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
 import type { GossipOptions } from '../options.ts'
-import type { GossipContext } from '../ports.ts'
-import { newestBeacon } from '../search/heard.ts'
+import type { GossipContext } from '../context.ts'
+import { newestBeacon } from '../search/newest-beacon.ts'
 
 /** Builds the HELLO that this node sends when a channel opens. */
 export function buildHello(context: GossipContext, options: GossipOptions, shardBits: number): Hello {

@@ -1,4 +1,4 @@
-import { rawOf } from './raw.ts'
+import { rawOf } from './raw-socket.ts'
 
 /**
  * A helper process of the launcher for two things one process cannot do with its own socket.

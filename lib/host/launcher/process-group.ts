@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { errnoOf } from '../failure.ts'
-import { removePidFile, listPidFiles, type StopOptions } from './pids.ts'
-import { signalGroup } from '../signal-group.ts'
+import { errnoOf } from '../system/system-errors.ts'
+import { removePidFile, listPidFiles, type StopOptions } from './pid-files.ts'
+import { signalGroup } from '../system/signal-group.ts'
 
 const pollMs = 10
 /** A process in uninterruptible I/O can outlast SIGKILL. */

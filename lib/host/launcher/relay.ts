@@ -1,10 +1,10 @@
 import { createServer, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { RelayConnection, type RelayTarget, type UpstreamAddress } from './link.ts'
-import type { DrainTimeouts } from './patience.ts'
-import { rawOfServer, type RawSocket } from './raw.ts'
-import { splitAddress } from './sockets.ts'
-import { busyCloseMs, drainLeftMs } from './stall.ts'
+import { RelayConnection, type RelayTarget, type UpstreamAddress } from './relay-connection.ts'
+import type { DrainTimeouts } from './drain-timeouts.ts'
+import { rawOfServer, type RawSocket } from './raw-socket.ts'
+import { splitAddress } from './listening-sockets.ts'
+import { busyCloseMs, drainLeftMs } from './stall-limits.ts'
 
 /** A connection that has not found the app by then is given up; the app may be starting. */
 const findMs = 30_000

@@ -1,6 +1,6 @@
 import type { Log } from '../../base/ports.ts'
-import type { LaunchConfig } from './config.ts'
-import { Launcher } from './main.ts'
+import type { LaunchConfig } from './types.ts'
+import { Launcher } from './launcher.ts'
 
 /**
  * Flags of Node for a daemon. A small young generation: it mostly waits, and 130 MB resident become

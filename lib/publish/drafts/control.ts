@@ -2,12 +2,12 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Control } from '../../records/authority/control.ts'
-import type { Floor, Head } from '../../records/authority/head.ts'
-import type { TrustState } from '../../trust/belief/believed.ts'
-import type { KnownRelease, KnownTrust } from '../../trust/belief/known.ts'
-import { toShortZ32 } from '../../trust/names.ts'
-import { isLifted, refusals, resumeNumber } from '../../trust/views/permission.ts'
-import { createDraft, type Draft } from '../papers/request.ts'
+import type { Floor, Head } from '../../records/authority/common-fields.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { KnownRelease, KnownTrust } from '../../trust/state/known-statement.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { isLifted, refusals, resumeNumber } from '../../trust/queries/release-permission.ts'
+import { createDraft, type Draft } from './request.ts'
 
 export interface ControlOptions {
   readonly action: Control['action']

@@ -2,10 +2,10 @@
 import { OtaError } from '../../base/errors.ts'
 import { DAY, HOUR, PPM } from '../../base/units.ts'
 import type { Era } from '../../records/authority/era.ts'
-import type { Readiness } from '../../rollout/eras/share.ts'
-import { eraPlans, type EraDate, type EraPlan } from '../../rollout/eras/table.ts'
-import type { TrustState } from '../../trust/belief/believed.ts'
-import { createDraft, type Draft } from '../papers/request.ts'
+import type { Readiness } from '../../rollout/eras/fleet-support.ts'
+import { eraPlans, type EraDate, type EraPlan } from '../../rollout/eras/plans.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { createDraft, type Draft } from './request.ts'
 import { currentTrust, statementHead } from './control.ts'
 
 /** Long enough for a node that is offline over a weekend to learn the date. */

@@ -10,17 +10,17 @@ import {
   type Invite,
   type Label
 } from '../../records/authority/membership.ts'
-import { decodeInviteFile, encodeInviteFile } from '../../records/people.ts'
-import type { TrustState } from '../../trust/belief/believed.ts'
-import { hasKey } from '../../trust/belief/quorum.ts'
+import { decodeInviteFile, encodeInviteFile } from '../../records/signer-exchange.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { hasKey } from '../../trust/state/quorum.ts'
 import { keyPairFromSeed } from '../../trust/keys.ts'
-import { fromZ32, toZ32 } from '../../trust/names.ts'
+import { fromZ32, toZ32 } from '../../trust/z32.ts'
 import { wipe } from '../../trust/secretbox.ts'
 import { currentTrust } from './control.ts'
-import type { PublisherContext } from '../desk.ts'
-import type { SigningKey } from '../papers/keyfile.ts'
-import { readLineFile, toLine } from '../papers/line.ts'
-import { checkFileKind } from '../papers/request.ts'
+import type { PublisherContext } from '../context.ts'
+import type { SigningKey } from '../keys/key-store.ts'
+import { readLineFile, toLine } from '../z32-file.ts'
+import { checkFileKind } from './request.ts'
 
 const LABELS_MAX = 16
 const SIGNATURE_BYTES = 64

@@ -1,8 +1,8 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import type { TrustState } from '../../trust/belief/believed.ts'
-import { toShortZ32 } from '../../trust/names.ts'
-import { createDraft, type Draft } from '../papers/request.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { createDraft, type Draft } from './request.ts'
 import { currentTrust, statementHead } from './control.ts'
 
 /** Maximum slots per statement. */

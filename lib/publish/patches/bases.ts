@@ -1,12 +1,12 @@
 /** Selects the earlier releases to make patches from. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { maxPatchBases } from '../../artifact/patch/core.ts'
+import { maxPatchBases } from '../../artifact/patch/pack-patches.ts'
 import type { Artifact } from '../../records/authority/release.ts'
-import type { TrustState } from '../../trust/belief/believed.ts'
-import type { KnownRelease } from '../../trust/belief/known.ts'
-import { admittedReleases } from '../../trust/belief/order.ts'
-import { toShortZ32 } from '../../trust/names.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases } from '../../trust/state/release-order.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
 
 /** Patches from older releases are rarely used but just as costly to make. */
 const BASES_PER_CHANNEL = 3

@@ -4,8 +4,8 @@ import { isOtaError } from '../../base/errors.ts'
 import { readBlockFile, type BlockFile } from '../../artifact/block-file.ts'
 import { decodePatchIndex, type PatchIndexItem } from '../../artifact/patch/core-index.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
-import { toZ32 } from '../../trust/names.ts'
-import type { PublisherContext } from '../desk.ts'
+import { toZ32 } from '../../trust/z32.ts'
+import type { PublisherContext } from '../context.ts'
 
 /** Cached patch cores per platform. */
 const CORES_KEPT = 10

@@ -1,9 +1,9 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { authorityBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
-import { ext, list, type Ext } from '../codec/lists.ts'
-import { id, key, note, oneOf, u32, uint } from '../codec/values.ts'
-import { floor, head, type Floor, type Head } from './head.ts'
+import { ext, list, type Ext } from '../codec/collections.ts'
+import { id, key, note, oneOf, u32, uint } from '../codec/primitives.ts'
+import { floor, head, type Floor, type Head } from './common-fields.ts'
 
 /** Pause, resume, abort or widen of one release, signed by a quorum of role `release`. */
 export interface Control {

@@ -2,9 +2,9 @@ import type { Bytes } from '../../base/bytes.ts'
 import { authorityBytesMax } from '../../base/limits.ts'
 import { HOUR } from '../../base/units.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
-import { ext, type Ext } from '../codec/lists.ts'
-import { ms, name, oneOf, ppm, text, u32, u8, uint, within } from '../codec/values.ts'
-import { head, type Head } from './head.ts'
+import { ext, type Ext } from '../codec/collections.ts'
+import { ms, name, oneOf, ppm, text, u32, u8, uint, within } from '../codec/primitives.ts'
+import { head, type Head } from './common-fields.ts'
 
 /** Announcement, date or cancellation of an era. */
 export interface Era {

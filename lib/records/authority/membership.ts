@@ -12,9 +12,9 @@ import {
   type Codec,
   type Fail
 } from '../codec/codec.ts'
-import { ext, list, type Ext } from '../codec/lists.ts'
+import { ext, list, type Ext } from '../codec/collections.ts'
 import { Reader } from '../codec/reader.ts'
-import { fixed, key, ms, name, text, u16, u8, within } from '../codec/values.ts'
+import { fixed, key, ms, name, text, u16, u8, within } from '../codec/primitives.ts'
 
 /** Domain tags. Their first byte, 0x75, distinguishes these records from evidence. */
 const INVITE_TAG = 'upswell/invite/1'

@@ -2,7 +2,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { releaseBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, withReadCache, struct, type Codec } from '../codec/codec.ts'
-import { ext, inOrder, list, opt, times, type Ext } from '../codec/lists.ts'
+import { ext, inOrder, list, opt, times, type Ext } from '../codec/collections.ts'
 import {
   id,
   ms,
@@ -16,7 +16,7 @@ import {
   u8,
   uint,
   within
-} from '../codec/values.ts'
+} from '../codec/primitives.ts'
 
 /**
  * One stage of the plan. `kT` and `kC` are the numbers of treated and control reporters; `qT` and

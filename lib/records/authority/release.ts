@@ -2,9 +2,9 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { releaseBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
-import { ext, list, opt, type Ext } from '../codec/lists.ts'
-import { id, key, name, note, oneOf, text, u32, uint, within } from '../codec/values.ts'
-import { floor, head, type Floor, type Head } from './head.ts'
+import { ext, list, opt, type Ext } from '../codec/collections.ts'
+import { id, key, name, note, oneOf, text, u32, uint, within } from '../codec/primitives.ts'
+import { floor, head, type Floor, type Head } from './common-fields.ts'
 import { policy, type Policy } from './policy.ts'
 
 /** A static hypercore: its key commits to its content. `bytes` are stored bytes. */

@@ -1,9 +1,9 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { authorityBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, struct, type Codec } from '../codec/codec.ts'
-import { ext, list, type Ext } from '../codec/lists.ts'
-import { key, u16 } from '../codec/values.ts'
-import { head, type Head } from './head.ts'
+import { ext, list, type Ext } from '../codec/collections.ts'
+import { key, u16 } from '../codec/primitives.ts'
+import { head, type Head } from './common-fields.ts'
 
 /** Revokes an invite or some of its slots. Signed by one enrol key. */
 export interface Revoke {

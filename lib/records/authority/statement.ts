@@ -10,9 +10,9 @@ import {
   trustEntriesMax
 } from '../../base/limits.ts'
 import { checkSize, encodeWhole, readWhole, struct, type Codec } from '../codec/codec.ts'
-import { inOrder } from '../codec/lists.ts'
+import { inOrder } from '../codec/collections.ts'
 import type { Reader } from '../codec/reader.ts'
-import { blob, fixed, u8 } from '../codec/values.ts'
+import { blob, fixed, u8 } from '../codec/primitives.ts'
 import { Writer } from '../codec/writer.ts'
 import type { Control } from './control.ts'
 import type { Era } from './era.ts'

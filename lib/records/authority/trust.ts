@@ -2,10 +2,10 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { trustBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
-import { ext, list, type Ext } from '../codec/lists.ts'
-import { id, key, ms, name, oneOf, text, u32, u8, uint } from '../codec/values.ts'
+import { ext, list, type Ext } from '../codec/collections.ts'
+import { id, key, ms, name, oneOf, text, u32, u8, uint } from '../codec/primitives.ts'
 import { ROLE, type Member, type Role } from './roles.ts'
-import { checkTrust } from './trust-rules.ts'
+import { checkTrust } from './validate-trust.ts'
 
 
 export interface Trust {

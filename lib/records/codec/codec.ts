@@ -1,6 +1,6 @@
 /** Combinators for canonical binary formats, in which each value has exactly one encoding. */
 import { equal, type Bytes } from '../../base/bytes.ts'
-import type { Code } from '../../base/codes.ts'
+import type { Code } from '../../base/error-codes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { Reader } from './reader.ts'
 import { Writer } from './writer.ts'

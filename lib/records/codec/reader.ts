@@ -1,6 +1,6 @@
 import c from 'compact-encoding'
 import type { Bytes } from '../../base/bytes.ts'
-import type { Code } from '../../base/codes.ts'
+import type { Code } from '../../base/error-codes.ts'
 import { OtaError } from '../../base/errors.ts'
 
 /** High half of the first number above 2^53 − 1. */

@@ -1,6 +1,6 @@
 import c from 'compact-encoding'
 import { alloc, copy, type Bytes } from '../../base/bytes.ts'
-import type { Code } from '../../base/codes.ts'
+import type { Code } from '../../base/error-codes.ts'
 import { OtaError } from '../../base/errors.ts'
 
 /** The largest number a record may hold: 2^53 − 1 (S24). */

@@ -17,7 +17,7 @@ import {
   u8,
   uint,
   within
-} from '../codec/values.ts'
+} from '../codec/primitives.ts'
 import type {
   Attest,
   Beacon,
@@ -31,7 +31,7 @@ import type {
   Outcome,
   Verdict,
   Vote
-} from './evidence.ts'
+} from './types.ts'
 
 /**
  * Evidence has no extensions (a new field needs a new type), so unknown values are `UNSUPPORTED`.

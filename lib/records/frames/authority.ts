@@ -1,8 +1,8 @@
 /** Gossip frames that synchronise authority statements: HEADS, AUTH_IDS and AUTH_WANT. */
 import type { Bytes } from '../../base/bytes.ts'
 import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
-import { inOrder } from '../codec/lists.ts'
-import { id, u8, uint } from '../codec/values.ts'
+import { inOrder } from '../codec/collections.ts'
+import { id, u8, uint } from '../codec/primitives.ts'
 
 /** Statements in one AUTH_IDS frame, equal to the size of the authority set. */
 export const authIdsMax = 256

@@ -2,8 +2,8 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { evidenceBytesMax, frameBytesMax, frameStatementsMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
-import { inOrder } from '../codec/lists.ts'
-import { blob } from '../codec/values.ts'
+import { inOrder } from '../codec/collections.ts'
+import { blob } from '../codec/primitives.ts'
 import { setRef, sid, type SetRef } from './set-ref.ts'
 
 /** Short ids in one IHAVE or IWANT. */

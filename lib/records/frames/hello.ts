@@ -1,7 +1,7 @@
 /** The HELLO frame, which opens a gossip channel. */
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { decodeWhole, encodeWhole, struct, type Codec } from '../codec/codec.ts'
-import { id, name, u32, u8, uint } from '../codec/values.ts'
+import { id, name, u32, u8, uint } from '../codec/primitives.ts'
 
 /** Bits of `roles` in HELLO. */
 export const HELLO_ROLE = { servesBytes: 1, catchingUp: 2, certified: 4, keepsKey: 8 } as const

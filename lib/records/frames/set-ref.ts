@@ -1,6 +1,6 @@
 import { fromHex, toHex, type Bytes } from '../../base/bytes.ts'
 import { struct, type Codec } from '../codec/codec.ts'
-import { fixed, u8, uint } from '../codec/values.ts'
+import { fixed, u8, uint } from '../codec/primitives.ts'
 
 /**
  * Names one live set of evidence. Stage sets (type 32 for enrol and outcome alike): `a` resume

@@ -1,12 +1,12 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { GIB, MIB } from '../../base/units.ts'
-import { portVariable, readEnv, readHook, readStart } from './argv.ts'
+import { portVariable, readEnv, readHook, readStart } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
-import { parseJson } from './json.ts'
+import { parseJson } from './strict-json.ts'
 import { readParams } from './params.ts'
-import { checkCrossFieldRules } from './rules.ts'
-import { readHandover, readHealth, readListen } from './serve.ts'
-import { readCheck, readMigrate, readState } from './state.ts'
+import { checkCrossFieldRules } from './cross-field-rules.ts'
+import { readHandover, readHealth, readListen } from './service-sections.ts'
+import { readCheck, readMigrate, readState } from './state-sections.ts'
 import type { OtaJson, Responsibility } from './types.ts'
 
 const versionPattern = /^[0-9]+(\.[0-9]+){0,2}$/

@@ -1,8 +1,8 @@
 import { fromText } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { showHidden } from '../../base/typed.ts'
+import { showHidden } from '../../base/user-text.ts'
 import { SECOND } from '../../base/units.ts'
-import type { Json } from './json.ts'
+import type { Json } from './strict-json.ts'
 
 /** Names in `ota.json` follow the same rules as names in signed records. */
 export const namePattern = /^[a-z0-9][a-z0-9.-]*$/

@@ -1,7 +1,7 @@
 /** App parameters: their schema in `ota.json` and their values in `params.json`. */
 import { fromText, type Bytes } from '../../base/bytes.ts'
 import { Field, namePattern } from './field.ts'
-import { parseJson, type Json } from './json.ts'
+import { parseJson, type Json } from './strict-json.ts'
 import type {
   OtaJson,
   Param,

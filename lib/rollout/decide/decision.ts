@@ -1,8 +1,8 @@
 /** The result types of `decide`. */
 import type { Bytes } from '../../base/bytes.ts'
-import type { Code } from '../../base/codes.ts'
-import type { MajorityVerdict } from '../../crowd/sets/verdicts.ts'
-import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
+import type { Code } from '../../base/error-codes.ts'
+import type { MajorityVerdict } from '../../evidence/reports/verdict-set.ts'
+import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 
 /** The node's next action. */

@@ -1,11 +1,11 @@
 /** The input types of `decide`. */
 import type { Bytes } from '../../base/bytes.ts'
-import type { PoolView } from '../../crowd/pool-view.ts'
-import type { Cause } from '../../records/evidence/evidence.ts'
-import type { TrustState } from '../../trust/belief/believed.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import type { Cause } from '../../records/evidence/types.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { Labels } from '../plan/selector.ts'
 import type { RolloutMemory } from './memory.ts'
-import type { OperatorPolicy } from './operator.ts'
+import type { OperatorPolicy } from './operator-conditions.ts'
 
 /** The complete input of a decision. Nothing else is read, so decisions are reproducible. */
 export interface DecideInput {

@@ -1,5 +1,5 @@
 /** The on-disk JSON format of `RolloutMemory`. */
-import type { Metric } from '../../records/evidence/evidence.ts'
+import type { Metric } from '../../records/evidence/types.ts'
 import * as json from '../../records/json-format.ts'
 import type { Treatment } from './input.ts'
 import type { CensusMemory, EraSignalMemory, OwnEnrolment, RolloutMemory, Run, Suspension } from './memory.ts'

@@ -1,7 +1,7 @@
 /** The rollout state that a node persists between decisions. */
-import type { Arm } from '../../crowd/bands.ts'
-import type { Cause, Metric } from '../../records/evidence/evidence.ts'
-import type { AbsenceState } from '../say/absence.ts'
+import type { Arm } from '../../evidence/stage-bands.ts'
+import type { Cause, Metric } from '../../records/evidence/types.ts'
+import type { AbsenceState } from '../reporting/absence.ts'
 
 /** The phase of a rollout as seen by this node. */
 export type Phase =

@@ -1,7 +1,7 @@
 /** The on-disk JSON format of `EraMemory`. */
 import * as json from '../../records/json-format.ts'
-import type { EraMemory, StoredEra } from './step.ts'
-import type { EraDate, EraPlan } from './table.ts'
+import type { EraMemory, StoredEra } from './state-machine.ts'
+import type { EraDate, EraPlan } from './plans.ts'
 
 const date = json.variant<EraDate, 'source'>('source', {
   time: json.object({

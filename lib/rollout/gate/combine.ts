@@ -1,5 +1,5 @@
 /** Combines the e-values of several metrics into one. All values are logarithms. */
-import { mixq, type Lg } from '../../crowd/kernel.ts'
+import { mixq, type Lg } from '../../evidence/fixed-point.ts'
 
 /** An e-process of one metric and its weight in thousandths. */
 export interface Weighted {

@@ -1,7 +1,7 @@
 /** Advances a rollout's state machine from local evidence or from the fleet's verdicts. */
-import { isCovered, type RolloutContext } from './scene.ts'
-import { stepSmall } from './small.ts'
-import { stepStaged } from './staged.ts'
+import { isCovered, type RolloutContext } from './context.ts'
+import { stepSmall } from './small-plan.ts'
+import { stepStaged } from './staged-plan.ts'
 import type { Run } from '../decide/memory.ts'
 
 /** Enough steps for a node that was offline to catch up through all stages. */

@@ -1,6 +1,6 @@
 import { toHex } from '../../base/bytes.ts'
 import type { Statement } from '../../records/authority/statement.ts'
-import type { TrustState } from '../belief/believed.ts'
+import type { TrustState } from '../state/trust-state.ts'
 import { Admission, evictedMessage, type AdmissionResult } from './admission.ts'
 
 type ResultOf<T extends AdmissionResult['tag']> = Extract<AdmissionResult, { readonly tag: T }>

@@ -1,14 +1,14 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Statement } from '../../records/authority/statement.ts'
-import type { TrustStateInput, TrustState } from '../belief/believed.ts'
-import type { ParsedStatement } from '../belief/known.ts'
-import { Ledger } from '../belief/ledger.ts'
-import { trustKeys } from '../belief/quorum.ts'
-import { toStateInput, deriveTrustState, advanceChain } from '../belief/settle.ts'
-import { eligibleKeys, mergeSignatures, withEntries } from './parts.ts'
-import { excessPending } from './pending.ts'
-import { readStatement } from './read.ts'
+import type { TrustStateInput, TrustState } from '../state/trust-state.ts'
+import type { ParsedStatement } from '../state/known-statement.ts'
+import { Ledger } from '../state/ledger.ts'
+import { trustKeys } from '../state/quorum.ts'
+import { toStateInput, deriveTrustState, advanceChain } from '../state/derive-state.ts'
+import { eligibleKeys, mergeSignatures, withEntries } from './signatures.ts'
+import { excessPending } from './pending-limits.ts'
+import { readStatement } from './read-statement.ts'
 
 /** A statement loaded from this node's storage. */
 export interface StoredStatement {

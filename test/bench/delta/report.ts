@@ -1,5 +1,5 @@
 /** Formats benchmark results as text tables. */
-import type { Row } from './rows.ts'
+import type { Row } from './measure-pair.ts'
 import { bestOther, geometricMean, type TargetResult } from './targets.ts'
 
 type Cell = string | number | null

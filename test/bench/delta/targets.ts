@@ -1,5 +1,5 @@
-import type { Row } from './rows.ts'
-import { tools as otherTools } from './yardsticks.ts'
+import type { Row } from './measure-pair.ts'
+import { tools as otherTools } from './baselines.ts'
 
 /** The result of checking one benchmark target. */
 export interface TargetResult {

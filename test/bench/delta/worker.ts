@@ -2,10 +2,10 @@ import { cp, lstat, mkdir, readdir, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { packTree } from '../../../lib/artifact/pack.ts'
 import { toHex } from '../../../lib/base/bytes.ts'
-import { realDisk } from '../../../lib/host/disk.ts'
-import { measureApplying } from './applying.ts'
-import { measureFetching } from './fetching.ts'
-import { measureMaking } from './making.ts'
+import { realDisk } from '../../../lib/host/system/disk.ts'
+import { measureApplying } from './measure-apply.ts'
+import { measureFetching } from './measure-fetch.ts'
+import { measureMaking } from './measure-make.ts'
 
 /**
  * Runs one measurement in its own process, to isolate CPU and memory use, and prints a JSON line.

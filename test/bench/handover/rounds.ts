@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { SlotName } from '../../../lib/cutover/state.ts'
-import { later, LauncherRig, type OtaOverrides } from '../../host/rig.ts'
+import { later, LauncherRig, type OtaOverrides } from '../../support/host/launcher-rig.ts'
 import { sendRequest, OpenLoop, type Sample } from './load.ts'
 
 const releases = { a: '1'.repeat(52), b: '2'.repeat(52) } as const

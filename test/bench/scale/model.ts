@@ -1,6 +1,6 @@
 import type { Random } from '../../../lib/base/ports.ts'
-import { FANOUT } from '../../../lib/gossip/fanout.ts'
-import { EventQueue } from './calendar.ts'
+import { FANOUT } from '../../../lib/gossip/evidence/fanout.ts'
+import { EventQueue } from './event-queue.ts'
 import type { Graph } from './graph.ts'
 import { hopMs, type Outcome } from './outcome.ts'
 

@@ -1,7 +1,7 @@
 import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { peersInMax } from '../../../lib/base/limits.ts'
 import type { Random } from '../../../lib/base/ports.ts'
-import { topicsForNode } from '../../../lib/gossip/door/shards.ts'
+import { topicsForNode } from '../../../lib/gossip/discovery/topic-shards.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { dialled, graphOf, type Graph } from './graph.ts'
 

@@ -2,10 +2,10 @@
  * Demonstrates an era on five real nodes. Scheduling is refused while two lack support; after they
  * upgrade, all switch at the same block. `npm run demo:eras -- [--json] [--keep]`.
  */
-import { DemoReporter } from '../show.ts'
-import { runDemo } from '../stage.ts'
-import { eraRows, EraScenario } from './story.ts'
-import { readFlags } from '../../tools/flags.ts'
+import { DemoReporter } from '../reporter.ts'
+import { runDemo } from '../run-demo.ts'
+import { eraRows, EraScenario } from './scenario.ts'
+import { readFlags } from '../../support/flags.ts'
 
 const { values } = readFlags({
   options: { json: { type: 'boolean', default: false }, keep: { type: 'boolean', default: false } }

@@ -4,10 +4,10 @@
  */
 import { Ceremony } from '../ceremony.ts'
 import { Fleet } from '../fleet.ts'
-import { DemoReporter } from '../show.ts'
-import { runDemo } from '../stage.ts'
-import { paramsRows, ParamsScenario } from './story.ts'
-import { readFlags } from '../../tools/flags.ts'
+import { DemoReporter } from '../reporter.ts'
+import { runDemo } from '../run-demo.ts'
+import { paramsRows, ParamsScenario } from './scenario.ts'
+import { readFlags } from '../../support/flags.ts'
 
 const { values } = readFlags({
   options: {

@@ -1,12 +1,12 @@
 import { toHex, type Bytes } from '../../../base/bytes.ts'
 import type { Control } from '../../../records/authority/control.ts'
 import type { Revoke } from '../../../records/authority/revoke.ts'
-import type { TrustState } from '../../../trust/belief/believed.ts'
-import { findHeldRelease } from '../../../trust/belief/settle.ts'
-import type { Output } from '../../frame/output.ts'
-import { pluralize, escapeText } from '../../frame/text.ts'
-import { formatTime } from '../../../host/date-time.ts'
-import { formatShare } from '../../frame/units.ts'
+import type { TrustState } from '../../../trust/state/trust-state.ts'
+import { findHeldRelease } from '../../../trust/state/derive-state.ts'
+import type { Output } from '../../shared/output.ts'
+import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import { formatShare } from '../../../base/quantities.ts'
 import { extLines } from './trust.ts'
 
 const EFFECTS: Readonly<Record<Control['action'], string>> = {

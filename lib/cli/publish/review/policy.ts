@@ -1,6 +1,6 @@
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts'
-import type { Difference } from '../../../publish/compare.ts'
-import { formatTime } from '../../../host/date-time.ts'
+import type { Difference } from '../../../publish/diff.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
 
 const units: readonly (readonly [number, string])[] = [
   [DAY, 'd'],

@@ -2,10 +2,10 @@
 import { equal, toHex } from '../../../base/bytes.ts'
 import { ROLE, type Member, type Role } from '../../../records/authority/roles.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
-import type { Ext } from '../../../records/codec/lists.ts'
-import type { Output } from '../../frame/output.ts'
-import { escapeText, formatTable } from '../../frame/text.ts'
-import { formatTime } from '../../../host/date-time.ts'
+import type { Ext } from '../../../records/codec/collections.ts'
+import type { Output } from '../../shared/output.ts'
+import { escapeText, formatTable } from '../../../base/format-text.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
 
 /** The name of a role by its wire number; `role 9` for one of a later version. */
 export function roleName(role: number): string {

@@ -1,4 +1,4 @@
-import { isRaw } from '../raw.ts'
+import { isRaw } from '../raw-socket.ts'
 import { HoldProxy } from './proxy.ts'
 
 /**

@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { Server as NetServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { busyCloseMs, drainLeftMs } from '../stall.ts'
+import { busyCloseMs, drainLeftMs } from '../stall-limits.ts'
 import { Backend, type Outcome, type Transfer, type TransferOptions } from './backend.ts'
 import { Exchange } from './exchange.ts'
 import { encodeHead, headSize, isChunked, without } from './headers.ts'

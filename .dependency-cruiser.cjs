@@ -1,0 +1,95 @@
+// Import rules, checked on the compiled code by `npm run lint`. lib/README.md describes the modules.
+
+/** Lowest layer first. A module may import from lower layers only. */
+const layers = [
+  ['base'],
+  ['records'],
+  ['trust'],
+  ['evidence'],
+  ['rollout', 'cutover', 'authority', 'artifact'],
+  ['feed', 'gossip', 'control'],
+  ['host/system'],
+  ['host/sandbox'],
+  ['host/workers', 'host/launcher'],
+  ['builder'],
+  ['deploy'],
+  ['config'],
+  ['replica'],
+  ['node', 'subscribe'],
+  ['sim', 'offline'],
+  ['publish'],
+  ['daemon'],
+  ['cli/shared'],
+  ['cli/node', 'cli/publish']
+]
+
+/** Packages that only one module may import, so that an upgrade of them affects one place. */
+const packageOwners = {
+  base: ['b4a', 'ready-resource', 'safety-catch'],
+  records: ['compact-encoding'],
+  trust: ['sodium-native', 'z32'],
+  feed: ['hypercore', 'corestore'],
+  gossip: ['hyperswarm', 'hyperdht', 'protomux', '@hyperswarm/secret-stream']
+}
+
+const inModules = (...modules) => `^dist/lib/(${modules.join('|')})/`
+const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
+
+module.exports = {
+  forbidden: [
+    forbid('no-cycles', {}, { circular: true }),
+    ...layers.flatMap((layer, index) =>
+      layer.map((name) =>
+        forbid(
+          `layer-of-${name}`,
+          { path: inModules(name) },
+          { path: '^dist/', pathNot: inModules(name, ...layers.slice(0, index).flat()) }
+        )
+      )
+    ),
+    forbid(
+      'module-has-a-layer',
+      { path: '^dist/lib/.+/', pathNot: inModules('app', 'cli', ...layers.flat()) },
+      {}
+    ),
+    ...Object.entries(packageOwners).map(([owner, packages]) =>
+      forbid(
+        `packages-of-${owner}`,
+        { path: '^dist/', pathNot: inModules(owner) },
+        { path: `^node_modules/(${packages.join('|')})/` }
+      )
+    ),
+    forbid(
+      'decision-logic-has-no-io',
+      { path: inModules('node', 'sim') },
+      { path: inModules('feed', 'gossip', 'control', 'host', 'builder', 'deploy', 'config') }
+    ),
+    forbid(
+      'app-is-standalone',
+      { path: inModules('app') },
+      { pathNot: inModules('app'), dependencyTypesNot: ['core'] }
+    ),
+    // The launcher outlives daemons, so it must stay small.
+    forbid(
+      'launcher-stays-small',
+      { path: inModules('host/launcher') },
+      { pathNot: [inModules('base', 'records', 'cutover', 'host'), 'fs-native-extensions'], dependencyTypesNot: ['core'] }
+    ),
+    // The jail mounts no package except koffi.
+    forbid(
+      'jail-scripts-load-no-packages',
+      { path: ['dist/lib/deploy/shadow/jail-main.js', 'dist/lib/host/sandbox/egress/probe-main.js'] },
+      { path: '^node_modules/', pathNot: '^node_modules/koffi/', reachable: true }
+    ),
+    forbid('bin-imports-only-cli', { path: '^dist/bin/' }, { pathNot: inModules('cli') })
+  ],
+  options: {
+    doNotFollow: { path: 'node_modules' },
+    exclude: '\\.d\\.ts$',
+    skipAnalysisNotInRules: true,
+    enhancedResolveOptions: {
+      exportsFields: ['exports'],
+      conditionNames: ['import', 'node', 'default']
+    }
+  }
+}

@@ -1,0 +1,133 @@
+import { assert } from '../base/assert.ts'
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { chunkBytesMax } from '../base/limits.ts'
+import type { Artifact } from '../records/authority/release.ts'
+import { decompress } from './compression.ts'
+import type { TreeHead } from './tree-head.ts'
+import type { LocalTreeIndex } from './local-tree-index.ts'
+import type { FileContent } from './content-sequence.ts'
+
+export interface BlockSource {
+  readonly artifact: Artifact
+  readonly head: TreeHead
+  readonly local: LocalTreeIndex
+  readonly readBlock: (index: number) => Promise<Bytes>
+}
+
+/** One occurrence of a chunk in the content sequence. */
+interface ChunkSpan {
+  readonly index: number
+  readonly start: number
+  readonly end: number
+}
+
+/**
+ * Assembles file contents from chunks, preferring local files to the tree core. Caches the last
+ * chunk, because small files share one.
+ */
+export class ContentReader {
+  readonly #source: BlockSource
+  readonly #spans: readonly ChunkSpan[]
+  #lastChunk: { readonly index: number; readonly fromCore: boolean; readonly raw: Bytes } | null = null
+  /** Stored size of each block read. The sum must not exceed the signed total (S32). */
+  readonly #sizes = new Map<number, number>()
+  #storedBytes: number
+
+  constructor(source: BlockSource) {
+    this.#source = source
+    this.#storedBytes = source.head.bytes
+    this.#spans = computeSpans(source.head)
+  }
+
+  /** Lists the core blocks needed for these contents, excluding chunks available locally. */
+  blocksFor(contents: readonly FileContent[]): number[] {
+    const { head, local } = this.#source
+    const blocks = new Set<number>()
+    for (const content of contents) {
+      for (const { index } of this.#spansFor(content)) {
+        const chunk = head.chunks[index]
+        assert(chunk !== undefined, 'the order refers to known chunks')
+        if (!local.has(chunk)) blocks.add(head.blocks + index)
+      }
+    }
+    return [...blocks].toSorted((a, b) => a - b)
+  }
+
+  /** Yields the content one chunk at a time. `coreOnly` ignores local chunks. */
+  async *read(content: FileContent, coreOnly: boolean): AsyncGenerator<Bytes> {
+    const end = content.start + content.size
+    for (const span of this.#spansFor(content)) {
+      const raw = await this.#readChunk(span.index, coreOnly)
+      const from = Math.max(content.start, span.start) - span.start
+      yield raw.subarray(from, Math.min(end, span.end) - span.start)
+    }
+  }
+
+  *#spansFor(content: FileContent): Generator<ChunkSpan> {
+    const end = content.start + content.size
+    for (let i = this.#spanIndexAt(content.start); i < this.#spans.length; i += 1) {
+      const span = this.#spans[i]
+      if (span === undefined || span.start >= end) return
+      yield span
+    }
+  }
+
+  #spanIndexAt(start: number): number {
+    let low = 0
+    let high = this.#spans.length - 1
+    while (low < high) {
+      const middle = (low + high + 1) >> 1
+      if ((this.#spans[middle]?.start ?? 0) <= start) low = middle
+      else high = middle - 1
+    }
+    return low
+  }
+
+  async #readChunk(index: number, coreOnly: boolean): Promise<Bytes> {
+    const last = this.#lastChunk
+    if (last !== null && last.index === index && (last.fromCore || !coreOnly)) return last.raw
+    const chunk = this.#source.head.chunks[index]
+    assert(chunk !== undefined, 'the order refers to known chunks')
+    const local = coreOnly ? null : await this.#source.local.readChunk(chunk)
+    const raw = local ?? (await this.#readFromCore(index))
+    this.#lastChunk = { index, fromCore: local === null, raw }
+    return raw
+  }
+
+  async #readFromCore(index: number): Promise<Bytes> {
+    const { head, artifact, readBlock } = this.#source
+    const chunk = head.chunks[index]
+    assert(chunk !== undefined, 'the order refers to known chunks')
+    const blockIndex = head.blocks + index
+    const block = await readBlock(blockIndex)
+    if (!this.#sizes.has(blockIndex)) {
+      this.#sizes.set(blockIndex, block.byteLength)
+      this.#storedBytes += block.byteLength
+    }
+    if (block.byteLength > chunkBytesMax || this.#storedBytes > artifact.tree.bytes) {
+      const facts = { block: blockIndex, have: this.#storedBytes, need: artifact.tree.bytes }
+      const message = `the tree core exceeds its signed size of ${artifact.tree.bytes} bytes`
+      throw new OtaError('LENGTH_EXCEEDED', message, { facts })
+    }
+    return await decompress(block, chunk.codec, chunk.rawSize, `block ${blockIndex}`)
+  }
+}
+
+function computeSpans(head: TreeHead): ChunkSpan[] {
+  let start = 0
+  return head.order.map((index) => {
+    const size = head.chunks[index]?.rawSize ?? 0
+    const span = { index, start, end: start + size }
+    start += size
+    return span
+  })
+}
+
+/** Throws `HASH_MISMATCH` unless `actual` is the hash in the signed manifest (S31, S43). */
+export function checkContentHash(content: FileContent, actual: Bytes): void {
+  if (equal(content.hash, actual)) return
+  const facts = { path: content.path, have: toHex(actual), need: toHex(content.hash) }
+  const message = `the blocks of ${JSON.stringify(content.path)} do not match the manifest`
+  throw new OtaError('HASH_MISMATCH', message, { facts })
+}

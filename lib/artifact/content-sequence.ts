@@ -1,0 +1,199 @@
+/**
+ * The content sequence is the concatenation of a tree's distinct file contents, in manifest order.
+ * This module builds, reads and chunks it.
+ */
+import { assert } from '../base/assert.ts'
+import { alloc, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { chunkBytesMax } from '../base/limits.ts'
+import { MIB } from '../base/units.ts'
+import type { Disk } from '../base/ports.ts'
+import { hash, Hasher } from '../trust/hash.ts'
+import { closesGroup, nextChunkSize, groupedBelow } from './chunker.ts'
+import type { Manifest } from './manifest.ts'
+
+/** A distinct, non-empty file content. */
+export interface FileContent {
+  /** The first path with this content. */
+  readonly path: string
+  readonly size: number
+  readonly hash: Bytes
+  /** Offset in the sequence. */
+  readonly start: number
+}
+
+export interface ContentSequence {
+  readonly contents: readonly FileContent[]
+  readonly size: number
+}
+
+export interface RawChunk {
+  /** Offset in the sequence. */
+  readonly start: number
+  readonly raw: Bytes
+}
+
+const windowBytes = MIB
+
+export function buildContentSequence(manifest: Manifest): ContentSequence {
+  const seen = new Set<string>()
+  const contents: FileContent[] = []
+  let size = 0
+  for (const entry of manifest.entries) {
+    if (entry.tag !== 'file' || entry.size === 0) continue
+    const key = toHex(entry.hash)
+    if (seen.has(key)) continue
+    seen.add(key)
+    contents.push({ path: entry.path, size: entry.size, hash: entry.hash, start: size })
+    size += entry.size
+  }
+  return { contents, size }
+}
+
+/** Reads a range of the sequence from the files in `folder`. */
+export async function readSequence(
+  disk: Disk,
+  folder: string,
+  sequence: ContentSequence,
+  range: { readonly start: number; readonly size: number }
+): Promise<Bytes> {
+  const raw = alloc(range.size)
+  const end = range.start + range.size
+  let position = range.start
+  for (let i = contentAt(sequence, position); position < end; i += 1) {
+    const content = sequence.contents[i]
+    assert(content !== undefined, 'a range lies inside its sequence')
+    const next = Math.min(content.start + content.size, end)
+    const part = raw.subarray(position - range.start, next - range.start)
+    await readInto(disk, `${folder}/${content.path}`, position - content.start, part)
+    position = next
+  }
+  return raw
+}
+
+/** Binary search for the content that contains `position`. */
+function contentAt(sequence: ContentSequence, position: number): number {
+  let low = 0
+  let high = sequence.contents.length - 1
+  while (low < high) {
+    const middle = (low + high + 1) >> 1
+    if ((sequence.contents[middle]?.start ?? 0) <= position) low = middle
+    else high = middle - 1
+  }
+  return low
+}
+
+/**
+ * Splits a tree into the chunks of encoder 1. Chunks share one buffer, so each is valid only until
+ * the next is requested. Throws `HASH_MISMATCH` if a file no longer matches the manifest. Callers
+ * that verify the end result can disable that check with `isChecked`.
+ */
+export async function* chunkTree(
+  disk: Disk,
+  folder: string,
+  sequence: ContentSequence,
+  { isChecked = true } = {}
+): AsyncGenerator<RawChunk> {
+  const tree = { disk, folder, isChecked, window: alloc(windowBytes) }
+  let group: FileContent[] = []
+  let groupSize = 0
+  for (const content of sequence.contents) {
+    const isSmall = content.size < groupedBelow
+    if (groupSize > 0 && !isSmall) {
+      yield await readGroup(tree, group)
+      group = []
+      groupSize = 0
+    }
+    if (!isSmall) {
+      yield* chunkFile(tree, content)
+      continue
+    }
+    group.push(content)
+    groupSize += content.size
+    if (closesGroup(groupSize, content.size, content.hash)) {
+      yield await readGroup(tree, group)
+      group = []
+      groupSize = 0
+    }
+  }
+  if (groupSize > 0) yield await readGroup(tree, group)
+}
+
+interface ChunkingContext {
+  readonly disk: Disk
+  readonly folder: string
+  readonly isChecked: boolean
+  readonly window: Bytes
+}
+
+/** Reads consecutive small files as one chunk. */
+async function readGroup(
+  { disk, folder, isChecked, window }: ChunkingContext,
+  group: readonly FileContent[]
+): Promise<RawChunk> {
+  let end = 0
+  for (const content of group) {
+    const part = window.subarray(end, end + content.size)
+    await readInto(disk, `${folder}/${content.path}`, 0, part)
+    if (isChecked) checkContent(content, hash([part]))
+    end += content.size
+  }
+  return { start: group[0]?.start ?? 0, raw: window.subarray(0, end) }
+}
+
+async function* chunkFile(
+  { disk, folder, isChecked, window }: ChunkingContext,
+  content: FileContent
+): AsyncGenerator<RawChunk> {
+  const path = `${folder}/${content.path}`
+  const hasher = isChecked ? new Hasher() : null
+  let from = 0
+  let end = 0
+  for (let done = 0; done < content.size;) {
+    const remaining = content.size - done
+    if (end - from < Math.min(chunkBytesMax, remaining)) {
+      window.copyWithin(0, from, end)
+      end -= from
+      from = 0
+      const more = Math.min(windowBytes, remaining) - end
+      await readInto(disk, path, done + end, window.subarray(end, end + more))
+      end += more
+    }
+    const size = nextChunkSize(window.subarray(0, end), from)
+    const raw = window.subarray(from, from + size)
+    hasher?.update(raw)
+    yield { start: content.start + done, raw }
+    from += size
+    done += size
+  }
+  if (hasher !== null) checkContent(content, hasher.final())
+}
+
+function checkContent(content: FileContent, actualHash: Bytes): void {
+  if (equal(content.hash, actualHash)) return
+  const facts = { path: content.path }
+  throw new OtaError('HASH_MISMATCH', `"${content.path}" changed while it was read`, { facts })
+}
+
+/** Reads exactly `size` bytes. Throws `HASH_MISMATCH` if the file is too short. */
+export async function readExactly(
+  disk: Disk,
+  path: string,
+  offset: number,
+  size: number
+): Promise<Bytes> {
+  return requireLength(path, offset, size, await disk.readAt(path, offset, size))
+}
+
+/** Like `readExactly`, but fills an existing buffer. */
+export async function readInto(disk: Disk, path: string, offset: number, into: Bytes): Promise<void> {
+  const size = into.byteLength
+  const bytes = requireLength(path, offset, size, await disk.readAt(path, offset, size, into))
+  if (bytes.buffer !== into.buffer) into.set(bytes)
+}
+
+function requireLength(path: string, offset: number, size: number, bytes: Bytes): Bytes {
+  if (bytes.byteLength === size) return bytes
+  const facts = { path, have: offset + bytes.byteLength, need: offset + size }
+  throw new OtaError('HASH_MISMATCH', `"${path}" became shorter while it was read`, { facts })
+}

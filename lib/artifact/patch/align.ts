@@ -1,0 +1,225 @@
+/** Computes the copy and literal operations of a patch, in the style of bsdiff. */
+import type { MatchFinder } from './match-finder.ts'
+
+/** One patch step: copy with differences, append literals, then seek in the source. */
+export interface PatchOp {
+  readonly copy: number
+  readonly extra: number
+  readonly seek: number
+}
+
+/** Consecutive steps without progress before giving up on a repetitive region (zero pages). */
+const stuckAfter = 100
+const stuckStep = 8
+/** No search is made where the current alignment matches at least this many bytes exactly. */
+const minExactRun = 8
+/** After this many failed searches the stride grows by two bytes, up to `maxStride`. */
+const missesPerStride = 128
+const maxStride = 7
+/** From this threshold only every third offset is searched. Long matches are still found. */
+const sparseThreshold = 12
+const strideSparse = 3
+
+/**
+ * Aligns the target to the source with approximate extension (Percival: Naive differences of
+ * executable code, 2003). A new alignment must beat the current one by more than `threshold` bytes,
+ * plus `perBit` per bit of seek distance, since long seeks cost more to encode. The operations
+ * cover the whole target, and each produces at least one byte.
+ */
+export function alignTarget(matches: MatchFinder, threshold: number, perBit = 0): readonly PatchOp[] {
+  const { source, target } = matches
+  const [n, end] = [source.byteLength, target.byteLength]
+  const alignment = new Alignment(matches)
+  const minStride = threshold < sparseThreshold ? 1 : strideSparse
+  let scan = 0
+  let size = 0
+  let matchAt = 0
+  while (scan < end) {
+    // The target range for which the current alignment has source bytes.
+    const { offset } = alignment
+    const [min, max] = [offset < 0 ? -offset : 0, n - offset]
+    let score = 0
+    let stalledSteps = 0
+    let tries = 0
+    scan += size
+    for (let k = scan; scan < end;) {
+      const run = alignment.run(scan)
+      if (run >= minExactRun) {
+        size = run
+        score = run
+        break
+      }
+      const [lastSize, lastAt, lastScore] = [size, matchAt, score]
+      size = matches.size(scan)
+      matchAt = matches.at(scan)
+      const stop = scan + size < max ? scan + size : max
+      if (k < min) k = min < stop ? min : stop
+      for (; k < stop; k += 1) {
+        // Branch-free: adds 1 if the bytes are equal.
+        score += (((source[k + offset] as number) ^ (target[k] as number)) - 1) >>> 31
+      }
+      if (k < scan + size) k = scan + size
+      if (size === score && size > 0) break
+      if (size > score + threshold) {
+        const near = matches.nearest(scan, scan + offset)
+        if (size > score + threshold + perBit * distanceBits(near - scan - offset)) {
+          matchAt = near
+          break
+        }
+      }
+      // Avoids quadratic time on a run of zeros with a few changed bytes.
+      const isStalled =
+        isSmall(lastSize - size) &&
+        isSmall(lastScore - score) &&
+        isSmall(matchAt - lastAt) &&
+        score <= size
+      stalledSteps = isStalled ? stalledSteps + 1 : 0
+      if (stalledSteps > stuckAfter) break
+      // The stride is odd because only even source offsets may be indexed. Skipped bytes are
+      // recovered when the next match is extended backwards.
+      const stride = Math.min(minStride + 2 * Math.floor(tries / missesPerStride), maxStride)
+      tries += 1
+      for (const next = Math.min(end, scan + stride); scan < next; scan += 1) {
+        const isCounted = scan < k && scan >= min && scan < max
+        if (isCounted && source[scan + offset] === target[scan]) score -= 1
+      }
+      if (k < scan) k = scan
+    }
+    if (size !== score || scan === end) alignment.close(scan, matchAt)
+  }
+  return alignment.ops
+}
+
+/** Integer log2 of the absolute distance. */
+function distanceBits(distance: number): number {
+  return 31 - Math.clz32(Math.abs(distance) | 1)
+}
+
+function isSmall(change: number): boolean {
+  return change >= 0 && change <= stuckStep
+}
+
+/** The current alignment and the operations emitted so far. */
+class Alignment {
+  readonly ops: PatchOp[] = []
+  readonly #matches: MatchFinder
+  #lastScan = 0
+  #lastSourcePos = 0
+  #offset = 0
+
+  constructor(matches: MatchFinder) {
+    this.#matches = matches
+  }
+
+  /** Source position minus target position. */
+  get offset(): number {
+    return this.#offset
+  }
+
+  /** Number of bytes from `scan` that match exactly under the current alignment. */
+  run(scan: number): number {
+    const { source, target } = this.#matches
+    const sourcePos = scan + this.#offset
+    const max = sourcePos < 0 ? 0 : Math.min(target.byteLength - scan, source.byteLength - sourcePos)
+    let same = 0
+    while (same < max && source[sourcePos + same] === target[scan + same]) same += 1
+    return same
+  }
+
+  /** Ends the current alignment and starts one that maps target `scan` to source `matchAt`. */
+  close(scan: number, matchAt: number): void {
+    const { target } = this.#matches
+    const isEnd = scan === target.byteLength
+    let forward = this.#forward(scan)
+    let backward = isEnd ? 0 : this.#backward(scan, matchAt)
+    const overlap = this.#lastScan + forward - (scan - backward)
+    if (overlap > 0) {
+      const split = this.#split({ scan, at: matchAt, forward, backward, overlap })
+      forward -= overlap - split
+      backward -= split
+    }
+    const extra = scan - backward - (this.#lastScan + forward)
+    const seek = isEnd ? 0 : matchAt - backward - (this.#lastSourcePos + forward)
+    this.#push({ copy: forward, extra, seek })
+    if (isEnd) {
+      this.#end()
+      return
+    }
+    this.#lastScan = Math.max(this.#lastScan, scan - backward)
+    this.#lastSourcePos = matchAt - (scan - this.#lastScan)
+    this.#offset = matchAt - scan
+  }
+
+  /** Every operation must produce output, so an empty one is merged into the previous seek. */
+  #push(op: PatchOp): void {
+    if (op.copy + op.extra > 0) {
+      this.ops.push(op)
+      return
+    }
+    const last = this.ops.pop()
+    if (last !== undefined) this.ops.push({ ...last, seek: last.seek + op.seek })
+    else if (op.seek !== 0) {
+      // There is no previous operation to carry the seek, so emit the first byte as a literal.
+      this.ops.push({ copy: 0, extra: 1, seek: op.seek + 1 })
+      this.#lastScan = 1
+    }
+  }
+
+  /** Clears the seek of the last operation. */
+  #end(): void {
+    const last = this.ops.pop()
+    if (last !== undefined) this.ops.push({ ...last, seek: 0 })
+  }
+
+  /** Best length to extend the old alignment forwards. */
+  #forward(scan: number): number {
+    const { source, target } = this.#matches
+    const [from, sourcePos] = [this.#lastScan, this.#lastSourcePos]
+    const max = Math.min(scan - from, source.byteLength - sourcePos)
+    let best = 0
+    let length = 0
+    for (let i = 0, value = 0; i < max;) {
+      value += source[sourcePos + i] === target[from + i] ? 1 : -1
+      i += 1
+      if (value > best) [best, length] = [value, i]
+    }
+    return length
+  }
+
+  /** Best length to extend the new alignment backwards. */
+  #backward(scan: number, matchAt: number): number {
+    const { source, target } = this.#matches
+    const max = Math.min(scan - this.#lastScan, matchAt)
+    let best = 0
+    let length = 0
+    for (let i = 1, value = 0; i <= max; i += 1) {
+      value += source[matchAt - i] === target[scan - i] ? 1 : -1
+      if (value > best) [best, length] = [value, i]
+    }
+    return length
+  }
+
+  /** How much of an overlap stays with the old alignment. */
+  #split(join: {
+    readonly scan: number
+    readonly at: number
+    readonly forward: number
+    readonly backward: number
+    readonly overlap: number
+  }): number {
+    const { source, target } = this.#matches
+    const { scan, at: matchAt, forward, backward, overlap } = join
+    const from = this.#lastScan + forward - overlap
+    const oldPos = this.#lastSourcePos + forward - overlap
+    const newPos = matchAt - backward
+    let best = 0
+    let length = 0
+    for (let i = 0, value = 0; i < overlap;) {
+      if (target[from + i] === source[oldPos + i]) value += 1
+      if (target[scan - backward + i] === source[newPos + i]) value -= 1
+      i += 1
+      if (value > best) [best, length] = [value, i]
+    }
+    return length
+  }
+}

@@ -1,0 +1,143 @@
+/** Applies one window of a patch to its source bytes. */
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { ByteReader } from '../byte-codec.ts'
+import type { Literals } from './literals.ts'
+import { PageCache, type ReadSource } from './page-cache.ts'
+import { badPatch, unzigzag } from './byte-sink.ts'
+
+/** The decompressed streams of a window. Their output is bounded by `targetSize`. */
+export interface WindowStreams {
+  readonly targetSize: number
+  readonly sourceSize: number
+  readonly control: Bytes
+  readonly zeros: Bytes
+  readonly differences: Bytes
+  readonly extra: Literals
+}
+
+const pieceBytes = 256 * 1_024
+
+/**
+ * Yields the target bytes of one window in pieces that reuse a single buffer. Checks every length
+ * and offset before use (missing checks caused overflows in C bspatch) and requires every stream to
+ * be fully consumed. Throws `PATCH_FAILED` or `BAD_TREE` (S34).
+ */
+export async function* applyWindow(
+  streams: WindowStreams,
+  readSource: ReadSource
+): AsyncGenerator<Bytes> {
+  const control = new ByteReader(streams.control, 'the control stream')
+  const zeros = new ByteReader(streams.zeros, 'the stream of runs')
+  const differences = new ByteReader(streams.differences, 'the stream of differences')
+  const { targetSize, sourceSize, extra } = streams
+  const out = new Uint8Array(pieceBytes)
+  const source = new PageCache(readSource, sourceSize)
+  let sourceOffset = 0
+  let produced = 0
+  let buffered = 0
+  while (produced < targetSize) {
+    const copy = control.varint(targetSize - produced)
+    const literals = control.varint(targetSize - produced - copy)
+    const seek = unzigzag(control.varint())
+    if (copy + literals === 0) throw badPatch('has a step with no output')
+    if (sourceOffset + copy > sourceSize) throw badPatch('copies from outside its source')
+    const runs = new DifferenceRuns(zeros, { reader: differences, bytes: streams.differences }, copy)
+    for (let remaining = copy; remaining > 0;) {
+      const next = source.next(sourceOffset, Math.min(remaining, pieceBytes - buffered))
+      // Most reads are cached, and awaiting would cost more than the copy.
+      const part = next instanceof Uint8Array ? next : await next
+      const size = part.byteLength
+      out.set(part, buffered)
+      runs.add(out.subarray(buffered, buffered + size))
+      buffered += size
+      remaining -= size
+      sourceOffset += size
+      if (buffered === pieceBytes) {
+        yield out
+        buffered = 0
+      }
+    }
+    runs.end()
+    for (let remaining = literals; remaining > 0;) {
+      const next = extra.next(Math.min(remaining, pieceBytes - buffered))
+      const part = next instanceof Uint8Array ? next : await next
+      out.set(part, buffered)
+      buffered += part.byteLength
+      remaining -= part.byteLength
+      if (buffered === pieceBytes) {
+        yield out
+        buffered = 0
+      }
+    }
+    produced += copy + literals
+    sourceOffset += seek
+    if (sourceOffset < 0 || sourceOffset > sourceSize) throw badPatch('seeks outside its source')
+    if (produced === targetSize && seek !== 0) throw badPatch('seeks after its last step')
+  }
+  if (buffered > 0) yield out.subarray(0, buffered)
+  for (const reader of [control, zeros, differences]) reader.end()
+  await extra.end()
+}
+
+/** The differences stream: a reader that tracks the position, and the underlying bytes. */
+interface Differences {
+  readonly reader: ByteReader
+  readonly bytes: Bytes
+}
+
+/** Adds the differences of one copy operation to its source bytes, across piece boundaries. */
+class DifferenceRuns {
+  readonly #zeros: ByteReader
+  readonly #differences: Differences
+  #remaining: number
+  #equal = 0
+  #different = 0
+  #isFirst = true
+
+  constructor(zeros: ByteReader, differences: Differences, copy: number) {
+    this.#zeros = zeros
+    this.#differences = differences
+    this.#remaining = copy
+  }
+
+  add(piece: Bytes): void {
+    for (let offset = 0; offset < piece.byteLength;) {
+      if (this.#equal === 0 && this.#different === 0) this.#readRunPair()
+      const equalBytes = Math.min(this.#equal, piece.byteLength - offset)
+      offset += equalBytes
+      this.#equal -= equalBytes
+      const changedBytes = Math.min(this.#different, piece.byteLength - offset)
+      if (this.#equal > 0 || changedBytes === 0) continue
+      const { reader, bytes } = this.#differences
+      const from = reader.skip(changedBytes)
+      for (let i = 0; i < changedBytes; i += 1) {
+        const add = bytes[from + i] as number
+        if (add === 0) throw badPatch('has a zero difference')
+        piece[offset + i] = (piece[offset + i] as number) + add
+      }
+      offset += changedBytes
+      this.#different -= changedBytes
+    }
+  }
+
+  /** Checks that the runs add up to the length of the copy. */
+  end(): void {
+    if (this.#remaining !== 0 || this.#equal !== 0 || this.#different !== 0) {
+      throw badPatch('has runs that do not match the copy length')
+    }
+  }
+
+  #readRunPair(): void {
+    this.#equal = this.#zeros.varint(this.#remaining)
+    this.#different = this.#zeros.varint(this.#remaining - this.#equal)
+    this.#remaining -= this.#equal + this.#different
+    if (this.#equal === 0 && !this.#isFirst) throw badPatch('has an empty run')
+    if (this.#different === 0 && this.#remaining > 0) throw badPatch('has an empty run')
+    this.#isFirst = false
+  }
+}
+
+/** Compares a digest with its prefix in the patch header. Catches mix-ups, not tampering. */
+export function matchesDigestPrefix(prefix: Bytes, digest: Bytes | null): boolean {
+  return equal(prefix, digest === null ? new Uint8Array(8) : digest.subarray(0, 8))
+}

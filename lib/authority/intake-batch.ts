@@ -1,0 +1,110 @@
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { decodeStatement, type Statement } from '../records/authority/statement.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { Admission, type AdmissionResult } from '../trust/intake/admission.ts'
+import { shouldDefer, type DeferredStatements } from './deferred-statements.ts'
+import type { StatementRequests } from './statement-exchange.ts'
+
+/** An encoded statement, and its sender's name for the log. */
+export interface IncomingStatement {
+  readonly bytes: Bytes
+  readonly from: string
+}
+
+export interface BatchResult {
+  readonly ruling: AdmissionResult
+  readonly from: string
+}
+
+export interface IntakeBatchOptions {
+  readonly start: TrustState
+  /** Releases exempt from eviction. */
+  readonly inUse: readonly Bytes[]
+  readonly parked: DeferredStatements
+  readonly wants: StatementRequests
+  readonly nowMs: number
+}
+
+/**
+ * Validates a batch of statements in memory; the caller must persist the result before using it.
+ * Whenever the trust chain changes, deferred statements are retried, which may change it again.
+ */
+export class IntakeBatch {
+  readonly #admission: Admission
+  readonly #deferred: DeferredStatements
+  readonly #wants: StatementRequests
+  readonly #nowMs: number
+  readonly #results: BatchResult[] = []
+  /** The last sender of each statement, by hex id. */
+  readonly #senders = new Map<string, string>()
+
+  constructor({ start, inUse, parked, wants, nowMs }: IntakeBatchOptions) {
+    this.#admission = new Admission(start, { inUse })
+    this.#deferred = parked
+    this.#wants = wants
+    this.#nowMs = nowMs
+  }
+
+  /** All results in order, including those of retried statements. */
+  get results(): readonly BatchResult[] {
+    return this.#results
+  }
+
+  senderOf(hex: string): string | null {
+    return this.#senders.get(hex) ?? null
+  }
+
+  finish(): TrustState {
+    return this.#admission.finish()
+  }
+
+  take(arrival: IncomingStatement): AdmissionResult {
+    let { trusts } = this.#admission.view
+    const ruling = this.#takeOne(arrival)
+    // The list is immutable, so a new identity means that the chain changed.
+    while (trusts !== this.#admission.view.trusts) {
+      trusts = this.#admission.view.trusts
+      for (const deferred of this.#deferred.takeAll()) this.#takeOne(deferred)
+    }
+    return ruling
+  }
+
+  #takeOne({ bytes, from }: IncomingStatement): AdmissionResult {
+    let statement: Statement
+    try {
+      statement = decodeStatement(bytes)
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      const { code, message } = error
+      return this.#record({ tag: 'refused', code, message, id: null }, from)
+    }
+    const ruling = this.#admission.take(statement, this.#nowMs)
+    this.#record(ruling, from)
+    const { id } = ruling
+    if (id === null) return ruling
+    const hex = toHex(id)
+    const { view } = this.#admission
+    this.#wants.recordAttempt(view, hex, statement.entries.length)
+    this.#senders.set(hex, from)
+    const isNewlyPending = ruling.tag === 'pending' && ruling.isNew
+    const earlier = isNewlyPending ? this.#deferred.takeById(id) : []
+    if (shouldDefer({ hex, ruling }, statement, view)) this.#deferred.add({ id, bytes, from })
+    return this.#mergeDeferred(ruling, earlier)
+  }
+
+  /** Merges deferred copies into a newly pending statement and returns the best result. */
+  #mergeDeferred(ruling: AdmissionResult, earlier: ReturnType<DeferredStatements['takeById']>): AdmissionResult {
+    let best = ruling
+    for (const arrival of earlier) {
+      const next = this.#takeOne(arrival)
+      if (next.tag === 'admitted' || next.tag === 'kept') best = next
+    }
+    return best
+  }
+
+  #record(ruling: AdmissionResult, from: string): AdmissionResult {
+    this.#results.push({ ruling, from })
+    return ruling
+  }
+}

@@ -1,0 +1,212 @@
+import { equal, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
+import { decodeStatement, encodeStatement, type Statement } from '../records/authority/statement.ts'
+import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
+import type { ParsedStatement } from '../trust/state/known-statement.ts'
+import { statementId } from '../trust/ids.ts'
+import { readStatement } from '../trust/intake/read-statement.ts'
+import { formatJoin, parseJoin, type Join } from '../trust/join-string.ts'
+import { fromZ32, toZ32 } from '../trust/z32.ts'
+
+/** A statement read from disk, and the subfolder it was in. */
+export interface StatementFile {
+  readonly statement: Statement
+  readonly place: StatementFolder
+}
+
+export type StatementFolder = 'trusted' | 'pending'
+
+/** The highest (epoch, seq) this node has seen in a channel. */
+export interface ChannelHeight {
+  readonly epoch: number
+  readonly seq: number
+}
+
+/** Contents of the `seen` file: the last adopted trust and the height of each channel. */
+export interface SeenFile {
+  readonly join: Join | null
+  readonly heights: ReadonlyMap<string, ChannelHeight>
+}
+
+/**
+ * Durable storage for a node's statements. `trusted/<id>` and `pending/<id>` each hold one
+ * statement with its signatures; `seen` holds high-water marks.
+ */
+export class StatementStore {
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #folder: string
+  readonly #network: Bytes
+
+  constructor(disk: Disk, log: Log, place: { readonly folder: string; readonly network: Bytes }) {
+    this.#disk = disk
+    this.#log = log
+    this.#folder = place.folder
+    this.#network = place.network
+  }
+
+  /**
+   * Reads all statements, keyed by hex id. Damaged files are moved aside, to be fetched from peers
+   * again. Throws `BOOTSTRAP_MISMATCH` if the first trust is damaged or another network's (S25).
+   */
+  async read(): Promise<ReadonlyMap<string, StatementFile>> {
+    const found = new Map<string, StatementFile>()
+    for (const place of ['pending', 'trusted'] as const) {
+      await this.#disk.makeFolder(`${this.#folder}/${place}`)
+    }
+    // Read `trusted` last: if a crash left two copies, that one has more signatures.
+    for (const place of ['pending', 'trusted'] as const) {
+      for (const name of await this.#disk.list(`${this.#folder}/${place}`)) {
+        const id = parseFileName(name)
+        if (id === null) continue
+        const statement = await this.#readOne(place, id)
+        if (statement === null) continue
+        // Finish an interrupted move from `pending` to `trusted`.
+        if (found.has(toHex(id))) await this.remove('pending', id)
+        found.set(toHex(id), { statement, place })
+      }
+    }
+    return found
+  }
+
+  async write(place: StatementFolder, entry: HeldStatement): Promise<void> {
+    const { statement, id } = entry.parsed.known
+    await this.#disk.writeDurable(this.#path(place, id), encodeStatement(statement))
+  }
+
+  async remove(place: StatementFolder, id: Bytes): Promise<void> {
+    await this.#disk.remove(this.#path(place, id))
+  }
+
+  /** Throws `BOOTSTRAP_MISMATCH` if the folder belongs to another network (S25). */
+  async readSeen(): Promise<SeenFile> {
+    const bytes = await this.#disk.read(`${this.#folder}/seen`)
+    if (bytes === null) return { join: null, heights: new Map() }
+    const seen = parseSeen(toText(bytes))
+    if (seen === null) {
+      this.#log('authority.damaged', { file: `${this.#folder}/seen` })
+      return { join: null, heights: new Map() }
+    }
+    if (seen.join !== null && !equal(seen.join.network, this.#network)) {
+      throw this.mismatchError('seen', 'belongs to another network')
+    }
+    return seen
+  }
+
+  async writeSeen(trustState: TrustState, heights: SeenFile['heights']): Promise<void> {
+    const lines = [formatJoin(trustState.network, trustState.adopted)]
+    for (const [channel, { epoch, seq }] of [...heights].toSorted(byChannel)) {
+      lines.push(`${channel} ${epoch} ${seq}`)
+    }
+    const bytes = fromText(`${lines.join('\n')}\n`)
+    await this.#disk.writeDurable(`${this.#folder}/seen`, bytes)
+  }
+
+  /** Hex digests of past trust states, oldest first. Empty if the file is damaged. */
+  async readDigests(): Promise<readonly string[]> {
+    const bytes = await this.#disk.read(`${this.#folder}/digests`)
+    if (bytes === null) return []
+    const lines = toText(bytes).split('\n')
+    const isValid = lines.pop() === '' && lines.every((line) => /^[0-9a-f]{64}$/.test(line))
+    if (isValid) return lines
+    this.#log('authority.damaged', { file: `${this.#folder}/digests` })
+    return []
+  }
+
+  async writeDigests(digests: readonly string[]): Promise<void> {
+    const bytes = fromText(digests.map((digest) => `${digest}\n`).join(''))
+    await this.#disk.writeDurable(`${this.#folder}/digests`, bytes)
+  }
+
+  async #readOne(place: StatementFolder, id: Bytes): Promise<Statement | null> {
+    const bytes = await this.#disk.read(this.#path(place, id))
+    if (bytes === null) return null
+    try {
+      const statement = decodeStatement(bytes)
+      if (!equal(statementId(statement.canonical), id)) {
+        throw new OtaError('NOT_CANONICAL', 'the statement id does not match the file name')
+      }
+      readStatement(this.#network, statement)
+      return statement
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      const file = `${place}/${toZ32(id)}`
+      if (equal(id, this.#network)) throw this.mismatchError(file, 'is damaged', error)
+      if (error.code === 'BOOTSTRAP_MISMATCH' || error.code === 'WRONG_NETWORK') {
+        throw this.mismatchError(file, 'belongs to another network', error)
+      }
+      await this.#moveToDamaged(place, id, error)
+      return null
+    }
+  }
+
+  async #moveToDamaged(place: StatementFolder, id: Bytes, { code }: OtaError): Promise<void> {
+    const from = this.#path(place, id)
+    const to = `${this.#folder}/damaged/${toZ32(id)}`
+    await this.#disk.makeFolder(`${this.#folder}/damaged`)
+    await this.#disk.remove(to)
+    await this.#disk.rename(from, to)
+    this.#log('authority.damaged', { file: from, movedTo: to, code })
+  }
+
+  /** Builds the startup error for an unusable file (S25). */
+  mismatchError(file: string, reason: string, cause?: unknown): OtaError {
+    return new OtaError('BOOTSTRAP_MISMATCH', `${this.#folder}/${file} ${reason}`, {
+      hint: `move ${this.#folder} away and import a bundle, or correct the network id`,
+      facts: { file: `${this.#folder}/${file}`, network: toHex(this.#network) },
+      ...(cause === undefined ? {} : { cause })
+    })
+  }
+
+  #path(place: StatementFolder, id: Bytes): string {
+    return `${this.#folder}/${place}/${toZ32(id)}`
+  }
+}
+
+function byChannel([a]: readonly [string, ChannelHeight], [b]: readonly [string, ChannelHeight]): number {
+  return a < b ? -1 : 1
+}
+
+/** A statement is stored in `trusted` once it has reached its quorum. */
+export function folderFor({ settled }: Pick<HeldStatement, 'settled'>): StatementFolder {
+  return settled ? 'trusted' : 'pending'
+}
+
+/** Sorts trusts first, in ascending order, so that a crash leaves a usable chain. */
+export function writeOrder(a: ParsedStatement, b: ParsedStatement): number {
+  return versionOf(a) - versionOf(b)
+}
+
+function versionOf(parsed: ParsedStatement): number {
+  return parsed.tag === 'trust' ? parsed.known.body.version : Number.MAX_SAFE_INTEGER
+}
+
+/** Parses a file name as an id. Returns null for other files, such as temporary ones. */
+function parseFileName(name: string): Bytes | null {
+  try {
+    return fromZ32(name)
+  } catch (error) {
+    if (isOtaError(error, 'USAGE')) return null
+    throw error
+  }
+}
+
+function parseSeen(text: string): SeenFile | null {
+  const [first = '', ...rest] = text.split('\n')
+  const heights = new Map<string, ChannelHeight>()
+  for (const line of rest) {
+    if (line === '') continue
+    const [channel, epoch, seq, ...extra] = line.split(' ')
+    const height = { epoch: Number(epoch), seq: Number(seq) }
+    const isValid = Number.isSafeInteger(height.epoch) && Number.isSafeInteger(height.seq)
+    if (channel === undefined || !isValid || extra.length > 0) return null
+    heights.set(channel, height)
+  }
+  try {
+    return { join: parseJoin(first), heights }
+  } catch (error) {
+    if (isOtaError(error, 'USAGE')) return null
+    throw error
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Parses and formats durations, sizes, percentages and counts. The parsers throw `USAGE`, with
+ * `label` naming the flag or key.
+ */
+import { OtaError } from './errors.ts'
+import { durationMs, sharePpm } from './parse.ts'
+import { DAY, GIB, HOUR, KIB, MIB, MINUTE, SECOND } from './units.ts'
+
+const SIZES: Readonly<Record<string, number>> = {
+  '': 1,
+  B: 1,
+  kB: 1_000,
+  MB: 1_000_000,
+  GB: 1_000_000_000,
+  KiB: KIB,
+  MiB: MIB,
+  GiB: GIB,
+  K: KIB,
+  M: MIB,
+  G: GIB
+}
+
+/** Parses `250ms`, `90s`, `10m`, `6h` or `14d` to milliseconds. */
+export function parseDuration(text: string, label: string): number {
+  const ms = durationMs(text)
+  if (ms === null) {
+    throw new OtaError('USAGE', `${label} must be a duration, got "${text}"`, {
+      hint: 'write it as 90s, 10m, 6h or 14d'
+    })
+  }
+  return ms
+}
+
+/** Parses `512`, `10MB` or `64MiB` (also written `64M`) to bytes. */
+export function parseSize(text: string, label: string): number {
+  const match = /^(\d+(?:\.\d+)?)(B|kB|MB|GB|KiB|MiB|GiB|K|M|G|)$/.exec(text)
+  const unit = SIZES[match?.[2] ?? '-']
+  const bytes = unit === undefined ? NaN : Math.round(Number(match?.[1]) * unit)
+  if (!Number.isSafeInteger(bytes)) {
+    throw new OtaError('USAGE', `${label} must be a size, got "${text}"`, {
+      hint: 'write it as 512, 64KiB, 10MB or 2GiB'
+    })
+  }
+  return bytes
+}
+
+/** Parses a percentage to parts per million. */
+export function parseShare(text: string, label: string): number {
+  const ppm = sharePpm(text)
+  if (ppm === 'ambiguous') {
+    throw new OtaError('USAGE', `${label} is ${text}: a bare number between 0 and 1 is refused`, {
+      hint: `write ${text}% or ${Number(text) * 100}`
+    })
+  }
+  if (typeof ppm !== 'number') {
+    throw new OtaError('USAGE', `${label} must be a percentage from 0 to 100, got "${text}"`)
+  }
+  return ppm
+}
+
+/** Parses an integer from `min` to `max`. */
+export function parseCount(text: string, label: string, range: { min: number; max: number }) {
+  const count = /^\d+$/.test(text) ? Number(text) : NaN
+  if (!(count >= range.min && count <= range.max)) {
+    const expected = `a whole number from ${range.min} to ${range.max}`
+    throw new OtaError('USAGE', `${label} must be ${expected}, got "${text}"`)
+  }
+  return count
+}
+
+/** Formats as `41 min` or `6 h`, in the largest unit that gives exactly 1 or at least 1.5. */
+export function formatDuration(ms: number): string {
+  const steps: readonly [number, string][] = [
+    [DAY, 'd'],
+    [HOUR, 'h'],
+    [MINUTE, 'min'],
+    [SECOND, 's']
+  ]
+  for (const [unit, name] of steps) {
+    if (ms >= 1.5 * unit || ms === unit) return `${Math.round((ms / unit) * 10) / 10} ${name}`
+  }
+  return `${ms} ms`
+}
+
+/** Formats as `37.2 %`. */
+export function formatShare(ppm: number): string {
+  return `${(ppm / 10_000).toFixed(1)} %`
+}

@@ -1,0 +1,47 @@
+import * as fs from 'node:fs/promises'
+import { join } from 'node:path'
+import { encodeManifest, treeDigest } from '../artifact/manifest.ts'
+import { scanTree } from '../artifact/scan.ts'
+import { toHex } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
+import { onDisk } from '../host/system/system-errors.ts'
+
+/** A built tree and its detached signatures, which were made elsewhere. */
+export interface TreeWithSignatures {
+  readonly tree: string
+  /** The folder of signature files. */
+  readonly signatures: string
+}
+
+/**
+ * Merges both into a folder below `into`, so that a rebuild needs no key to get the same tree.
+ * Throws `USAGE` if a signature would replace a built file, which could then not be verified.
+ */
+export async function addSignatures(
+  disk: Disk,
+  { tree, signatures }: TreeWithSignatures,
+  into: string
+): Promise<{ readonly folder: string; readonly added: readonly string[] }> {
+  const [built, added] = [await scanTree(disk, tree), await scanTree(disk, signatures)]
+  const paths = new Set(built.entries.map(({ path }) => path))
+  const conflict = added.entries.find(({ path, tag }) => tag !== 'folder' && paths.has(path))
+  if (conflict !== undefined) {
+    throw new OtaError('USAGE', `the signature "${conflict.path}" is a file of the tree already`, {
+      hint: 'use detached signatures, stored next to the files they sign'
+    })
+  }
+  const names = [built, added].map((manifest) => toHex(treeDigest(encodeManifest(manifest))))
+  const folder = join(into, names.map((name) => name.slice(0, 32)).join('+'))
+  const result = { folder, added: added.entries.map(({ path }) => path) }
+  if ((await disk.stat(folder)) !== null) return result
+  const partial = `${folder}.new`
+  await disk.remove(partial)
+  await onDisk('copy', tree, async () => {
+    const options = { recursive: true, verbatimSymlinks: true, mode: fs.constants.COPYFILE_FICLONE }
+    await fs.cp(tree, partial, options)
+    await fs.cp(signatures, partial, options)
+  })
+  await disk.rename(partial, folder)
+  return result
+}

@@ -1,0 +1,76 @@
+/** Locates build tools and checks their versions against the recipe. */
+import { realpath } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { dirname } from 'node:path'
+import { toText } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { isWithin, type Recipe } from '../records/build-recipe.ts'
+import type { Mount } from '../host/sandbox/jail/job.ts'
+import { systemPath } from '../host/sandbox/jail/system-mounts.ts'
+import { runInWorkspace, type BuildCommand, type BuildWorkspace } from './workspace.ts'
+
+/** Program folders that every jail mounts. */
+const mountedFolders = ['/usr', '/bin', '/nix/store']
+
+/** The search path and extra mounts for a build. */
+export interface BuildToolPaths {
+  readonly path: string
+  readonly places: readonly Mount[]
+}
+
+/** Also mounts this process's Node prefix, unless that would expose the user's home. */
+export async function findTools(program = process.execPath, home = homedir()): Promise<BuildToolPaths> {
+  const bin = dirname(await realpath(program))
+  const prefix = dirname(bin)
+  if (systemPath.split(':').includes(bin)) return { path: systemPath, places: [] }
+  const path = `${bin}:${systemPath}`
+  if (mountedFolders.some((folder) => isWithin(prefix, folder))) return { path, places: [] }
+  if (prefix === '/' || isWithin(home, prefix)) return { path: systemPath, places: [] }
+  return { path, places: [{ path: prefix, at: prefix }] }
+}
+
+/**
+ * Queries each tool's version in the jail. A mismatch is the host's problem, not the source's, and
+ * throws `CANNOT_BUILD` (S52).
+ */
+export async function checkToolchain(
+  workspace: BuildWorkspace,
+  { toolchain }: Recipe,
+  base: Omit<BuildCommand, 'argv'>
+): Promise<void> {
+  // The recipe's timeout is for its steps: a short one must not cut off a version query.
+  const { limits } = base
+  const timeMs = Math.max(limits?.timeMs ?? 0, 30_000)
+  const query = limits === undefined ? base : { ...base, limits: { ...limits, timeMs } }
+  for (const [name, version] of toolchain) {
+    // Most tools support the first form, some only the second.
+    const results = [
+      await runInWorkspace(workspace, { ...query, argv: [name, '--version'] }),
+      await runInWorkspace(workspace, { ...query, argv: [name, 'version'] })
+    ]
+    const [first] = results
+    if (first?.exit === 127) {
+      throw new OtaError('CANNOT_BUILD', `${name} is not installed, need ${version}`)
+    }
+    const outputs = results.map(({ output }) => toText(output.slice(0, 4_096)))
+    if (outputs.some((text) => hasVersion(text, version))) continue
+    const have = outputs[0]?.trim().split('\n')[0]?.slice(0, 80) ?? ''
+    throw new OtaError('CANNOT_BUILD', `${name} here is "${have}", the recipe needs ${version}`, {
+      hint: 'another version may build other bytes: install that one, or use the prebuilt release',
+      facts: { tool: name, have, need: version }
+    })
+  }
+}
+
+/**
+ * Matches a whole version: 1.2 is not found in 1.20 or 1.2.1. The version is untrusted, so it is
+ * never used as a pattern (S88).
+ */
+export function hasVersion(text: string, version: string): boolean {
+  if (version === '') return false
+  for (let index = text.indexOf(version); index !== -1; index = text.indexOf(version, index + 1)) {
+    const [before, after] = [text.slice(0, index), text.slice(index + version.length)]
+    if (!/[0-9.]$/.test(before) && !/^(?:[\w+-]|\.\w)/.test(after)) return true
+  }
+  return false
+}

@@ -1,0 +1,82 @@
+/** `ota-node config show` and `config check`. */
+import { withoutLogin } from '../../../records/mirror-location.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { resolveConfigFile } from '../paths.ts'
+import { dropInWarnings } from '../../../config/layers.ts'
+import { formatConfigError, validateConfig, originOf, readConfig, type ConfigError } from '../../../config/read-config.ts'
+import type { NodeConfig } from '../../../config/schema.ts'
+import { windowText } from '../../../config/value-schemas.ts'
+
+export async function show(context: CommandContext): Promise<CommandResult> {
+  const { file, named } = resolveConfigFile(context)
+  for (const warning of await dropInWarnings(file)) context.out.warn(warning)
+  const inputs = { file, named, env: context.terminal.env, flags: {} }
+  const { config: values, origins } = await readConfig(inputs)
+  for (const [key, value] of flatten(maskEnv(values))) {
+    const origin = originOf(key, origins) ?? 'default'
+    const text = key === 'policy.windows' ? windowsText(values) : JSON.stringify(value, redactCredentials)
+    const readable = isDuration(key) && typeof value === 'number' ? ` = ${formatDuration(value)}` : ''
+    context.out.result(
+      'config',
+      { key, value: text, origin },
+      `${key} = ${text}${readable}  (${origin})`
+    )
+  }
+  return { data: {} }
+}
+
+/** Any variable may be a secret, so only the names are shown. */
+function maskEnv(config: NodeConfig): NodeConfig {
+  const env = Object.fromEntries(Object.keys(config.app.env).map((name) => [name, '***']))
+  return { ...config, app: { ...config.app, env } }
+}
+
+/** Strips credentials from URLs, because this output is often shared. */
+function redactCredentials(_: string, value: unknown): unknown {
+  return typeof value === 'string' ? withoutLogin(value) : value
+}
+
+function windowsText({ policy }: NodeConfig): string {
+  return `[${policy.windows.map(windowText).join(', ')}]`
+}
+
+export async function check(context: CommandContext): Promise<CommandResult> {
+  const { file, named } = resolveConfigFile(context)
+  for (const warning of await dropInWarnings(file)) context.out.warn(warning)
+  const { loaded, errors } = await validateConfig({ file, named, env: context.terminal.env, flags: {} })
+  for (const error of errors) printError(context, error)
+  if (errors.length === 0) {
+    const isEmpty = loaded?.origins.size === 0
+    const text = isEmpty ? `nothing is configured in ${file}` : 'the configuration is valid'
+    context.out.result('config', { file }, text)
+    return { data: { faults: 0 } }
+  }
+  const count = errors.length === 1 ? '1 error' : `${errors.length} errors`
+  return { data: { faults: errors.length }, code: 'CONFIG_INVALID', message: `${count} in ${file}` }
+}
+
+function printError({ out }: CommandContext, error: ConfigError): void {
+  out.result('fault', { ...error }, formatConfigError(error))
+}
+
+const durations = new Set([
+  'app.startTimeout',
+  'app.drain',
+  'app.linger',
+  'app.healthInterval',
+  'policy.jitter',
+  'hooks.timeout'
+])
+
+function isDuration(key: string): boolean {
+  return durations.has(key)
+}
+
+function flatten(values: object, path = ''): (readonly [string, unknown])[] {
+  return Object.entries(values).flatMap(([key, value]: [string, unknown]) => {
+    const isTable = typeof value === 'object' && value !== null && !Array.isArray(value)
+    const shouldExpand = isTable && key !== 'env'
+    return shouldExpand ? flatten(value, `${path}${key}.`) : [[`${path}${key}`, value] as const]
+  })
+}

@@ -1,0 +1,46 @@
+/** Commands that call the daemon over its control socket. */
+import { callDaemon } from '../../../control/client.ts'
+import type { OutputValue } from '../../shared/output.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { describeAlarm } from '../views/alarms.ts'
+import { controlSocket } from '../paths.ts'
+import { formatStatus } from '../views/status.ts'
+import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import type { NodeWhy } from '../views/why.ts'
+
+/** `ota-node status`: exits with the code of the most severe condition. */
+export async function status(context: CommandContext): Promise<CommandResult> {
+  const view = await callDaemon(await controlSocket(context), { method: 'GET', path: '/status' })
+  const nodeStatus = view as NodeStatus
+  context.out.result('status', view as OutputValue, formatStatus(nodeStatus, Date.now()))
+  const { worst } = nodeStatus
+  if (worst === null) return { data: view as OutputValue }
+  return { data: view as OutputValue, code: worst, message: describeAlarm(worst) }
+}
+
+/** `ota-node why`. */
+export async function why(context: CommandContext): Promise<CommandResult> {
+  // Imported on demand, because verifying the rollout position loads the crypto code.
+  const { formatWhy } = await import('../views/why.ts')
+  const path = `/why/${encodeURIComponent(context.args[0] ?? '')}`
+  const view = await callDaemon(await controlSocket(context), { method: 'GET', path })
+  const { hint } = view as NodeWhy
+  const lines = formatWhy(view as NodeWhy, context.out.options)
+  const hintLines = hint === undefined ? [] : [context.out.withHomeFlags(hint)]
+  context.out.result('why', view as OutputValue, [...lines, ...hintLines])
+  return { data: view as OutputValue }
+}
+
+/** Sends an operator command to the daemon and prints the response's message. */
+export async function sendCommand(
+  context: CommandContext,
+  name: string,
+  args: Readonly<Record<string, string>>
+): Promise<CommandResult> {
+  const request = { method: 'POST', path: `/command/${encodeURIComponent(name)}`, args } as const
+  const response = await callDaemon(await controlSocket(context), request)
+  const { message } = response as { readonly message: string }
+  context.out.result(name, response as OutputValue, escapeText(message))
+  return { data: response as OutputValue }
+}

@@ -1,0 +1,28 @@
+import type { Finding } from '../../../daemon/doctor/machine-checks.ts'
+import { checkPackages } from '../../../daemon/doctor/package-checks.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText } from '../../../base/format-text.ts'
+
+/** `ota-node doctor`: prints the findings, and fails with `FAULTS_FOUND` if any check failed. */
+export async function run(context: CommandContext): Promise<CommandResult> {
+  const packages = await checkPackages()
+  // The other checks import the addons, so a broken one would crash this process.
+  const findings = packages.some(({ state }) => state === 'fail')
+    ? packages
+    : [...(await (await import('./doctor-checks.ts')).runChecks(context)), ...packages]
+  for (const finding of findings) {
+    const next = finding.next === null ? null : context.out.withHomeFlags(finding.next)
+    context.out.result('finding', { ...finding, next }, formatFinding({ ...finding, next }))
+  }
+  const countByState = (state: Finding['state']): number =>
+    findings.filter((finding) => finding.state === state).length
+  const data = { ok: countByState('ok'), warn: countByState('warn'), fail: countByState('fail') }
+  if (data.fail === 0) return { data }
+  const count = data.fail === 1 ? '1 check failed' : `${data.fail} checks failed`
+  return { data, code: 'FAULTS_FOUND', message: `${count}, see above` }
+}
+
+function formatFinding({ id, state, text, next }: Finding): readonly string[] {
+  const line = `${state.padEnd(4)}  ${id.padEnd(10)}  ${escapeText(text)}`
+  return next === null ? [line] : [line, `${' '.repeat(18)}${escapeText(next)}`]
+}

@@ -1,0 +1,95 @@
+/** Read-only commands: `quarantine ls`, `versions`, `history` and `metrics`. */
+import { join } from 'node:path'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
+import { callDaemon } from '../../../control/client.ts'
+import { realDisk } from '../../../host/system/disk.ts'
+import { readShadowReports } from '../../../deploy/shadow/report.ts'
+import type { OutputValue } from '../../shared/output.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText, formatTable } from '../../../base/format-text.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import { formatFleet } from '../views/fleet-versions.ts'
+import type { FleetView } from '../../../daemon/status/fleet-versions.ts'
+import { parseHistory } from '../views/history.ts'
+import { controlSocket, resolveHome } from '../paths.ts'
+import { formatMetrics } from '../views/metrics.ts'
+import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import { describeFailureReason } from '../views/failure-reasons.ts'
+
+async function fetchStatus(context: CommandContext): Promise<NodeStatus> {
+  const view = await callDaemon(await controlSocket(context), { method: 'GET', path: '/status' })
+  return view as NodeStatus
+}
+
+export async function quarantine(context: CommandContext): Promise<CommandResult> {
+  const { quarantine: entries } = await fetchStatus(context)
+  const rows = entries.map(({ release, why, code, reason, retryMs }) => [
+    context.out.options.long ? release : release.slice(0, 8),
+    why,
+    code,
+    ...(reason === undefined ? [] : [describeFailureReason(reason)]),
+    retryMs === null ? 'no automatic retry' : `retry at ${formatTime(retryMs)}`
+  ])
+  const lines = rows.length === 0 ? ['nothing is in quarantine'] : formatTable(rows)
+  context.out.result('quarantine', entries, lines)
+  return { data: { quarantine: entries } }
+}
+
+export async function versions(context: CommandContext): Promise<CommandResult> {
+  const request = { method: 'POST', path: '/command/versions' } as const
+  const view = (await callDaemon(await controlSocket(context), request)) as FleetView
+  context.out.result('versions', view as unknown as OutputValue, formatFleet(view))
+  return { data: {} }
+}
+
+export async function history(context: CommandContext): Promise<CommandResult> {
+  const path = join(resolveHome(context), 'journal')
+  const bytes = await realDisk().read(path)
+  if (bytes === null) {
+    throw new OtaError('NOTHING_TO_DO', `there is no journal in ${resolveHome(context)}`, {
+      hint: 'specify the home of a node that has run: --home DIR'
+    })
+  }
+  const { rows, fault } = parseHistory(bytes, await readShadowReports(realDisk(), resolveHome(context)))
+  const labelOf = await loadLabels(resolveHome(context))
+  const labelled = rows.map((row) => ({ ...row, label: labelOf(row.release) }))
+  const width = Math.max(0, ...labelled.map(({ label }) => escapeText(label).length))
+  for (const row of labelled) {
+    const id = context.out.options.long ? row.release : (row.release?.slice(0, 8) ?? null)
+    const label = escapeText(row.label).padEnd(width)
+    const subject = `${label}  ${(id ?? '').padEnd(8)}`
+    const text = `${formatTime(row.atMs)}  ${subject}  ${escapeText(row.text)}`
+    context.out.result('history', row, text)
+  }
+  if (fault === null) return { data: { lines: rows.length } }
+  return {
+    data: { lines: rows.length },
+    code: fault,
+    message: 'the rest of the journal is unreadable'
+  }
+}
+
+/** Returns a lookup from release id to label, which gives "" for unknown releases. */
+async function loadLabels(home: string): Promise<(release: string | null) => string> {
+  const { readHomeAuthority } = await import('../../../offline/read-trust-state.ts')
+  const { fromZ32 } = await import('../../../trust/z32.ts')
+  const { findHeldRelease } = await import('../../../trust/state/derive-state.ts')
+  const believed = await readHomeAuthority(realDisk(), home).then(
+    (authority) => authority?.trustState ?? null,
+    (error: unknown) => {
+      // The history is still useful without labels.
+      if (isOtaError(error)) return null
+      throw error
+    }
+  )
+  return (release) => {
+    if (release === null || believed === null) return ''
+    return findHeldRelease(believed, fromZ32(release))?.body.label ?? ''
+  }
+}
+
+export async function metrics(context: CommandContext): Promise<CommandResult> {
+  const text = formatMetrics(await fetchStatus(context))
+  context.out.result('metrics', { text }, text.trimEnd())
+  return { data: {} }
+}

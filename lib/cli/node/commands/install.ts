@@ -1,0 +1,199 @@
+import { basename, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { fromText, toText } from '../../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import type { UnitFile, UnitOptions } from '../../../daemon/systemd/unit-files.ts'
+import type { Command, CommandContext, CommandResult } from '../../shared/program.ts'
+import type { NodeConfig } from '../../../config/schema.ts'
+import { resolveConfigFile, resolveHome } from '../paths.ts'
+
+const unitFolder = '/etc/systemd/system'
+
+/** `ota-node install` and `uninstall`, which manage a home's systemd units. */
+export const serviceCommands: readonly Command[] = [
+  {
+    name: 'install',
+    usage: `Usage: ota-node install [--home DIR] [--config FILE] [--name NAME] [--socket]
+                        [--root DIR] [--force]
+
+Writes the systemd unit ota-node@NAME.service for this home. NAME defaults to the home's folder
+name. --socket adds a socket unit for each [app] listen address, so that connections queue while
+the launcher restarts. --dry-run prints the units; --root DIR writes them under another root. The
+service is not started; the command to start it is printed.
+
+Example:
+  $ ota-node install --home /var/lib/upswell/demo --dry-run
+`,
+    flags: {
+      name: { type: 'text' },
+      root: { type: 'text' },
+      socket: { type: 'switch' },
+      force: { type: 'switch' }
+    },
+    args: { min: 0, max: 0, what: 'nothing' },
+    run: install
+  },
+  {
+    name: 'uninstall',
+    usage: `Usage: ota-node uninstall [--home DIR] [--name NAME] [--root DIR]
+
+Removes the units that install wrote for this home. The home, including its keys, state and
+installed versions, is left unchanged.
+
+Example:
+  $ ota-node uninstall --home /var/lib/upswell/demo
+`,
+    flags: { name: { type: 'text' }, root: { type: 'text' } },
+    args: { min: 0, max: 0, what: 'nothing' },
+    run: uninstall
+  }
+]
+
+interface Target {
+  readonly name: string
+  readonly folder: string
+  readonly isLiveSystem: boolean
+}
+
+function resolveTarget({ flags, ...context }: CommandContext): Target {
+  const root = flags.text('root')
+  const name = flags.text('name') ?? serviceName(resolveHome({ flags, ...context }))
+  const folder = root === null ? unitFolder : join(resolve(root), unitFolder)
+  return { name, folder, isLiveSystem: root === null }
+}
+
+/** Derives a valid service name from the home's folder name. */
+function serviceName(home: string): string {
+  const name = basename(home).replaceAll(/[^A-Za-z0-9.-]+/g, '-')
+  return name.replace(/^[.-]+/, '').slice(0, 64)
+}
+
+async function install(context: CommandContext): Promise<CommandResult> {
+  const { realDisk } = await import('../../../host/system/disk.ts')
+  const { unitFiles } = await import('../../../daemon/systemd/unit-files.ts')
+  const config = await requireValidConfig(context)
+  const { name, folder, isLiveSystem } = resolveTarget(context)
+  const script = fileURLToPath(new URL('../../../../bin/ota-node.js', import.meta.url))
+  const files = unitFiles({
+    name,
+    home: resolveHome(context),
+    // With --home alone, the service would not find a configuration outside the home.
+    config: context.config === null && context.home !== null ? null : resolveConfigFile(context).file,
+    program: [process.execPath, script],
+    sockets: context.flags.has('socket') ? await resolveSockets(config) : []
+  })
+  if (context.dryRun) {
+    for (const file of files) printUnit(context, folder, file)
+    return { message: `would write ${files.map((unit) => unit.file).join(', ')}` }
+  }
+  const disk = realDisk()
+  const changed = await unitsToWrite(disk, folder, { files, force: context.flags.has('force') })
+  for (const file of changed) await writeUnit(disk, folder, file)
+  const units = files.map(({ file }) => file)
+  const start = startCommand(units)
+  const done = changed.length === 0 ? 'is already installed' : 'is installed'
+  const data = { name, folder, files: units, wrote: changed.map(({ file }) => file), next: start }
+  const nextSteps = isLiveSystem ? [`start it with: ${start}`] : []
+  context.out.result('install', data, [`ota-node@${name} ${done} in ${folder}`, ...nextSteps])
+  return { data }
+}
+
+async function uninstall(context: CommandContext): Promise<CommandResult> {
+  const { isUnitOf } = await import('../../../daemon/systemd/unit-files.ts')
+  const { realDisk } = await import('../../../host/system/disk.ts')
+  const { name, folder, isLiveSystem } = resolveTarget(context)
+  const disk = realDisk()
+  const files = (await disk.list(folder)).filter((file) => isUnitOf(file, name))
+  if (files.length === 0) {
+    throw new OtaError('NOTHING_TO_DO', `no unit for "${name}" found in ${folder}`, {
+      hint: 'specify the home or the service: --home DIR, --name NAME'
+    })
+  }
+  const list = files.join(', ')
+  if (context.dryRun) return { message: `would remove ${list}` }
+  for (const file of files) await disk.remove(join(folder, file))
+  const data = { name, folder, files }
+  const nextSteps = isLiveSystem
+    ? [`stop it with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`]
+    : []
+  const homeNote = `the home ${resolveHome(context)} is unchanged`
+  context.out.result('uninstall', data, [`removed ${list}; ${homeNote}`, ...nextSteps])
+  return { data }
+}
+
+/** Validates the configuration, to avoid installing a service that exits immediately. */
+async function requireValidConfig(context: CommandContext): Promise<NodeConfig> {
+  const { formatConfigError, validateConfig } = await import('../../../config/read-config.ts')
+  const { file, named } = resolveConfigFile(context)
+  const { loaded, errors } = await validateConfig({ file, named, env: {}, flags: {} })
+  if (loaded === null) {
+    throw new OtaError('CONFIG_INVALID', errors.map(formatConfigError).join('; '), {
+      hint: 'for details, run: ota-node config check'
+    })
+  }
+  if (loaded.config.network !== null || loaded.config.invite !== null) return loaded.config
+  throw new OtaError('CONFIG_INVALID', `no network is configured in ${file}`, {
+    hint: 'run first: ota-node join JOIN'
+  })
+}
+
+async function resolveSockets({ app }: NodeConfig): Promise<UnitOptions['sockets']> {
+  if (app.listen.length === 0) {
+    throw new OtaError('USAGE', '--socket needs an address in [app] listen', {
+      hint: 'write it as: listen = ["http=tcp:0.0.0.0:8080"]'
+    })
+  }
+  const { numericAddress } = await import('../../../daemon/systemd/socket-address.ts')
+  const sockets = app.listen.map(async (text) => {
+    const [name = '', address = ''] = text.split('=')
+    return { name, address: await numericAddress(address.replace(/^tcp:/, '')) }
+  })
+  return await Promise.all(sockets)
+}
+
+/** Returns the missing or outdated units. Overwriting an edited unit requires `force`. */
+async function unitsToWrite(
+  disk: Disk,
+  folder: string,
+  { files, force }: { readonly files: readonly UnitFile[]; readonly force: boolean }
+): Promise<readonly UnitFile[]> {
+  const { isOutdatedUnit } = await import('../../../daemon/systemd/unit-files.ts')
+  const changed: UnitFile[] = []
+  for (const file of files) {
+    const existing = await disk.read(join(folder, file.file))
+    if (existing !== null && toText(existing) === file.text) continue
+    if (existing !== null && !force && !isOutdatedUnit(toText(existing), file.text)) {
+      throw new OtaError('USAGE', `${join(folder, file.file)} exists with different content`, {
+        hint: 'put changes in a drop-in (systemctl edit); --force overwrites the unit'
+      })
+    }
+    changed.push(file)
+  }
+  return changed
+}
+
+async function writeUnit(disk: Disk, folder: string, { file, text }: UnitFile): Promise<void> {
+  const path = join(folder, file)
+  try {
+    await disk.makeFolder(folder, 0o755)
+    await disk.writeDurable(path, fromText(text))
+    await disk.chmod(path, 0o644)
+  } catch (cause) {
+    if (!isOtaError(cause, 'NO_PERMISSION')) throw cause
+    throw new OtaError('NO_PERMISSION', `${path} cannot be written`, {
+      hint: 'run as root, or print the unit with --dry-run and install it manually',
+      cause
+    })
+  }
+}
+
+function printUnit({ out }: CommandContext, folder: string, { file, text }: UnitFile): void {
+  const path = join(folder, file)
+  out.result('unit', { path, text }, [`# ${path}`, ...text.trimEnd().split('\n')])
+}
+
+function startCommand(units: readonly string[]): string {
+  const names = units.map((file) => file.replace('.service', '')).join(' ')
+  return `systemctl daemon-reload && systemctl enable --now ${names}`
+}

@@ -1,0 +1,61 @@
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { OtaError } from '../../../base/errors.ts'
+import { AppLogReader } from '../../../deploy/diagnostics/log-reader.ts'
+import { realDisk } from '../../../host/system/disk.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { resolveHome } from '../paths.ts'
+import { printable } from '../../../daemon/status/failure-details.ts'
+
+const pollMs = 200
+const defaultLines = 100
+/** An unfinished line is printed once it is this long. */
+const pendingMax = 65_536
+
+/** `ota-node logs`: prints, and optionally follows, the app's output. */
+export async function logs(context: CommandContext): Promise<CommandResult> {
+  const { flags, out, terminal } = context
+  const count = flags.count('lines', 0, 100_000_000) ?? defaultLines
+  const home = resolveHome(context)
+  if ((await realDisk().stat(home))?.type !== 'folder') {
+    throw new OtaError('NOTHING_TO_DO', `there is no node home at ${home}`, {
+      hint: 'name the home with --home DIR'
+    })
+  }
+  let printed = 0
+  const print = (line: string): void => {
+    printed++
+    out.result('log', { line }, terminal.stdout.isTTY === true ? printable(line) : line)
+  }
+  const reader = new AppLogReader(home)
+  try {
+    const lines = (await reader.read()).split('\n')
+    const pending = flags.has('follow') || lines.at(-1) === '' ? (lines.pop() ?? '') : ''
+    for (const line of lines.slice(Math.max(0, lines.length - count))) print(line)
+    if (flags.has('follow')) await follow(context, reader, pending, print)
+    else if (lines.length === 0) out.note(`no app output in ${join(home, 'log')}`)
+  } finally {
+    await reader.close()
+  }
+  return { data: { lines: printed } }
+}
+
+/** Ends on a signal, at `--timeout`, or when the reader of stdout has gone. */
+async function follow(
+  { signal, timeoutMs, terminal }: CommandContext,
+  reader: AppLogReader,
+  unfinished: string,
+  print: (line: string) => void
+): Promise<void> {
+  const untilMs = performance.now() + (timeoutMs ?? Infinity)
+  const closed = new AbortController()
+  terminal.stdout.once?.('error', () => closed.abort())
+  let pending = unfinished
+  while (!signal.aborted && !closed.signal.aborted && performance.now() < untilMs) {
+    await sleep(pollMs)
+    const lines = (pending + (await reader.read())).split('\n')
+    pending = (lines.at(-1) ?? '').length < pendingMax ? (lines.pop() ?? '') : ''
+    for (const line of lines) print(line)
+  }
+  if (pending !== '') print(pending)
+}

@@ -1,0 +1,60 @@
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { noop } from '../../../base/noop.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { Pool } from '../../../evidence/pool.ts'
+import { callDaemon } from '../../../control/client.ts'
+import { EvidenceStore } from '../../../replica/evidence-store.ts'
+import type { OutputValue } from '../../shared/output.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { controlSocket, resolveHome } from '../paths.ts'
+import { readHomeAuthority } from '../../../offline/read-trust-state.ts'
+import { readOnlyDisk } from '../../../offline/read-only-disk.ts'
+import { createTrustDump } from '../../../daemon/trust-dump/create-dump.ts'
+import type { TrustDump } from '../../../daemon/trust-dump/types.ts'
+
+/** `ota-node trust`: prints the trust state from the daemon, or else from the home's files. */
+export async function trust(context: CommandContext): Promise<CommandResult> {
+  const { realDisk } = await import('../../../host/system/disk.ts')
+  const dump = (await dumpFromDaemon(context)) ?? (await dumpFromFiles(context, realDisk()))
+  // The dump is plain JSON, but its type has no index signature.
+  const data = dump as unknown as OutputValue
+  context.out.result('trust', data, asciiJson(dump))
+  return { data: { schema: dump.schema, source: dump.source, join: dump.join } }
+}
+
+/** Escapes all but printable ASCII, because labels and reasons are untrusted. */
+function asciiJson(dump: TrustDump): string {
+  return JSON.stringify(dump, null, 2).replace(/[^\n -~]/g, (unit) => {
+    return `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  })
+}
+
+async function dumpFromDaemon(context: CommandContext): Promise<TrustDump | null> {
+  try {
+    const response = await callDaemon(await controlSocket(context), { method: 'GET', path: '/trust' })
+    return response as TrustDump
+  } catch (error) {
+    if (isOtaError(error, 'NO_PEERS')) return null
+    throw error
+  }
+}
+
+async function dumpFromFiles(context: CommandContext, disk: Disk): Promise<TrustDump> {
+  const home = resolveHome(context)
+  const authority = await readHomeAuthority(disk, home)
+  if (authority === null) {
+    throw new OtaError('TRUST_GAP', `"${home}" has no trust state yet`, {
+      hint: 'specify a node home with --home DIR, or start the node with: ota-node run'
+    })
+  }
+  const { trustState } = authority
+  const pool = new Pool(trustState)
+  const nowMs = Date.now()
+  const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
+  const options = { path: `${home}/evidence`, pool, nowMs }
+  await EvidenceStore.open(readOnlyDisk(disk), noop, options)
+  pool.setContext({ trustState, hadDigest })
+  const height = (channel: string) => authority.height(channel)
+  return createTrustDump({ source: 'files', trustState, height, pool, feeds: null, nowMs })
+}

@@ -1,0 +1,38 @@
+import type { Command, Program } from '../shared/program.ts'
+import { VERSION } from '../../base/package-version.ts'
+import { bundleCommands } from './definitions/import-export.ts'
+import { configCommands } from './definitions/config.ts'
+import { doctorCommand } from './definitions/doctor.ts'
+import { serviceCommands } from './commands/install.ts'
+import { joinCommand } from './definitions/join.ts'
+import { offlineCommands } from './definitions/verify-trust.ts'
+import { longRunningCommands } from './definitions/run.ts'
+import { usage } from './usage.ts'
+import { controlCommands } from './definitions/control.ts'
+
+const versionCommand: Command = {
+  name: 'version',
+  usage: 'Usage: ota-node version\n',
+  flags: {},
+  args: { min: 0, max: 0, what: 'nothing' },
+  run: async ({ out }) => {
+    out.result('version', { version: VERSION }, `ota-node ${VERSION}`)
+    return await Promise.resolve({ data: { version: VERSION } })
+  }
+}
+
+/** The `ota-node` command table, used for dispatch, help and suggestions. */
+export function nodeProgram(): Program {
+  const commands = [
+    joinCommand,
+    ...longRunningCommands,
+    ...controlCommands,
+    ...bundleCommands,
+    ...offlineCommands,
+    ...configCommands,
+    ...serviceCommands,
+    doctorCommand,
+    versionCommand
+  ]
+  return { name: 'ota-node', version: VERSION, usage, commands, hasHomes: true }
+}

@@ -1,0 +1,46 @@
+import type { Code } from '../../../base/error-codes.ts'
+
+/** The meaning and remedy of each alarm code, as shown by `status`. */
+const descriptions: Partial<Readonly<Record<Code, string>>> = {
+  TRUST_FORK:
+    'two valid trusts conflict: installs are blocked until both sides sign a new trust',
+  TRUST_EXPIRED: 'the trust has expired: installs are blocked until the signers renew it',
+  TRUST_UNSETTLED: 'no trust received yet, or too few sources agree on the latest one',
+  EQUIVOCATION: 'two releases have the same number: both are blocked, publish a higher number',
+  FEED_FORK: 'a feed has two conflicting histories and was dropped; other feeds still work',
+  FEED_JUNK: 'a feed contains invalid data and was dropped; other feeds still work',
+  FEED_DEAD: 'a feed has been unavailable for days: a new trust should replace it',
+  STALE: 'no beacon for an hour: upgrades pause until one arrives; the app keeps running',
+  FROZEN: 'no beacon for a day: installs are blocked until one arrives; the app keeps running',
+  WITHHELD: 'beacons announce statements that no peer provides: they may be withheld',
+  TRUST_WITHHELD: 'beacons announce a newer trust that no peer provides: it may be withheld',
+  CLOCK_SKEW:
+    'the clock is wrong: peers ignore a node five minutes ahead, and an hour off blocks upgrades',
+  ATTEST_CONFLICT:
+    'a builder attests a different tree than the signed one: the release is blocked until resumed',
+  PROTOCOL_RANGE:
+    'the network no longer supports this protocol version: update Upswell to receive releases',
+  SLOT_CLASH: 'two nodes claim one slot of an invite: neither is counted until it is revoked',
+  TAKE_BACK_FAILED: 'the rollback failed: operator action required',
+  NOTHING_PERMITTED: 'no installed version is allowed to run: operator action required',
+  ERA_UNSUPPORTED:
+    'the installed release does not support an active era: the app waits for one that does',
+  HASH_MISMATCH:
+    'files of the running release were modified: investigate, then roll back or upgrade',
+  HEALTH_FAILED: 'the app is failing its health probes: see log/app.log in the home',
+  CRASH_LOOP: 'the app is crashing repeatedly: see log/app.log in the home',
+  NO_SPACE: 'not enough disk space for a release: the upgrade resumes when space is available',
+  NO_PERMISSION: 'the disk could not be written: check the owner and permissions of the home',
+  HELD: 'held by the operator: no new release is installed until unhold',
+  PAUSED: 'the rollout is paused or braked: it continues when that expires or is lifted',
+  HALTED: 'the fleet halted the release: it is blocked until resumed or replaced',
+  QUEUED: 'the release waits for another rollout of its channel to end',
+  JOURNAL_DAMAGED: 'the journal was damaged; the readable part was recovered'
+}
+
+/** Returns the description of an alarm, or a pointer to the documentation. */
+export function describeAlarm(code: string): string {
+  return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback
+}
+
+const fallback = 'see the table of codes in docs/trouble.md'

@@ -1,0 +1,58 @@
+import type { EnforcedLimit, LimitsView } from '../../../host/sandbox/privileges/limits.ts'
+import { showParam } from '../../../records/ota-json/params.ts'
+import { formatSize } from '../../../base/units.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import type { DeploymentView } from '../../../daemon/status/deployment.ts'
+import type { ParamsChange, ActiveParams } from '../../../daemon/status/app-params.ts'
+
+/** Formats the `status` rows for the app's isolation, limits, parameters and last shadow. */
+export function deploymentRows(view: DeploymentView): (readonly [string, string])[] {
+  const { user, limits, shadow, overridden, configFault = null } = view
+  const rows: (readonly [string, string])[] = []
+  if (configFault !== null) {
+    rows.push([
+      'config',
+      `not applied, the app uses the previous one: ${escapeText(configFault)}`
+    ])
+  }
+  if (overridden) rows.push(['command', 'overridden by the operator'])
+  rows.push(['isolation', user === null ? 'none: app and daemon share a user' : `user ${user}`])
+  if (limits !== null) rows.push(['limits', limitsText(limits)])
+  rows.push(...paramsRows(view.params))
+  for (const [index, line] of shadow.entries()) {
+    rows.push([index === 0 ? 'shadow' : '', escapeText(line)])
+  }
+  return rows
+}
+
+function limitsText({ memory, pids, nofile }: LimitsView): string {
+  const parts = [
+    ...formatLimit('memory', memory, formatSize),
+    ...formatLimit('processes', pids, String),
+    ...formatLimit('open files', nofile, String)
+  ]
+  return parts.length === 0 ? 'none set' : parts.join(', ')
+}
+
+function formatLimit(
+  name: string,
+  { value, by }: EnforcedLimit,
+  format: (value: number) => string
+): readonly string[] {
+  return value === null ? [] : [`${name} ${format(value)} by ${by}`]
+}
+
+function paramsRows(params: ActiveParams | null): (readonly [string, string])[] {
+  return Object.entries(params ?? {}).map(([name, value], index) => [
+    index === 0 ? 'parameters' : '',
+    `${name} ${escapeText(showParam(value))}`
+  ])
+}
+
+/** Formats parameter changes for `why`. */
+export function formatParamChanges({ changes, refused }: ParamsChange): readonly string[] {
+  if (refused !== null) return [`parameters are refused: ${escapeText(refused)}`]
+  return changes.map(
+    ({ name, from, to }) => `parameter ${name} changes from ${escapeText(from)} to ${escapeText(to)}`
+  )
+}

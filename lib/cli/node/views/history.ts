@@ -1,0 +1,133 @@
+/** Turns journal lines into the entries of `ota-node history`. */
+import { unreachable } from '../../../base/assert.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { Code } from '../../../base/error-codes.ts'
+import { EDGES } from '../../../cutover/edges/edge-numbers.ts'
+import { shadowOutcome, type ShadowReport } from '../../../deploy/shadow/report.ts'
+import type { JournalLine } from '../../../records/journal-line.ts'
+import { decodeJournal } from '../../../records/journal.ts'
+import { describeFailureReason } from './failure-reasons.ts'
+
+export interface HistoryEntry {
+  readonly atMs: number
+  /** The full z-base-32 id, if the entry concerns a release. */
+  readonly release: string | null
+  readonly what: string
+  readonly text: string
+}
+
+/** Descriptions of the upgrade state machine's transitions. */
+const edgeDescriptions: Readonly<Record<(typeof EDGES)[keyof typeof EDGES], string>> = {
+  recovered: 'daemon restarted, waiting again',
+  admitted: 'admitted, downloading',
+  fetched: 'downloaded',
+  verified: 'verified',
+  unpacked: 'unpacked',
+  waiting: 'ready, waiting for its turn',
+  go: 'upgrade started',
+  snapshot: 'rehearsal: snapshot step',
+  migrated: 'rehearsal: migration step',
+  shadow: 'rehearsal: shadow step',
+  checked: 'rehearsal finished',
+  shadowed: 'shadow-only run finished, waiting for its turn',
+  cutover: 'hand-over started',
+  flip: 'takes over',
+  trial: 'active, on trial',
+  'warm-over': 'serving alone, stopping the previous version',
+  committed: 'passed its trial',
+  idle: 'stays',
+  'local-failure': 'could not be downloaded or prepared',
+  'hash-differs': 'hash mismatch, downloading again',
+  'tree-rule': 'refused',
+  superseded: 'dropped',
+  halted: 'dropped',
+  withheld: 'withheld, waiting again',
+  blocked: 'blocked: a required check cannot run',
+  'failed-check': 'failed its rehearsal',
+  'rehearsal-loop': 'abandoned',
+  'not-cut-over': 'did not take over; the previous version keeps running',
+  'take-back': 'failed, rolling back',
+  undo: 'being reverted',
+  'taken-back': 'rolled back to the previous version',
+  stuck: 'the previous version also failed: operator action required',
+  unstuck: 'no longer stuck',
+  resumed: 'revert cancelled',
+  noted: 'noted'
+}
+
+/** Describes a transition. Returns null for a number that this version does not know. */
+export function describeEdge(edge: number): string | null {
+  return Object.hasOwn(EDGES, edge) ? edgeDescriptions[EDGES[edge as keyof typeof EDGES]] : null
+}
+
+/** Decodes a journal into history entries. Notes hold internal state and are skipped. */
+export function parseHistory(
+  bytes: Bytes,
+  reports: readonly ShadowReport[]
+): {
+  readonly rows: readonly HistoryEntry[]
+  readonly fault: Code | null
+} {
+  const { lines, fault } = decodeJournal(bytes)
+  return { rows: lines.flatMap((line) => toEntry(line, reports) ?? []), fault }
+}
+
+/** The journal has one value for skipped and inconclusive; the report tells them apart. */
+function shadowText(
+  { op, verdicts }: Extract<JournalLine, { tag: 'edge' }>,
+  reports: readonly ShadowReport[]
+): string {
+  if (verdicts === null) return ''
+  const report = reports.find((candidate) => candidate.op === op)
+  if (verdicts.shadow === 'unavailable' && !report) return ': shadow skipped or inconclusive'
+  return `: shadow ${shadowOutcome(verdicts.shadow, report?.inconclusive ?? false)}`
+}
+
+function toEntry(line: JournalLine, reports: readonly ShadowReport[]): HistoryEntry | null {
+  const { ts: atMs } = line
+  switch (line.tag) {
+    case 'edge': {
+      const { release, edge, state, reason } = line
+      const what = Object.hasOwn(EDGES, edge) ? EDGES[edge as keyof typeof EDGES] : `edge ${edge}`
+      const shadow = what === 'checked' ? shadowText(line, reports) : ''
+      const why = reason === null ? shadow : `: ${describeFailureReason(reason)}`
+      return { atMs, release, what, text: `${describeEdge(edge) ?? state}${why}` }
+    }
+    case 'exec':
+      return {
+        atMs,
+        release: line.release,
+        what: 'start',
+        text: line.boots === 1 ? 'started' : `restarted, ${line.boots} starts so far`
+      }
+    case 'quarantine': {
+      const { release, why, code, active } = line
+      if (!active) return null
+      const text = `in quarantine (${why}): ${describeFailureReason(code)}`
+      return { atMs, release, what: 'quarantine', text }
+    }
+    case 'unquarantine': {
+      const { release, why, by } = line
+      return { atMs, release, what: 'unquarantine', text: `quarantine ${why} ended by ${by}` }
+    }
+    case 'completed':
+      return { atMs, release: line.release, what: line.how, text: `${line.how} in the fleet` }
+    case 'hold': {
+      const text = line.on ? 'held by the operator' : 'hold ended'
+      return { atMs, release: null, what: 'hold', text }
+    }
+    case 'gc':
+      return { atMs, release: line.release, what: 'gc', text: 'previous version removed' }
+    case 'base':
+      return {
+        atMs,
+        release: line.pointer?.release ?? null,
+        what: 'base',
+        text: 'start of the journal; earlier entries were compacted'
+      }
+    case 'note':
+      return null
+    default:
+      return unreachable(line)
+  }
+}

@@ -1,0 +1,178 @@
+import { DAY } from '../../../base/units.ts'
+import type { ApprovalsView, ReleaseView, StatusView } from '../../../node/status/views.ts'
+import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import { failureRows } from './failures.ts'
+import { formatDownloadProgress } from './download-progress.ts'
+import { formatQueuedRelease } from './queued-release.ts'
+import { describeAlarm } from './alarms.ts'
+import { formatEra } from './era.ts'
+import { formatNewerRelease } from './newer-release.ts'
+import { deploymentRows } from './deployment.ts'
+import { selfUpdateRows } from './self-update.ts'
+import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import type { SlotView } from '../../../daemon/status/invite-slot.ts'
+import { describeFailureReason } from './failure-reasons.ts'
+
+/** Formats the output of `ota-node status`, one fact per line. */
+export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
+  const rows: (readonly [string, string])[] = [
+    [
+      'network',
+      `${view.name === null ? 'not known yet' : escapeText(view.name)}  ${shortId(view.network)}`
+    ],
+    ['running', formatRelease(view.running)],
+    ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
+  ]
+  if (view.next !== null) rows.push(['next', formatRelease(view.next)])
+  if (view.fetch) rows.push(['fetching', formatDownloadProgress(view.fetch)])
+  if (view.previous !== null) rows.push(['rollback', formatRollback(view.previous, view.wayBack)])
+  else if (view.running !== null) rows.push(['rollback', 'none: no previous version is kept'])
+  if (view.gen !== null) {
+    const digest = view.stateDigest === null ? '' : `, initial digest ${view.stateDigest.slice(0, 16)}`
+    rows.push(['generation', `${escapeText(view.gen)}${digest}`])
+  }
+  if (view.rehearsal !== null) {
+    const { shadow, phoneHome } = view.rehearsal
+    // The verdict is `unavailable` in both cases; only the report tells them apart.
+    const inconclusive = view.machine?.shadow[0]?.startsWith('shadow inconclusive') === true
+    const outcome = shadow !== 'unavailable' ? shadow : inconclusive ? 'inconclusive' : 'skipped'
+    rows.push(['rehearsal', `shadow ${outcome}, phone-home ${phoneHome}`])
+  }
+  if (view.app !== null) {
+    rows.push(['app', appText(view.app)])
+    if (view.app.says) rows.push(['', `says: ${escapeText(view.app.says)}`])
+  }
+  if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
+  if (view.self) rows.push(...selfUpdateRows(view.self))
+  if (view.rollout !== null) {
+    const { label, phase, treated, good, failed, controls, reasons } = view.rollout
+    const counts = `${treated} treated, ${good} good, ${failed} failed, ${controls} controls`
+    rows.push(['rollout', `${escapeText(label)} ${phase}: ${counts}`])
+    for (const reason of reasons) rows.push(['', escapeText(reason)])
+    rows.push(...assentRows(view.rollout))
+  }
+  if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
+  if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
+  if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])
+  if (view.skipped.length > 0) rows.push(['skipped', view.skipped.map(shortId).join(', ')])
+  const labels = Object.entries(view.labels).map(([name, value]) => `${name}=${value}`)
+  if (labels.length > 0) rows.push(['labels', labels.join(' ')])
+  for (const entry of view.quarantine) rows.push(['quarantine', quarantineText(entry, nowMs)])
+  for (const [index, era] of view.eras.entries()) {
+    rows.push([index === 0 ? 'eras' : '', formatEra(era, nowMs)])
+  }
+  rows.push(['trust', trustLine(view, nowMs)])
+  if (view.trust !== null) rows.push(['freshness', freshnessLine(view)])
+  rows.push(['peers', String(view.peers)])
+  if (view.behind) rows.push(['behind', formatNewerRelease(view.behind)])
+  if (view.slot !== null) rows.push(['slot', slotLine(view.slot)])
+  if (view.address !== null) rows.push(['address', view.address])
+  for (const { url, dropped } of view.mirrors ?? []) {
+    const state = dropped === null ? '' : `, suspended: ${escapeText(dropped.text)}`
+    rows.push(['mirror', `${escapeText(url)}${state}`])
+  }
+  const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
+  for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code)}`])
+  return formatTable([...rows, ...failureRows(view.failures)])
+}
+
+function quarantineText(entry: StatusView['quarantine'][number], nowMs: number): string {
+  const { release: id, why, code, reason, text, retryMs } = entry
+  const head = `${shortId(id)} ${why}, ${code}`
+  if (text !== undefined) return `${head}: ${escapeText(text)}; resumes when space is available`
+  const retry =
+    retryMs === null ? '' : `, retry in ${formatDuration(Math.max(0, retryMs - nowMs))}`
+  return `${head}${reason === undefined ? '' : `: ${describeFailureReason(reason)}`}${retry}`
+}
+
+const healthSuffixes = {
+  starting: ', starting',
+  well: ', healthy',
+  unwell: ', unhealthy: its probes fail, see log/app.log in the home',
+  failing: ', crashing repeatedly: see log/app.log in the home',
+  down: ''
+} as const
+
+function appText({ pid, restarts, lost, health }: NonNullable<StatusView['app']>): string {
+  const process = pid === null ? 'not running' : `pid ${pid}`
+  const counts = `${pluralize(restarts, 'restart')}, ${pluralize(lost, 'request')} cut`
+  return `${process}, ${counts}${health === undefined ? '' : healthSuffixes[health]}`
+}
+
+/** Rows for the shadow results, votes and endorsements of the release being rolled out. */
+function assentRows({ shadows, votes, endorsement }: Partial<ApprovalsView>) {
+  const rows: (readonly [string, string])[] = []
+  if (shadows) {
+    const { ok, failed, unable } = shadows
+    rows.push(['first shadows', `${ok} passed, ${failed} failed, ${unable} without a result`])
+  }
+  if (votes) rows.push(['votes', escapeText(votes.text)])
+  if (endorsement) rows.push(['endorsement', escapeText(endorsement.text)])
+  return rows
+}
+
+/** Explains a restart requested by the rollout plan, so that it is not mistaken for a crash. */
+function restartedText({ atMs, state }: NonNullable<StatusView['restarted']>): string {
+  const outcomes = {
+    running: 'as a control, healthy since',
+    failed: 'as a control, and it failed',
+    kept: 'skipped: a restart was not possible, the app keeps running'
+  }
+  return `${formatTime(atMs)} ${outcomes[state]}`
+}
+
+function formatRollback(view: ReleaseView, method: StatusView['wayBack']): string {
+  const suffixes = {
+    code: '',
+    snapshot: ', with the state converted back',
+    none: ', only with --accept-loss'
+  }
+  return `${formatRelease(view)}${method === null ? '' : suffixes[method]}`
+}
+
+function holdText({ untilMs, reason }: NonNullable<StatusView['hold']>): string {
+  const until = untilMs === null ? '' : ` until ${formatTime(untilMs)}`
+  const reasonSuffix = reason === '' ? '' : `: ${escapeText(reason)}`
+  return `held by the operator${until}${reasonSuffix}`
+}
+
+function trustLine({ trust }: StatusView, nowMs: number): string {
+  if (trust === null) return 'none yet: waiting for a peer'
+  const { version, expiresMs, forked } = trust
+  const days = Math.floor((expiresMs - nowMs) / DAY)
+  const left = expiresMs <= nowMs ? 'expired' : `${pluralize(days, 'day')} left`
+  const fork = forked ? ', forked: no installs' : ''
+  return `${version}, expires ${formatTime(expiresMs)}, ${left}${fork}`
+}
+
+function freshnessLine({ freshness }: StatusView): string {
+  const { state, ageMs, claim } = freshness
+  if (state === 'none') return 'none: no beacon is listed, only the trust expiry applies'
+  const age = ageMs === null ? 'no beacon received yet' : formatDuration(ageMs)
+  const line = state === 'expired' ? 'expired with the trust' : `${state} ${age}`
+  if (claim === null) return line
+  const beacons = claim.by.map(escapeText).join(', ')
+  const missing = claim.code === 'TRUST_WITHHELD' ? `trust ${claim.trustVersion}` : 'statements'
+  const blocked = claim.majority ? ': installs are blocked meanwhile' : ''
+  return `${line}; ${beacons} announced ${missing} that no peer provides${blocked}`
+}
+
+function slotLine({ slot, invite, state, reason }: SlotView): string {
+  const name = `${slot} of invite ${shortId(invite)}`
+  if (state === 'held') return name
+  if (state === 'doubled') {
+    return `${name}: another node claims it too, so neither is counted; join with another --slot`
+  }
+  return `${name}: not counted, ${escapeText(reason)}`
+}
+
+function formatRelease(view: ReleaseView | null): string {
+  if (view === null) return 'nothing'
+  return `${escapeText(view.label)}  ${shortId(view.release)}  (epoch ${view.epoch} seq ${view.seq})`
+}
+
+function shortId(id: string): string {
+  return id.slice(0, 8)
+}

@@ -1,0 +1,75 @@
+import { OtaError } from '../../../base/errors.ts'
+import { MINUTE } from '../../../base/units.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../../evidence/offer-results.ts'
+import { currentTrust } from '../../../publish/drafts/control.ts'
+import { wipeKey } from '../../../publish/keys/key-store.ts'
+import type { Evidence } from '../../../records/evidence/types.ts'
+import { evidenceId } from '../../../trust/ids.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { pluralize } from '../../../base/format-text.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { createPublisherContext } from '../io.ts'
+import { withPeer } from '../../../publish/network/with-peer.ts'
+import { beaconEveryMs, runBeacon } from '../../../publish/network/beacon-loop.ts'
+import { waitForInitialSync } from '../../../publish/network/evidence-sync.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
+
+/** With a longer interval, one missed beacon makes nodes stale. */
+const EVERY_MAX_MS = 30 * MINUTE
+
+/** `beacon run`: publishes the trust state periodically until stopped. */
+export async function beaconRun(context: CommandContext): Promise<CommandResult> {
+  const { flags, out, signal } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const trust = currentTrust(authority.trustState).body
+  const everyMs = flags.duration('every') ?? beaconEveryMs
+  if (everyMs < MINUTE || everyMs > EVERY_MAX_MS) {
+    throw new OtaError('USAGE', `--every is 1m to 30m, not ${formatDuration(everyMs)}`, {
+      hint: 'nodes call what is older than an hour stale; the default is 10m'
+    })
+  }
+  flags.required('key')
+  const actor = await selectRoleKey(context, publisher, trust, 'beacon')
+  const { label } = actor
+  const data = { key: label, everyMs, network: authority.trustState.network }
+  if (context.dryRun) return { data: { ...data, dryRun: true } }
+  const key = await openRoleKey(context, publisher, actor)
+  try {
+    const network = await readNetworkOptions(context, publisher)
+    await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+      // Sync first to learn of a newer trust or sequence numbers used elsewhere.
+      await waitForInitialSync(context, publisher, peer)
+      warnSkew(context, peer)
+      out.note(`a beacon every ${formatDuration(everyMs)} as ${label}; Ctrl-C stops it`)
+      const ports = {
+        trustState: () => authority.trustState,
+        kept: () => peer.pool.kept(),
+        say: peer.publish.bind(peer),
+        told: (evidence: Evidence) => reportBeacon(context, peer, evidence)
+      }
+      await runBeacon(publisher, ports, { key, everyMs, signal })
+    })
+    return { data }
+  } finally {
+    wipeKey(key)
+  }
+}
+
+function reportBeacon({ out }: CommandContext, { wire }: PublisherPeer, evidence: Evidence): void {
+  const peers = wire?.peers().filter(({ ready }) => ready).length ?? 0
+  const { seq, body } = evidence
+  const version = body.tag === 'beacon' ? body.beacon.trustVersion : 0
+  const text = `beacon ${seq}  trust ${version}  to ${pluralize(peers, 'peer')}`
+  out.result('beacon', { beacon: evidenceId(evidence), seq, trust: version, peers }, text)
+}
+
+function warnSkew(context: CommandContext, { wire }: PublisherPeer): void {
+  const skewMs = wire?.clockSkewMs() ?? 0
+  if (Math.abs(skewMs) < aheadMsMax) return
+  const off = formatDuration(Math.abs(skewMs))
+  context.out.warn(`this clock is ${off} off that of peers, who ignore what lies ahead of them`)
+}

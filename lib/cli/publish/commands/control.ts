@@ -1,0 +1,177 @@
+/** The `pause`, `abort`, `widen` and `resume` commands. */
+import { fromText, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import { fromZ32 } from '../../../trust/z32.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import {
+  draftControl,
+  activeBlockers,
+  type ControlOptions,
+  type ReleaseBlocker
+} from '../../../publish/drafts/control.ts'
+import { requireRelease } from '../../../publish/drafts/release.ts'
+import { highestSigned } from '../../../publish/keys/signing-journal.ts'
+import { draftName, encodeDraftRequest } from '../../../publish/drafts/request.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { findByIdPrefix } from '../../../trust/find-by-id-prefix.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { floorOf } from './propose.ts'
+
+/** Stages a plan can have. */
+const STAGES_MAX = 64
+const REASON_BYTES = 256
+
+const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
+  pause: 'nobody starts it while this stands; a quorum resume lifts it',
+  abort: 'it ends for good and nodes take it back',
+  resume: 'it goes on with what is lifted gone',
+  widen: 'it goes on to the next stage'
+}
+
+const none = { floor: null, stage: 0, lifts: [], exclude: [] }
+
+export async function pauseRelease(context: CommandContext): Promise<CommandResult> {
+  return await control(context, 'pause', none)
+}
+
+export async function abortRelease(context: CommandContext): Promise<CommandResult> {
+  return await control(context, 'abort', { ...none, floor: context.flags.text('floor') })
+}
+
+/** `widen`: skips waiting, never the first bake, a halt or the signed list. */
+export async function widenRelease(context: CommandContext): Promise<CommandResult> {
+  const text = context.flags.required('to')
+  const stage = /^\d+$/.test(text) ? Number(text) : 0
+  if (stage < 1 || stage > STAGES_MAX) {
+    throw new OtaError('USAGE', `--to is the number of a stage, got "${escapeText(text)}"`, {
+      hint: 'see which there are: ota-publish watch --once'
+    })
+  }
+  return await control(context, 'widen', { ...none, stage })
+}
+
+export async function resumeRelease(context: CommandContext): Promise<CommandResult> {
+  const lifts = context.flags.list('lift')
+  const exclude = context.flags.list('exclude').map(fromZ32)
+  return await control(context, 'resume', { ...none, lifts, exclude })
+}
+
+interface ControlRequest {
+  readonly floor: string | null
+  readonly stage: number
+  /** Ids or their beginnings; empty: each is asked for. */
+  readonly lifts: readonly string[]
+  readonly exclude: readonly Bytes[]
+}
+
+async function control(
+  context: CommandContext,
+  action: ControlOptions['action'],
+  request: ControlRequest
+): Promise<CommandResult> {
+  const { out, flags, args } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
+  const release = requireRelease(trustState, resolveRelease(trustState, args[0] ?? ''))
+  const isResume = action === 'resume'
+  const known = isResume ? await loadBlockers(context, publisher, authority, release) : []
+  const lifts = isResume ? await chooseLifts(context, publisher, known, request.lifts) : []
+  const { network } = trustState
+  const signed = await highestSigned(publisher, network, { tag: 'resume', release: release.id })
+  const draft = draftControl(trustState, release, {
+    action,
+    signed: signed ?? 0,
+    reason: reasonOf(flags.text('reason')),
+    floor: floorOf(trustState, request.floor),
+    stage: request.stage,
+    lifts,
+    inForce: known,
+    exclude: request.exclude,
+    nowMs: publisher.clock.wallMs()
+  })
+  const path = flags.text('output') ?? `${action}-${out.id(release.id)}.req`
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
+  const number = draft.body.tag === 'control' ? draft.body.control.resume : 0
+  const { stage } = request
+  const data = {
+    control: draft.id,
+    action,
+    release: release.id,
+    number,
+    stage,
+    lifts,
+    request: path
+  }
+  const to = action === 'widen' ? `  to stage ${stage}` : ''
+  const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${EFFECTS[action]}`
+  out.result(action, data, text)
+  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
+  return { data }
+}
+
+function reasonOf(text: string | null): string {
+  const reason = (text ?? '').normalize('NFC')
+  const size = fromText(reason).byteLength
+  if (size <= REASON_BYTES) return reason
+  throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${REASON_BYTES}`)
+}
+
+/** Loads the release's blockers, querying peers if any are configured. */
+async function loadBlockers(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority,
+  release: KnownRelease
+): Promise<readonly ReleaseBlocker[]> {
+  const { releaseObjections } = await import('../../../publish/network/evidence-sync.ts')
+  const { loadEvidence } = await import('../query-evidence.ts')
+  const pool = await loadEvidence(context, publisher, authority)
+  const against = releaseObjections(pool, release, publisher.clock.wallMs())
+  return activeBlockers(authority.trustState, release.id, against)
+}
+
+/** Lists the blockers and returns those named or confirmed for lifting. */
+async function chooseLifts(
+  context: CommandContext,
+  publisher: PublisherContext,
+  known: readonly ReleaseBlocker[],
+  named: readonly string[]
+): Promise<readonly Bytes[]> {
+  const { out } = context
+  for (const blocker of known) {
+    const { id, what, by, reason, untilMs } = blocker
+    out.result('in-force', { id, what, by, reason, until: untilMs }, null)
+    out.note(`in force: ${lineOf(context, publisher, blocker)}`)
+  }
+  const ids = known.map(({ id }) => id)
+  if (named.length > 0) return named.map((arg) => findByIdPrefix(arg, ids, 'refusal in force'))
+  if (known.length === 0) {
+    out.note('nothing is in force: this resumes after a halt')
+    return []
+  }
+  const lifted: Bytes[] = []
+  for (const { id, what } of known) {
+    if (await context.confirm(`lift ${what} ${out.id(id)}?`)) lifted.push(id)
+  }
+  if (lifted.length > 0) return lifted
+  throw new OtaError('USAGE', 'nothing is lifted', { hint: 'name what to lift with --lift ID' })
+}
+
+function lineOf(
+  context: CommandContext,
+  publisher: PublisherContext,
+  { id, what, by, reason, untilMs }: ReleaseBlocker
+): string {
+  const who = by.length === 0 ? '' : ` by ${by.map(escapeText).join(', ')}`
+  const why = reason === '' ? '' : `  "${escapeText(reason)}"`
+  const left = untilMs === null ? 0 : Math.max(0, untilMs - publisher.clock.wallMs())
+  const ends = untilMs === null ? '' : `  ends in ${formatDuration(left)}`
+  return `${context.out.id(id)}  ${what}${who}${why}${ends}`
+}

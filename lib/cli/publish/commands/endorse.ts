@@ -1,0 +1,63 @@
+import { OtaError } from '../../../base/errors.ts'
+import { requireEndorser, isEndorser, signEndorse } from '../../../publish/evidence/endorse.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { listKeys, type SigningKey } from '../../../publish/keys/key-store.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import { openRoleKey } from '../signing-helpers.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { createPublisherContext } from '../io.ts'
+import { ownsFeed } from '../../../publish/network/local-feeds.ts'
+import { findAdmittedRelease } from '../find-release.ts'
+import { externalSignerFor } from '../open-key.ts'
+import { deliveryMessage, reachOf, signAndPublish } from './brake-attest.ts'
+
+/** `endorse`: gives or withdraws the external endorsement a release requires. */
+export async function endorse(context: CommandContext): Promise<CommandResult> {
+  const { out, flags } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const release = await findAdmittedRelease(context, publisher, authority, context.args[0] ?? '')
+  const { network } = authority.trustState
+  const { key, name } = requireEndorser(release)
+  const request = { given: !flags.has('take-back'), forMs: flags.duration('for') }
+  const how = reachOf(context)
+  const data = { release: release.id, key, name, given: request.given, forMs: request.forMs }
+  if (context.dryRun) return { data: { ...data, dryRun: true } }
+  const signer = await signerOf(context, publisher, release)
+  const published = await signAndPublish(context, publisher, authority, {
+    key: signer,
+    how,
+    feeds: await ownsFeed(publisher, authority.trustState),
+    sign: async () => {
+      const by = { sign: signer.sign, nowMs: publisher.clock.wallMs() }
+      return await signEndorse(network, release, request, by)
+    }
+  })
+  const until = request.forMs === null ? '' : ` for ${formatDuration(request.forMs)}`
+  const words = request.given ? `endorses release ${out.id(release.id)}${until}` : 'takes it back'
+  const { id, peers } = published
+  out.result('endorse', { ...data, endorse: id, peers }, [
+    `${escapeText(name)} ${words}`,
+    deliveryMessage(peers)
+  ])
+  return { data: { ...data, endorse: id, peers } }
+}
+
+/** Uses `--sign-with`, which needs no key file, or else the local key. */
+async function signerOf(
+  context: CommandContext,
+  publisher: PublisherContext,
+  release: KnownRelease
+): Promise<Pick<SigningKey, 'sign' | 'drawSecret'>> {
+  const { key, name } = requireEndorser(release)
+  const sign = externalSignerFor(context, key)
+  if (sign !== null) return { drawSecret: null, sign }
+  const local = (await listKeys(publisher)).find((one) => isEndorser(release, one.key))
+  if (local !== undefined) return await openRoleKey(context, publisher, local)
+  throw new OtaError('BAD_KEY', `no key here is that of "${name}", whom the release names`, {
+    hint: 'sign where it lies: --sign-with "PROGRAM ARG...", which gets the bytes on its stdin'
+  })
+}

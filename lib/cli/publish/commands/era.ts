@@ -1,0 +1,143 @@
+import { OtaError } from '../../../base/errors.ts'
+import { MINUTE } from '../../../base/units.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { draftAnnounce, draftCancel, draftDate, defaultEraTerms } from '../../../publish/drafts/era.ts'
+import { highestSigned } from '../../../publish/keys/signing-journal.ts'
+import { draftName, encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import { collectEraReports, eraReadiness, type EraReports } from '../../../rollout/eras/fleet-support.ts'
+import { eraPlans, type EraDate } from '../../../rollout/eras/plans.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText, formatTable } from '../../../base/format-text.ts'
+import { parseDuration, parseShare } from '../../../base/quantities.ts'
+import { parseDateTime } from '../../../host/system/date-time.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { eraData, eraRow } from '../review/era.ts'
+
+/** Longer than for `watch`, since the date affects the whole fleet. */
+const CENSUS_TIMEOUT_MS = MINUTE
+
+/** `era announce`: from now on every node says whether what it runs supports the era. */
+export async function eraAnnounce(context: CommandContext): Promise<CommandResult> {
+  const { flags } = context
+  const notice = flags.text('notice')
+  const share = flags.text('share')
+  const terms = {
+    noticeMs: notice === null ? defaultEraTerms.noticeMs : parseDuration(notice, '--notice'),
+    thresholdPpm: share === null ? defaultEraTerms.thresholdPpm : parseShare(share, '--share'),
+    censuses: flags.count('censuses', 1, 4) ?? defaultEraTerms.censuses
+  }
+  return await write(context, ({ trustState }, name, drafting) =>
+    draftAnnounce(trustState, name, { terms, ...drafting })
+  )
+}
+
+/** `era date`: when it begins; refused while too few support it. */
+export async function eraDate(context: CommandContext): Promise<CommandResult> {
+  const { flags } = context
+  const forced = flags.has('force')
+  const onShort = flags.choice('if-short', ['postpone', 'fail']) ?? 'force'
+  if (forced && onShort !== 'force') {
+    throw new OtaError('USAGE', '--force begins it in any case, --if-short does not: give one')
+  }
+  const publisher = createPublisherContext(context)
+  const date = dateOf(context, publisher.clock.wallMs())
+  return await write(context, async (authority, name, drafting) => {
+    const { trustState } = authority
+    const plan = eraPlans(trustState).find((one) => one.name === name)
+    const heard = await collectCensuses(context, publisher, authority)
+    const readiness = eraReadiness(plan ?? { bit: 0, ...defaultEraTerms }, heard)
+    return draftDate(trustState, name, { date, onShort, forced, readiness, ...drafting })
+  })
+}
+
+/** `era cancel`: it does not begin; what has begun stays. */
+export async function eraCancel(context: CommandContext): Promise<CommandResult> {
+  const late = context.flags.has('force')
+  return await write(context, ({ trustState }, name, drafting) =>
+    draftCancel(trustState, name, { late, ...drafting })
+  )
+}
+
+/** `era show`: every era, when it begins, and how much of the fleet supports it. */
+export async function eraShow(context: CommandContext): Promise<CommandResult> {
+  const { out } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const plans = eraPlans(authority.trustState)
+  if (plans.length === 0) {
+    out.note('no era is announced')
+    return { data: { eras: 0 } }
+  }
+  const heard = await collectCensuses(context, publisher, authority)
+  const nowMs = publisher.clock.wallMs()
+  const rows = plans.map((plan) => {
+    const readiness = eraReadiness(plan, heard)
+    out.result('era', eraData(plan, readiness, nowMs), null)
+    return eraRow(plan, readiness, nowMs)
+  })
+  if (!out.options.json) for (const line of formatTable(rows)) out.result('era', {}, line)
+  return { data: { eras: plans.length } }
+}
+
+type Drafter = (
+  authority: Authority,
+  name: string,
+  drafting: { readonly nowMs: number; readonly signed: number }
+) => Draft | Promise<Draft>
+
+async function write(context: CommandContext, drafter: Drafter): Promise<CommandResult> {
+  const { out, args, flags } = context
+  const [name = ''] = args
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const signed = await highestSigned(publisher, authority.trustState.network, { tag: 'era', name })
+  const drafting = { nowMs: publisher.clock.wallMs(), signed: signed ?? 0 }
+  const draft = await drafter(authority, name, drafting)
+  if (draft.body.tag !== 'era') throw new Error('an era is drafted here')
+  const { action, seq, bit } = draft.body.era
+  const path = flags.text('output') ?? `era-${name}-${seq}.req`
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  const data = { era: name, action, seq, bit, statement: draft.id, request: path }
+  out.result(`era-${action}`, data, `${draftName(draft)}: ${action} ${escapeText(name)}, word ${seq}`)
+  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
+  return { data }
+}
+
+/** Collects censuses from peers. */
+async function collectCensuses(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<EraReports> {
+  const { queryPeers } = await import('../query-evidence.ts')
+  const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
+  const nowMs = (): number => publisher.clock.wallMs()
+  const pool = await queryPeers({ ...context, timeoutMs }, publisher, authority, (heard) => {
+    return heard.eraHeard(nowMs()).now.length
+  })
+  return collectEraReports(pool, nowMs())
+}
+
+function dateOf({ flags }: CommandContext, nowMs: number): EraDate {
+  const at = flags.text('at')
+  const counter = flags.text('at-counter')
+  if ((at === null) === (counter === null)) {
+    throw new OtaError('USAGE', 'an era begins --at a time or --at-counter NAME:N: give one')
+  }
+  if (at !== null) {
+    const atMs = parseDateTime(at, '--at', nowMs)
+    // Round up to a whole minute.
+    return { source: 'time', atMs: Math.ceil(atMs / MINUTE) * MINUTE }
+  }
+  const pattern = /^([A-Za-z0-9][A-Za-z0-9._-]{0,31}):(\d{1,16})$/
+  const [, name = '', digits = ''] = pattern.exec(counter ?? '') ?? []
+  const value = Number(digits)
+  if (name === '' || name === 'time' || !Number.isSafeInteger(value) || value < 1) {
+    throw new OtaError('USAGE', `--at-counter is NAME:N, got "${escapeText(counter ?? '')}"`, {
+      hint: 'as the app tells it with OTA_COUNTER: --at-counter height:120000'
+    })
+  }
+  return { source: 'counter', counter: name, at: value }
+}

@@ -1,0 +1,74 @@
+import { checkOutputPath } from '../../../offline/check-output-path.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { exportBundle, selectExportRelease } from '../../../offline/export-bundle.ts'
+import { resolveBundleOutput } from '../../shared/bundle-path.ts'
+import { exportMirror } from '../../../offline/export-mirror.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { absolute, createPublisherContext } from '../io.ts'
+import { withPeer } from '../../../publish/network/with-peer.ts'
+import { buildPatches, buildTree, isTreeAvailable, servedReleases } from '../../../publish/network/release-cores.ts'
+import { createExportDeps } from '../../../publish/network/export-deps.ts'
+import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
+
+/** `export`: statements and bytes for nodes without peers, in one file or as a mirror. */
+export async function exportRelease(context: CommandContext): Promise<CommandResult> {
+  const { out, flags, args, signal } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const mirror = flags.text('mirror')
+  if (mirror !== null && flags.text('output') !== null) {
+    throw new OtaError('USAGE', 'a file and a mirror are two exports', {
+      hint: 'give either -o FILE or --mirror DIR'
+    })
+  }
+  const file = mirror === null ? resolveBundleOutput(flags.text('output')) : absolute(mirror)
+  const release = selectExportRelease(authority.trustState, args[0] ?? '')
+  if (mirror === null) await checkOutputPath(publisher.disk, file)
+  if (context.dryRun) return { message: `would write ${file}` }
+  return await withPeer(context, { desk: publisher, authority, network: null }, async (peer) => {
+    const shelf = createExportDeps(publisher, peer, authority)
+    const onBytes = (bytes: number): void => out.progress('writing', `${bytes} bytes`)
+    const served = servedReleases(authority.trustState)
+    if (mirror !== null) {
+      const releases = release === null ? served : [release]
+      await buildMissingCores(context, publisher, peer, releases)
+      const request = { folder: file, releases, kept: served, signal, onBytes }
+      const view = await exportMirror(shelf, request)
+      out.result('mirror', { ...view }, [view.message, `join    ${view.join}`])
+      return { data: { ...view } }
+    }
+    await buildMissingCores(context, publisher, peer, release === null ? newest(served) : [release])
+    const all = { channel: null, platform: null }
+    const view = await exportBundle(shelf, { file, release, ...all, signal, onBytes })
+    out.result('export', { ...view }, [view.message, `join    ${view.join}`])
+    return { data: { ...view } }
+  })
+}
+
+/** The first of each channel. */
+function newest(served: readonly KnownRelease[]): readonly KnownRelease[] {
+  const channels = new Set<string>()
+  return served.filter(({ body }) => {
+    const isFirst = !channels.has(body.channel)
+    channels.add(body.channel)
+    return isFirst
+  })
+}
+
+/** Builds missing cores from their packed folders. */
+async function buildMissingCores(
+  context: CommandContext,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  releases: readonly KnownRelease[]
+): Promise<void> {
+  for (const artifact of releases.flatMap(({ body }) => body.artifacts)) {
+    if (!(await isTreeAvailable(publisher, peer, artifact))) continue
+    context.out.progress('building cores', artifact.platform)
+    await buildTree(publisher, peer, artifact)
+    await buildPatches(publisher, peer, artifact)
+  }
+}

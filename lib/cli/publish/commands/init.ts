@@ -1,0 +1,213 @@
+import { OtaError } from '../../../base/errors.ts'
+import { DAY } from '../../../base/units.ts'
+import type { Card } from '../../../records/signer-exchange.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import {
+  explainTrust,
+  draftInitialTrust,
+  trustWarnings,
+  type Builder
+} from '../../../publish/drafts/initial-trust.ts'
+import { readCard } from '../../../publish/keys/card.ts'
+import {
+  createKey,
+  listKeys,
+  unlockKey,
+  wipeKey,
+  type SigningKey
+} from '../../../publish/keys/key-store.ts'
+import { encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
+import { signDraft } from '../../../publish/sign.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { refuseOtherNetwork } from '../../../publish/trust-store.ts'
+import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
+import { Passphrases, openKey } from '../open-key.ts'
+
+const MEMBERS_MAX = 64
+/** Flags for a network of several people. */
+const MANY_ONLY = 'card root release brake beacon draw builder attest enroller output'.split(' ')
+const EXPIRES_MS = 365 * DAY
+
+/** `init`: the first trust as a request that every key in it signs; `--solo` does all of it. */
+export async function init(context: CommandContext): Promise<CommandResult> {
+  return context.flags.has('solo') ? await initSolo(context) : await initMany(context)
+}
+
+async function initMany(context: CommandContext): Promise<CommandResult> {
+  const { flags } = context
+  const publisher = createPublisherContext(context)
+  for (const name of ['key', 'passphrase-fd', 'sign-with']) {
+    if (flags.has(name)) throw new OtaError('USAGE', `--${name} goes with --solo only`)
+  }
+  const cards = await readCards(publisher, flags.list('card'))
+  if (cards.length === 0) {
+    throw new OtaError('USAGE', 'init needs a --card for every signer', {
+      hint: 'each makes one: ota-publish keys new --label NAME; alone: --solo'
+    })
+  }
+  const draft = draftTrust(context, publisher, {
+    cards,
+    enrollers: await readCards(publisher, flags.list('enroller')),
+    beacons: await readCards(publisher, flags.list('beacon')),
+    drawers: await readCards(publisher, flags.list('draw')),
+    builders: await readBuilders(publisher, flags.list('builder'))
+  })
+  const path = flags.text('output') ?? 't1.req'
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  const data = reportTrust(context, draft)
+  context.out.note(`${wroteMessage(context, path)}: every key in it signs: ota-publish sign ${path}`)
+  return { data: { ...data, request: path } }
+}
+
+/** One person: one key in every role, signed and committed at once. */
+async function initSolo(context: CommandContext): Promise<CommandResult> {
+  const { flags, out } = context
+  for (const name of MANY_ONLY) {
+    const given = flags.has(name) && (flags.list(name).length > 0 || flags.text(name) !== null)
+    if (given) throw new OtaError('USAGE', `--solo and --${name} exclude each other`)
+  }
+  const publisher = createPublisherContext(context)
+  // Fail before prompting for a passphrase.
+  await refuseOtherNetwork(publisher, null)
+  out.warn('one key in every role: whoever has it decides alone, and lost it ends the network')
+  const key = await soloKey(context, publisher)
+  try {
+    const { label, drawRoot, feed } = key
+    const card: Card = {
+      label,
+      key: key.key,
+      feed,
+      draw: { root: drawRoot, first: 0 },
+      signature: new Uint8Array(64)
+    }
+    const enrollers = flags.has('open') ? [] : [card]
+    const nobody = { beacons: [], drawers: [], builders: [] }
+    const draft = draftTrust(context, publisher, { cards: [card], enrollers, ...nobody })
+    reportTrust(context, draft)
+    if (context.dryRun) return { data: { trust: draft.id } }
+    const entry = await signDraft(publisher, draft, { key, trust: null })
+    const { commitDraft } = await import('../commit-draft.ts')
+    return await commitDraft(context, publisher, {
+      draft,
+      entries: [entry],
+      word: 'the first trust',
+      wait: 'alone',
+      taken: { givenUp: [], answers: [] }
+    })
+  } finally {
+    wipeKey(key)
+  }
+}
+
+async function soloKey(context: CommandContext, publisher: PublisherContext): Promise<SigningKey> {
+  const named = context.flags.text('key')
+  const keys = await listKeys(publisher)
+  if (named === null && keys.length > 1) {
+    throw new OtaError('USAGE', `there are ${keys.length} keys here`, {
+      hint: 'name one with --key LABEL'
+    })
+  }
+  const label = named ?? keys[0]?.label ?? 'me'
+  const before = keys.find((key) => key.label === label)
+  if (before === undefined) return await newSoloKey(context, publisher, label)
+  const passphrases = new Passphrases(context)
+  try {
+    return await openKey(context, publisher, before, { passphrases, draws: false })
+  } finally {
+    passphrases.wipe()
+  }
+}
+
+async function newSoloKey(context: CommandContext, publisher: PublisherContext, label: string): Promise<SigningKey> {
+  if (context.flags.has('sign-with')) {
+    throw new OtaError('USAGE', `there is no key "${label}" that could sign elsewhere`, {
+      hint: 'make its file first: ota-publish keys new --label L --sign-with W --public KEY'
+    })
+  }
+  if (context.dryRun) throw new OtaError('USAGE', `--dry-run makes no key "${label}"`)
+  const passphrase = await newPassphrase(context, label)
+  try {
+    const { feedKey } = await import('../../../feed/core-manager.ts')
+    await createKey(publisher, {
+      label,
+      passphrase,
+      memory: keyMemory(context),
+      feedKeyOf: feedKey,
+      elsewhere: null
+    })
+    return await unlockKey(publisher, label, passphrase)
+  } finally {
+    passphrase.fill(0)
+  }
+}
+
+interface Signers {
+  readonly cards: readonly Card[]
+  readonly enrollers: readonly Card[]
+  readonly beacons: readonly Card[]
+  readonly drawers: readonly Card[]
+  readonly builders: readonly Builder[]
+}
+
+function draftTrust(context: CommandContext, publisher: PublisherContext, signers: Signers): Draft {
+  const { flags } = context
+  const isOpen = flags.has('open')
+  if (isOpen && signers.enrollers.length > 0) {
+    throw new OtaError('USAGE', '--open and --enroller exclude each other', {
+      hint: 'in an open network nobody needs an invite'
+    })
+  }
+  if (!isOpen && signers.enrollers.length === 0) {
+    throw new OtaError('USAGE', 'no enroller is specified', {
+      hint: 'give --enroller CARD, or --open for a network that anyone may join'
+    })
+  }
+  return draftInitialTrust({
+    ...signers,
+    name: flags.required('name'),
+    root: flags.count('root', 1, MEMBERS_MAX),
+    release: flags.count('release', 1, MEMBERS_MAX),
+    brake: flags.count('brake', 1, MEMBERS_MAX),
+    attest: flags.count('attest', 0, MEMBERS_MAX),
+    membership: isOpen ? 'open' : 'enrolled',
+    access: flags.choice('access', ['any', 'members']) ?? 'any',
+    expiresMs: flags.duration('expires') ?? EXPIRES_MS,
+    allowSplit: flags.has('allow-split'),
+    nowMs: publisher.clock.wallMs()
+  })
+}
+
+function reportTrust(context: CommandContext, draft: Draft) {
+  const { body, id } = draft
+  if (body.tag !== 'trust') return {}
+  const lines = explainTrust(body.trust)
+  const data = { network: id, trust: id, name: body.trust.name, text: lines.join('; ') }
+  // `--solo` has already printed its warning.
+  const isSolo = context.flags.has('solo')
+  context.out.result('init', data, isSolo ? null : lines)
+  if (!isSolo) for (const warning of trustWarnings(body.trust)) context.out.warn(warning)
+  return data
+}
+
+async function readCards(publisher: PublisherContext, paths: readonly string[]): Promise<readonly Card[]> {
+  const cards: Card[] = []
+  for (const path of paths) cards.push(await readCard(publisher, path))
+  return cards
+}
+
+/** `ORG=CARD` each: a builder attests for an organisation. */
+async function readBuilders(
+  publisher: PublisherContext,
+  texts: readonly string[]
+): Promise<readonly Builder[]> {
+  const builders: Builder[] = []
+  for (const text of texts) {
+    const at = text.indexOf('=')
+    const organisation = text.slice(0, at)
+    if (at < 1 || at === text.length - 1) {
+      throw new OtaError('USAGE', `--builder ${text}: write it as ORG=CARD`)
+    }
+    builders.push({ organisation, card: await readCard(publisher, text.slice(at + 1)) })
+  }
+  return builders
+}

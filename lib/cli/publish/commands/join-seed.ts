@@ -1,0 +1,180 @@
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { KIB, SECOND } from '../../../base/units.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import { sleep } from '../../../base/sleep.ts'
+import type { TrustState } from '../../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import { formatJoin, parseJoin } from '../../../trust/join-string.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { parseSize } from '../../../base/quantities.ts'
+import { requireAuthority, openAuthorityFor, readJoin, resolveRelease, writeJoin } from '../../../publish/trust-store.ts'
+import { absolute, createPublisherContext } from '../io.ts'
+import {
+  buildPatches,
+  buildSourceCore,
+  buildTree,
+  countCoreCopies,
+  pruneOldCores,
+  isTreeAvailable,
+  servedReleases
+} from '../../../publish/network/release-cores.ts'
+import { syncUntil, withPeer } from '../../../publish/network/with-peer.ts'
+import { MirrorUpdater } from '../../../publish/network/mirror-updater.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
+
+/** How long `join` looks for a peer that has the trust. */
+const JOIN_MS = 10 * SECOND
+const POLL_MS = SECOND
+/** Same minimum as `limits.upload`; at this rate a block takes about 15 seconds. */
+const UPLOAD_MIN = 16 * KIB
+
+/** `join`: follows a network; without JOIN it prints the newest join string. */
+export async function join(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const text = context.args[0]
+  if (text === undefined) return await printJoin(context, publisher)
+  const wanted = parseJoin(text)
+  if (context.dryRun) return { data: { join: text } }
+  await writeJoin(publisher, wanted)
+  const authority = await openAuthorityFor(publisher, wanted)
+  if (authority.trustState.trust === null) await fetchTrust(context, publisher, authority)
+  const { trust, network } = authority.trustState
+  const data = { network, trust: trust?.body.version ?? null, join: text }
+  const where = `following ${formatJoin(network).slice(0, 8)}`
+  const state =
+    trust === null
+      ? 'no peer had its trust yet: it comes with the next command that is online'
+      : `trust ${trust.body.version} of ${trust.body.name}`
+  context.out.result('join', data, `${where}: ${state}`)
+  if (trust === null && context.flags.text('invite') === null) {
+    context.out.note('where nodes talk to members only, a slot is needed: --invite FILE')
+  }
+  return { data }
+}
+
+/** Finding no peers is not an error: the trust can be fetched later. */
+async function fetchTrust(context: CommandContext, publisher: PublisherContext, authority: Authority): Promise<void> {
+  const network = await readNetworkOptions(context, publisher)
+  if (network.bootstrap === 'none' && network.peers.length === 0) return
+  const request = {
+    what: 'looking for peers',
+    withinMs: context.timeoutMs ?? JOIN_MS,
+    isHere: () => authority.trustState.trust !== null
+  }
+  await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+    await syncUntil(context, { desk: publisher, station: peer }, request)
+  })
+}
+
+async function printJoin(context: CommandContext, publisher: PublisherContext): Promise<CommandResult> {
+  const authority = await requireAuthority(publisher)
+  const { network, trust } = authority.trustState
+  const stored = await readJoin(publisher)
+  const checkpoint = trust === null ? (stored?.checkpoint ?? null) : versionOf(trust)
+  const text = formatJoin(network, checkpoint)
+  context.out.result('join', { network, join: text }, text)
+  return { data: { network, join: text } }
+}
+
+function versionOf(trust: { readonly id: Bytes; readonly body: { readonly version: number } }) {
+  return { version: trust.body.version, id: trust.id }
+}
+
+/** `seed`: serves statements and tree cores, and follows the network, until it is stopped. */
+export async function seed(context: CommandContext): Promise<CommandResult> {
+  const { out } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const network = await readNetworkOptions(context, publisher)
+  const wanted = context.args.map((arg) => resolveRelease(authority.trustState, arg))
+  const options = { desk: publisher, authority, network, ...uploadOf(context) }
+  return await withPeer(context, options, async (peer) => {
+    const cores = await serveCores(context, publisher, peer, { authority, wanted })
+    const folder = context.flags.text('mirror')
+    const mirror =
+      folder === null
+        ? null
+        : new MirrorUpdater(context, {
+            folder: absolute(folder),
+            desk: publisher,
+            station: peer,
+            authority
+          })
+    await mirror?.update()
+    const address = peer.wire?.address() ?? null
+    const data = { address, cores, network: authority.trustState.network }
+    const at = address === null ? '' : ` at ${address}`
+    out.result('seed', data, `seeding ${pluralize(cores, 'tree core')}${at}; Ctrl-C stops it`)
+    await watchPeers(context, publisher, { station: peer, mirror })
+    return { data }
+  })
+}
+
+/** Parses `--upload` in bytes per second. */
+function uploadOf({ flags }: CommandContext): { readonly uploadBytesPerSecond?: number } {
+  const text = flags.text('upload')
+  if (text === null) return {}
+  const uploadBytesPerSecond = parseSize(text, '--upload')
+  if (uploadBytesPerSecond >= UPLOAD_MIN) return { uploadBytesPerSecond }
+  throw new OtaError('USAGE', `--upload is at least 16KiB a second, got "${text}"`)
+}
+
+async function serveCores(
+  context: CommandContext,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  { authority, wanted }: { readonly authority: Authority; readonly wanted: readonly Bytes[] }
+): Promise<number> {
+  const { trustState } = authority
+  let cores = 0
+  for (const { body } of releasesFor(trustState, wanted)) {
+    if (!(await buildSourceCore(publisher, peer, body.source))) {
+      context.out.note(`the source of ${escapeText(body.label)} is not on this machine`)
+    }
+    for (const artifact of body.artifacts) {
+      if (wanted.length === 0 && !(await isTreeAvailable(publisher, peer, artifact))) continue
+      context.out.progress('building cores', artifact.platform)
+      await buildTree(publisher, peer, artifact)
+      if (!(await buildPatches(publisher, peer, artifact))) {
+        context.out.note(`the patches of ${escapeText(body.label)} are not on this machine`)
+      }
+      countCoreCopies(peer, [artifact])
+      cores += 1
+    }
+  }
+  await pruneOldCores(publisher, peer, trustState)
+  return cores
+}
+
+function releasesFor(trustState: TrustState, wanted: readonly Bytes[]): readonly KnownRelease[] {
+  const served = servedReleases(trustState)
+  if (wanted.length === 0) return served
+  const found = served.filter(({ id }) => wanted.some((one) => equal(one, id)))
+  if (found.length === wanted.length) return found
+  throw new OtaError('USAGE', 'a release to seed is not among the last ten admitted of a channel')
+}
+
+async function watchPeers(
+  context: CommandContext,
+  publisher: PublisherContext,
+  { station: peer, mirror }: { readonly station: PublisherPeer; readonly mirror: MirrorUpdater | null }
+): Promise<void> {
+  let before = ''
+  while (!context.signal.aborted) {
+    const peers = peer.wire?.peers().length ?? 0
+    const census = peer.census()
+    const text = `${pluralize(peers, 'peer')}, ${pluralize(census, 'node')} counted`
+    if (text !== before) {
+      before = text
+      context.out.result('peers', { peers, census }, null)
+      context.out.note(text)
+      await peer.saveCensus()
+    }
+    await mirror?.update()
+    await sleep(publisher.clock, POLL_MS, context.signal)
+  }
+}

@@ -1,0 +1,108 @@
+/** The `keys` commands. */
+import { OtaError } from '../../../base/errors.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
+import {
+  createKey,
+  exportKey,
+  importKey,
+  listKeys,
+  type NewKey
+} from '../../../publish/keys/key-store.ts'
+import { toLine } from '../../../publish/z32-file.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { formatTable } from '../../../base/format-text.ts'
+import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
+import { externalSignerFor, readPublicKey } from '../open-key.ts'
+
+/**
+ * `keys new`: a signing key under a pass phrase, a feed of its own, and the card to pass on. With
+ * `--sign-with` the key stays where it is, and the file has its draw secret alone.
+ */
+export async function keysNew(context: CommandContext): Promise<CommandResult> {
+  const { flags } = context
+  const publisher = createPublisherContext(context)
+  const label = flags.required('label')
+  const path = flags.text('output') ?? `${label}.card`
+  const taken = (await listKeys(publisher)).some((key) => key.label === label)
+  if (taken) throw new OtaError('USAGE', `there is a key "${label}" already`)
+  const memory = keyMemory(context)
+  const elsewhere = await readExternalKey(context, publisher)
+  if (context.dryRun) return { data: { label, card: path } }
+  const { feedKey } = await import('../../../feed/core-manager.ts')
+  const passphrase = await newPassphrase(context, label)
+  try {
+    const request = { label, passphrase, memory, feedKeyOf: feedKey, elsewhere }
+    const { info, card } = await createKey(publisher, request)
+    await writeLine(context, publisher, { path, bytes: card })
+    const data = { ...dataOf(info), card: path }
+    const ids = `key ${context.out.id(info.key)}  feed ${context.out.id(info.feed)}`
+    const where = info.isElsewhere ? '  signs elsewhere' : ''
+    context.out.result('key', data, `${wroteMessage(context, path)}  ${ids}${where}`)
+    return { data }
+  } finally {
+    passphrase.fill(0)
+  }
+}
+
+async function readExternalKey(context: CommandContext, publisher: PublisherContext): Promise<NewKey['elsewhere']> {
+  const { flags } = context
+  const arg = flags.text('public')
+  if (flags.has('sign-with') !== (arg !== null)) {
+    throw new OtaError('USAGE', '--sign-with and --public go together', {
+      hint: 'who signs, and with which key: --sign-with ssh-agent --public FILE.pub'
+    })
+  }
+  if (arg === null) return null
+  const key = await readPublicKey(publisher, arg)
+  const sign = externalSignerFor(context, key)
+  return sign === null ? null : { key, sign }
+}
+
+export async function keysList(context: CommandContext): Promise<CommandResult> {
+  const keys = await listKeys(createPublisherContext(context))
+  const { out } = context
+  for (const key of keys) out.result('key', dataOf(key), null)
+  if (!out.options.json) {
+    const rows = keys.map(({ label, key, feed, isElsewhere }) => [
+      label,
+      `key ${out.id(key)}`,
+      `feed ${out.id(feed)}${isElsewhere ? '  signs elsewhere' : ''}`
+    ])
+    for (const line of formatTable(rows)) out.result('key', {}, line)
+  }
+  if (keys.length === 0) out.note('no key here yet: ota-publish keys new --label NAME')
+  return { data: { keys: keys.map(dataOf) } }
+}
+
+/** `keys export`: the file stays encrypted under its pass phrase. */
+export async function keysExport(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const label = context.flags.required('label')
+  const path = context.flags.text('output') ?? `${label}.key`
+  const bytes = toLine(await exportKey(publisher, label))
+  if ((await publisher.disk.stat(path)) !== null)
+    throw new OtaError('USAGE', `${path} exists already`)
+  if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)
+  context.out.result('export', { label, file: path }, `${wroteMessage(context, path)}, still encrypted`)
+  return { data: { label, file: path } }
+}
+
+export async function keysImport(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const path = context.args[0] ?? ''
+  const line = await publisher.disk.read(path)
+  if (line === null) throw new OtaError('USAGE', `there is no file ${path}`)
+  if (context.dryRun) return { data: { file: path } }
+  const info = await importKey(publisher, line, path)
+  const id = context.out.id(info.key)
+  const text = `imported ${info.label}  key ${id}; its feed stays where it was made`
+  context.out.result('key', dataOf(info), text)
+  // the journal of what it signed is not in the file (S98)
+  context.out.warn('sign with it on one machine only: what it signed before is not known here')
+  return { data: dataOf(info) }
+}
+
+function dataOf({ label, key, feed, drawRoot, isElsewhere }: KeyInfo) {
+  return { label, key, feed, drawRoot, elsewhere: isElsewhere }
+}

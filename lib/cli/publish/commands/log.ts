@@ -1,0 +1,160 @@
+import { unreachable } from '../../../base/assert.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { TrustState, HeldStatement } from '../../../trust/state/trust-state.ts'
+import type { ParsedStatement } from '../../../trust/state/known-statement.ts'
+import { refusals } from '../../../trust/queries/release-permission.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
+import { findByIdPrefix } from '../../../trust/find-by-id-prefix.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { signerLabels } from '../../../publish/drafts/control.ts'
+import { draftFromStatement, encodeDraftRequest } from '../../../publish/drafts/request.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { evidenceViews, type EvidenceView } from '../output/evidence.ts'
+
+/** Loads the evidence, which no other offline command needs. */
+async function storedEvidence(publisher: PublisherContext, authority: Authority): Promise<readonly EvidenceView[]> {
+  const { loadStoredEvidence } = await import('../../../publish/network/evidence-sync.ts')
+  const pool = await loadStoredEvidence(publisher, authority)
+  return evidenceViews(authority.trustState, pool.kept(), publisher.clock.wallMs())
+}
+
+interface Line {
+  readonly issued: number
+  readonly cells: readonly string[]
+  readonly tell: () => void
+}
+
+/** `log`: lists stored statements and evidence, oldest first. */
+export async function log(context: CommandContext): Promise<CommandResult> {
+  const { out } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
+  const held = [...trustState.held.values()].map((entry) =>
+    statementLine(context, trustState, entry)
+  )
+  const acts = (await storedEvidence(publisher, authority)).map((act) => actLine(context, act))
+  const lines = [...held, ...acts].toSorted((a, b) => a.issued - b.issued)
+  for (const { tell } of lines) tell()
+  const rows = lines.map(({ cells }) => cells)
+  if (!out.options.json) for (const line of formatTable(rows)) out.result('statement', {}, line)
+  return { data: { statements: held.length, acts: acts.length } }
+}
+
+function statementLine({ out }: CommandContext, trustState: TrustState, entry: HeldStatement): Line {
+  const { id, statement } = entry.parsed.known
+  const data = {
+    id,
+    type: entry.parsed.tag,
+    issued: issuedOf(entry.parsed),
+    standing: entry.status.tag,
+    signatures: statement.entries.length,
+    text: summarise(entry.parsed)
+  }
+  const signatures = pluralize(data.signatures, 'signature')
+  const standing = standingOf(trustState, entry)
+  const cells = [out.id(id), data.type, formatTime(data.issued), standing, signatures, data.text]
+  return { issued: data.issued, cells, tell: () => out.result('statement', data, null) }
+}
+
+function actLine({ out }: CommandContext, { id, type, label, issued, standing, text }: EvidenceView): Line {
+  const data = { id, type, issued, standing, signer: label, text }
+  const who = `by ${escapeText(label)}`
+  const cells = [out.id(id), type, formatTime(issued), standing, who, text]
+  return { issued, cells, tell: () => out.result('act', data, null) }
+}
+
+/** `show ID`: prints a statement or piece of evidence with its signers. */
+export async function show(context: CommandContext): Promise<CommandResult> {
+  const { args } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
+  const all = [...trustState.held.values()]
+  const acts = await storedEvidence(publisher, authority)
+  const ids = [...all.map(({ parsed }) => parsed.known.id), ...acts.map((act) => act.id)]
+  const id = findByIdPrefix(args[0] ?? '', ids, 'statement')
+  const act = acts.find((entry) => entry.id === id)
+  if (act !== undefined) return showAct(context, act)
+  const found = all.find(({ parsed }) => parsed.known.id === id)
+  if (found === undefined) throw new OtaError('USAGE', `no statement "${args[0] ?? ''}" is known`)
+  const outcome = showStatement(context, trustState, found)
+  const path = context.flags.text('output')
+  if (path === null) return outcome
+  // Export a request, with its existing signatures, for another signer.
+  await writeLine(context, publisher, {
+    path,
+    bytes: encodeDraftRequest(draftFromStatement(found.parsed.known.statement))
+  })
+  context.out.note(wroteMessage(context, path))
+  return outcome
+}
+
+function showAct({ out }: CommandContext, act: EvidenceView): CommandResult {
+  const { id, type, label, key, issued, standing, text, facts } = act
+  const data = { id, type, issued, standing, signer: label, key, text, ...facts }
+  out.result('act', data, [
+    `${type} ${out.id(id)}  ${standing}  ${text}`,
+    `said ${formatTime(issued)}`,
+    `signed by ${escapeText(label)}  key ${out.id(key)}`
+  ])
+  return { data }
+}
+
+function showStatement({ out }: CommandContext, trustState: TrustState, found: HeldStatement): CommandResult {
+  const { id } = found.parsed.known
+  const signers = found.parsed.known.signers.map(
+    (key) => signerLabels(trustState, [key])[0] ?? out.id(key)
+  )
+  const data = {
+    id,
+    type: found.parsed.tag,
+    issued: issuedOf(found.parsed),
+    standing: found.status.tag,
+    signers,
+    text: summarise(found.parsed)
+  }
+  out.result('statement', data, [
+    `${found.parsed.tag} ${out.id(id)}  ${standingOf(trustState, found)}  ${summarise(found.parsed)}`,
+    `issued ${formatTime(data.issued)}`,
+    `signed by ${signers.map(escapeText).join(', ') || 'nobody who counts'}`
+  ])
+  return { data }
+}
+
+function issuedOf(any: ParsedStatement): number {
+  if (any.tag === 'trust') return any.known.body.issuedMs
+  return any.tag === 'other' ? 0 : any.known.body.head.issuedMs
+}
+
+function summarise(any: ParsedStatement): string {
+  switch (any.tag) {
+    case 'trust':
+      return `trust ${any.known.body.version} of ${escapeText(any.known.body.name)}`
+    case 'release': {
+      const { channel, epoch, seq, label } = any.known.body
+      return `${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
+    }
+    case 'control':
+      return `${any.known.body.action} ${escapeText(any.known.body.reason)}`.trimEnd()
+    case 'era':
+      return `${any.known.body.action} ${escapeText(any.known.body.name)}`
+    case 'revoke':
+      return 'ends an invite or some of its slots'
+    case 'other':
+      return `type ${any.known.body.type}, unknown here`
+    default:
+      return unreachable(any)
+  }
+}
+
+function standingOf(trustState: TrustState, { parsed, status }: HeldStatement): string {
+  if (parsed.tag !== 'release') return status.tag
+  const { aborted, paused } = refusals(trustState, parsed.known.id)
+  if (aborted.length > 0) return 'aborted'
+  return paused.length > 0 ? 'paused' : status.tag
+}

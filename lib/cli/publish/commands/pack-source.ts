@@ -1,0 +1,251 @@
+import { alloc, toHex } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { MINUTE, formatSize } from '../../../base/units.ts'
+import type { Pack } from '../../../artifact/pack.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Jail } from '../../../host/sandbox/jail/jail.ts'
+import { buildRelease, buildSource, openSource, packBuilt } from '../../../builder/build.ts'
+import { writeSource } from '../../../builder/source-builder.ts'
+import { makeBundle, type GitBundleSource } from '../../../builder/git.ts'
+import { removeWorkspace, type BuildWorkspace } from '../../../builder/workspace.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { cachedBundle, requireJail, packSource } from '../../../publish/source-core.ts'
+import { encodeSourceFile, cacheSource } from '../../../publish/source-cache.ts'
+import type { Artifact, Source } from '../../../records/authority/release.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { absolute, createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
+import { withPeer } from '../../../publish/network/with-peer.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import { recipeData, recipeLines, sourceData } from '../review/source.ts'
+import { thisPlatform } from '../../../publish/platform.ts'
+import { applyExclusions } from '../../../artifact/exclude.ts'
+import { findSecrets } from '../../../publish/secrets.ts'
+import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
+
+/**
+ * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
+ * also builds it.
+ */
+export async function packFromSource(context: CommandContext): Promise<CommandResult> {
+  const { out, flags } = context
+  const from = bundleFrom(context)
+  const publisher = createPublisherContext(context)
+  const into = flags.text('into')
+  const jail = await requireJail()
+  return await withTempFolder(publisher, async (work) => {
+    const bundle = `${work}/bundle`
+    out.progress('bundling', from.tag === 'git' ? from.repository : from.folder)
+    const excluded = await excludedFrom(context, publisher, from)
+    await makeBundle(from, { file: bundle, excluded, scratch: `${work}/scratch` })
+    const workspace = { bundle, folder: `${work}/shop`, jail }
+    const { source, opened } = await packSource(publisher, workspace).catch((error: unknown) => {
+      throw from.tag === 'git' ? addCommitHint(error) : error
+    })
+    const { tree, manifest } = opened.checkout
+    const secrets = await findSecrets(publisher.disk, tree, manifest)
+    if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
+    const built =
+      into === null
+        ? null
+        : await withBuildOutput(context, async () => {
+            return await buildInto(context, publisher, { jail, work, source, into })
+          })
+    const path = flags.text('output') ?? `source-${source.commit.slice(0, 8)}.source`
+    await writeOutputFile(context, publisher, { path, bytes: encodeSourceFile(source) })
+    const data = { ...sourceData(source), ...recipeData(opened.recipe), source: path, ...built }
+    const size = formatSize(source.core.bytes)
+    const ids = `listing ${out.id(source.listingHash)}  core ${out.id(source.core.key)}`
+    out.result('source', data, [
+      `commit ${source.commit}  ${size}  ${ids}`,
+      ...recipeLines(opened.recipe, out.options.long),
+      ...(built === null ? [] : [`built ${built.into}  tree ${out.id(built.treeDigest)}`])
+    ])
+    out.note(wroteMessage(context, path))
+    warnOfSecrets(out, secrets)
+    return { data }
+  })
+}
+
+async function excludedFrom(
+  { flags, out }: CommandContext,
+  { disk }: PublisherContext,
+  from: GitBundleSource
+): Promise<readonly string[]> {
+  const patterns = flags.list('exclude')
+  if (from.tag === 'git') {
+    if (patterns.length === 0) return []
+    throw new OtaError('USAGE', '--exclude cannot remove files from a commit', {
+      hint: 'use --source DIR instead of --git'
+    })
+  }
+  const { excluded } = await applyExclusions(disk, from.folder, patterns)
+  noteExcluded(out, excluded)
+  return excluded
+}
+
+/** Prints the full output of a failed build step. */
+async function withBuildOutput<T>({ out }: CommandContext, build: () => Promise<T>): Promise<T> {
+  try {
+    return await build()
+  } catch (error) {
+    const output = isOtaError(error, 'CANNOT_BUILD') ? error.facts['output'] : null
+    if (typeof output === 'string')
+      for (const line of output.split('\n')) out.note(escapeText(line))
+    throw error
+  }
+}
+
+/** Adds a hint that uncommitted fixes have no effect. */
+function addCommitHint(error: unknown): unknown {
+  if (!isOtaError(error, 'BAD_TREE') && !isOtaError(error, 'DEPENDENCY_DRIFT')) return error
+  const { code, message, hint, facts } = error
+  const more = 'only what is committed counts'
+  return new OtaError(code, message, {
+    hint: hint === null ? more : `${hint}; ${more}`,
+    facts,
+    cause: error
+  })
+}
+
+/**
+ * Builds the source of a release in the jail and calls `use` with the folder it gives, equal to the
+ * released tree or not; it is gone afterwards. The bundle comes from this home, else from peers.
+ * `USAGE` for a release without a source, otherwise errors of `openSource` and `buildSource`.
+ */
+export async function withRecipe<T>(
+  context: CommandContext,
+  publisher: PublisherContext,
+  request: { readonly source: Source | null; readonly authority: Authority },
+  use: (folder: string) => Promise<T>
+): Promise<T> {
+  const { source, authority } = request
+  const { out, signal } = context
+  if (source === null) {
+    throw new OtaError('USAGE', 'the release carries no source to build', {
+      hint: 'attest your own build of it with --build DIR'
+    })
+  }
+  const jail = await requireJail()
+  return await withTempFolder(publisher, async (work) => {
+    const bundle = (await cachedBundle(publisher, source)) ?? `${work}/bundle`
+    if (bundle.startsWith(work))
+      await fetchBundle(context, publisher, { source, authority, bundle })
+    const workspace = { disk: publisher.disk, jail, folder: `${work}/shop`, signal }
+    try {
+      out.progress('opening', source.commit)
+      const opened = await openSource(workspace, bundle, source)
+      out.progress('building', source.commit)
+      const folder = await withBuildOutput(
+        context,
+        async () => await buildSource(workspace, opened)
+      )
+      return await use(folder)
+    } finally {
+      await removeWorkspace(workspace)
+    }
+  })
+}
+
+async function fetchBundle(
+  context: CommandContext,
+  publisher: PublisherContext,
+  {
+    source,
+    authority,
+    bundle
+  }: {
+    readonly source: Source
+    readonly authority: Authority
+    readonly bundle: string
+  }
+): Promise<void> {
+  const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
+  await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+    context.out.progress('fetching the source', formatSize(source.core.bytes))
+    const late = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
+    const signal = AbortSignal.any([context.signal, late])
+    await peer.store.fetchCore(source.core, { signal })
+    const blocks = peer.store.blocks(source.core)
+    await writeSource(publisher.disk, bundle, { source, blocks })
+  })
+}
+
+/** Builds twice as a builder would: the tree is used only if it comes out equal. */
+async function buildInto(
+  context: CommandContext,
+  publisher: PublisherContext,
+  build: {
+    readonly jail: Jail
+    readonly work: string
+    readonly source: Source
+    readonly into: string
+  }
+): Promise<{ readonly into: string; readonly treeDigest: Uint8Array }> {
+  const { jail, work, source, into } = build
+  const platform = thisPlatform()
+  const { signal } = context
+  const bundle = `${work}/bundle`
+  const first = { disk: publisher.disk, jail, folder: `${work}/first`, signal }
+  context.out.progress('building', source.commit)
+  const pack = await packOnce(publisher, first, { bundle, source, platform })
+  const { treeDigest, entries, bytes, core } = pack
+  const artifact: Artifact = {
+    component: '',
+    platform,
+    treeDigest,
+    entries,
+    bytes,
+    tree: core,
+    patch: null
+  }
+  context.out.progress('building again', source.commit)
+  const second = { disk: publisher.disk, jail, folder: `${work}/second`, signal }
+  await buildRelease(second, { source, bundle, artifact, into: absolute(into) })
+  return { into, treeDigest }
+}
+
+async function packOnce(
+  { disk }: PublisherContext,
+  workspace: BuildWorkspace,
+  what: { readonly bundle: string; readonly source: Source; readonly platform: string }
+): Promise<Pack> {
+  try {
+    const opened = await openSource(workspace, what.bundle, what.source)
+    return await packBuilt(disk, await buildSource(workspace, opened), what.platform)
+  } finally {
+    await removeWorkspace(workspace)
+  }
+}
+
+function bundleFrom({ flags, args }: CommandContext): GitBundleSource {
+  const [folder, repository, name] = [flags.text('source'), flags.text('git'), flags.text('tag')]
+  if (args.length > 0) {
+    throw new OtaError(
+      'USAGE',
+      `"${args[0] ?? ''}" is a folder to pack, and --source or --git a source`,
+      {
+        hint: 'pack them one after the other'
+      }
+    )
+  }
+  if (folder !== null && repository !== null) {
+    throw new OtaError('USAGE', '--source and --git exclude each other')
+  }
+  if (repository !== null) return { tag: 'git', repository: absolute(repository), name }
+  if (name !== null) throw new OtaError('USAGE', '--tag goes with --git REPO')
+  if (folder !== null) return { tag: 'folder', folder: absolute(folder) }
+  throw new OtaError('USAGE', '--into goes with --source DIR or --git REPO')
+}
+
+/** Runs with a temporary folder that is always removed. */
+async function withTempFolder<T>(publisher: PublisherContext, run: (work: string) => Promise<T>): Promise<T> {
+  const random = toHex(publisher.random.fill(alloc(8)))
+  const work = `${publisher.places.home}/work/${random}`
+  await publisher.disk.makeFolder(work, 0o700)
+  try {
+    return await run(work)
+  } finally {
+    await publisher.disk.remove(work)
+  }
+}

@@ -1,0 +1,143 @@
+import { fromText } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { PPM } from '../../../base/units.ts'
+import type { Policy } from '../../../records/authority/policy.ts'
+import { metricsOf, withGateExtensions } from '../../../rollout/plan/gate-extensions.ts'
+import { presetFor } from '../../../rollout/plan/presets.ts'
+import type { SimulationOptions } from '../../../sim/options.ts'
+import type { SimulationResult } from '../../../sim/result.ts'
+import { summariseRuns } from '../../../sim/summary.ts'
+import { shellJoin, withoutFlags } from '../../shared/command-hints.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { pluralize, formatTable } from '../../../base/format-text.ts'
+import { formatDuration, formatShare } from '../../../base/quantities.ts'
+import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
+import { readPlan } from '../plan-option.ts'
+import { rehearsalPage } from '../rehearsal/html-report.ts'
+import { adoptionChart, distributionChart } from '../rehearsal/text-charts.ts'
+import { runSimulation } from '../rehearsal/run-simulation.ts'
+import { anyRelease, toSimulatedPolicy } from '../rehearsal/simulated-policy.ts'
+import { formatEffect, readFaults, describeFaults, type InjectedFaults } from '../rehearsal/injected-faults.ts'
+import {
+  evidenceText,
+  restLine,
+  shadowLines,
+  stallLines,
+  stageRows,
+  storyLine,
+  summaryLines,
+  whyLines
+} from '../rehearsal/text-report.ts'
+
+const NODES_MAX = 1_000_000
+const RUNS_MAX = 10_000
+const SEED_MAX = 2 ** 32 - 1
+
+/** `rehearse`: runs a rollout plan on a simulated fleet. */
+export async function rehearse(context: CommandContext): Promise<CommandResult> {
+  const { out, flags } = context
+  const requestedNodes = flags.count('nodes', 1, NODES_MAX) ?? 10_000
+  const runs = flags.count('runs', 1, RUNS_MAX) ?? 1
+  const seed = flags.count('seed', 0, SEED_MAX) ?? 1
+  const basePpm = flags.share('base') ?? PPM / 100
+  const faults = readFaults(flags)
+  const { effect } = faults
+  if (seed + runs - 1 > SEED_MAX) {
+    throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} goes past ${SEED_MAX}`)
+  }
+  const signed = (await readPlan(context, createPublisherContext(context), requestedNodes, anyRelease)).policy
+  const { policy: played, given } = toSimulatedPolicy(signed)
+  const policy = withLatencyMetric(played, faults)
+  // With a selector, simulate only the selected nodes.
+  const nodes = signed.who.selector === '' ? requestedNodes : signed.plan.nodes
+  const plan = flags.text('plan') ?? presetFor(nodes)
+  const { partition, offlinePpm, lie, shadows } = faults
+  const cut = partition === null ? null : { ...partition }
+  const lies = lie === null ? null : { ...lie }
+  const looks = shadows === null ? null : { ...shadows }
+  const others = { offlinePpm, cut, lies, shadows: looks }
+  const facts = { nodes, plan, basePpm, effect: formatEffect(effect), runs, seed, given, ...others }
+  const stages = policy.plan.small ? 'by rank' : pluralize(policy.plan.stages.length, 'stage')
+  const words = [
+    pluralize(nodes, 'node'),
+    `plan ${plan} (${stages})`,
+    `base ${formatShare(basePpm)}`,
+    ...describeFaults(faults),
+    ...(given.length === 0 ? [] : [`given ${given.join(', ')}`])
+  ]
+  out.result('rehearse', facts, words.join('  '))
+  if (policy.plan.small && effect.tag === 'latency') {
+    out.warn('plan small has no control group and cannot detect higher latency')
+  }
+  const stories: SimulationResult[] = []
+  for (let i = 0; i < runs; i++) {
+    const story = await play(context, {
+      ...faults,
+      seed: seed + i,
+      nodes,
+      policy,
+      basePpm
+    })
+    if (story === null) return {}
+    stories.push(story)
+    reportRun(context, story, runs)
+  }
+  const summary = summariseRuns(stories)
+  if (runs > 1) {
+    const lines = [
+      ...summaryLines(summary, effect),
+      ...stallLines(stories),
+      ...distributionChart(stories)
+    ]
+    out.result('summary', { ...summary }, lines)
+  }
+  const page = flags.text('html')
+  if (page !== null) {
+    const argv = withoutFlags(context.terminal.argv, ['--html'])
+    const command = shellJoin(['ota-publish', ...argv])
+    const bytes = fromText(rehearsalPage({ facts: words, command, stories, summary }))
+    await writeOutputFile(context, createPublisherContext(context), { path: page, bytes })
+    out.result('page', { path: page }, `${wroteMessage(context, page)}: open it in a browser`)
+  }
+  return { data: { ...summary } }
+}
+
+async function play({ out, signal }: CommandContext, options: SimulationOptions): Promise<SimulationResult | null> {
+  const played = (forMs: number): void =>
+    out.progress('rehearsing', `seed ${options.seed}, ${formatDuration(forMs)} played`)
+  return await runSimulation(options, { signal, played })
+}
+
+function reportRun({ out }: CommandContext, story: SimulationResult, runs: number): void {
+  const { moments, curve, ...facts } = story
+  const lines = [storyLine(story)]
+  if (runs === 1) {
+    lines.push(
+      restLine(story),
+      ...whyLines(story),
+      ...shadowLines(story),
+      ...formatTable(stageRows(story)),
+      ...(story.stages > 1 ? [evidenceText] : []),
+      ...adoptionChart(story)
+    )
+  }
+  out.result(
+    'run',
+    {
+      ...facts,
+      shadows: { ...story.shadows, causes: [...story.shadows.causes] },
+      curve: curve.map((point) => ({ ...point })),
+      exposedPpm: Math.round((story.exposed * PPM) / story.nodes)
+    },
+    lines
+  )
+  if (runs > 1) return
+  for (const moment of moments) out.result('moment', { ...moment }, null)
+}
+
+/** Adds a p95 metric for a latency effect if the plan has no metrics. */
+function withLatencyMetric(policy: Policy, { effect }: InjectedFaults): Policy {
+  if (effect.tag !== 'latency' || (metricsOf(policy) ?? []).length > 0) return policy
+  const p95 = { name: 'p95', kind: 'latency', margin: 100, bad: 'up', denMin: 100 } as const
+  return withGateExtensions(policy, { metrics: [p95], stops: [] })
+}

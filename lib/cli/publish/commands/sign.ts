@@ -1,0 +1,196 @@
+/** The `review`, `sign`, `verify` and `commit` commands. */
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Entry } from '../../../records/authority/statement.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import { encodeAnswer } from '../../../records/signer-exchange.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
+import { wipeKey } from '../../../publish/keys/key-store.ts'
+import { draftName, readAnswers, type Answers, type Draft } from '../../../publish/drafts/request.ts'
+import { isEligibleSigner, isNamedDrawer, selectSigningKeys, signDraft } from '../../../publish/sign.ts'
+import { requireQuorum, weakestQuorum, tally } from '../../../publish/tally.ts'
+import type { TrustState } from '../../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import { findHeldRelease } from '../../../trust/state/derive-state.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { pluralize } from '../../../base/format-text.ts'
+import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
+import { openAuthority, readDraft, resolveRelease, effectiveTrust, referencedTrust } from '../../../publish/trust-store.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { showReview } from '../review/show-review.ts'
+import { Passphrases, openKey } from '../open-key.ts'
+import { tallyData } from '../output/tally.ts'
+
+/** `review`: everything a request says, decoded from the bytes that will be signed. */
+export async function review(context: CommandContext): Promise<CommandResult> {
+  const reviewed = await showReview(context, await loadDraft(context))
+  return { data: reviewed.data }
+}
+
+/** `sign`: the review once more, a question, and one answer file per key. */
+export async function sign(context: CommandContext): Promise<CommandResult> {
+  const { flags } = context
+  const all = await loadDraft(context)
+  const { desk: publisher, draft, trust } = all
+  const reviewed = await showReview(context, all)
+  const keys = await selectSigningKeys(publisher, draft, { trust, label: flags.text('key') })
+  const named = flags.text('output')
+  if (named !== null && keys.length > 1) {
+    throw new OtaError('USAGE', `${keys.length} keys here have a part in it, -o names one file`, {
+      hint: `name one with --key: ${keys.map(({ label }) => label).join(', ')}`
+    })
+  }
+  await confirmSigning(context, `you sign: ${reviewed.sentence}. go on?`)
+  const files = keys.map(({ label }) => named ?? `${baseOf(context.args[0] ?? '')}.${label}.sig`)
+  if (context.dryRun) return { data: { [draft.body.tag]: draft.id, files } }
+  const entries = await signAll(context, all, { keys, files })
+  if (flags.has('append')) await appendOwn(context, publisher, draft, entries)
+  return { data: { [draft.body.tag]: draft.id, files } }
+}
+
+/** Signs with one key after the other; each answer is on disk before the next is asked for. */
+async function signAll(
+  context: CommandContext,
+  { desk: publisher, draft, trust, named }: LoadedDraft,
+  { keys, files }: { readonly keys: readonly KeyInfo[]; readonly files: readonly string[] }
+): Promise<readonly Entry[]> {
+  const entries: Entry[] = [...draft.statement.entries]
+  const passphrases = new Passphrases(context)
+  try {
+    for (const [index, info] of keys.entries()) {
+      const path = files[index] ?? ''
+      const draws = isNamedDrawer(draft, info.key)
+      const key = await openKey(context, publisher, info, { passphrases, draws })
+      try {
+        const entry = await signDraft(publisher, draft, { key, trust: named })
+        entries.push(entry)
+        const answer = encodeAnswer({ statement: draft.id, entry })
+        await writeLine(context, publisher, { path, bytes: answer })
+      } finally {
+        wipeKey(key)
+      }
+      reportSignature(context, { draft, trust, named }, { entries, info, path })
+    }
+    return entries
+  } finally {
+    passphrases.wipe()
+  }
+}
+
+/** Reports progress towards the quorum, or why the signature does not count yet. */
+function reportSignature(
+  context: CommandContext,
+  { draft, trust, named }: Pick<LoadedDraft, 'draft' | 'trust' | 'named'>,
+  { entries, info, path }: { entries: readonly Entry[]; info: KeyInfo; path: string }
+): void {
+  const { out } = context
+  const count = tally(draft, entries, { trust, named })
+  const side = weakestQuorum(count)
+  const counts = trust === null || isEligibleSigner(draft, trust, info.key)
+  const place = side === null || !counts ? '' : `  signature ${side.have} of ${side.need}`
+  const data = { ...tallyData(draft, count), key: info.label, file: path, counts }
+  out.result('sign', data, `${wroteMessage(context, path)}${place}`)
+  if (trust === null) {
+    out.note('trust unknown here: whoever commits it sees whether this key counts')
+  }
+  if (counts) return
+  const version = trust?.version ?? 0
+  out.warn(`"${info.label}" has no part under trust ${version}: it counts once a trust lists it`)
+  out.note(`give ${path} to the commit of that trust: ota-publish trust commit REQ SIG... ${path}`)
+}
+
+/** `verify`: who signed, who is missing; exit 10 while it is not enough. */
+export async function verify(context: CommandContext): Promise<CommandResult> {
+  const { desk: publisher, draft, trustState, trust, named } = await loadDraft(context)
+  const { own } = await answersOf(context, publisher, draft, trustState)
+  const count = tally(draft, [...draft.statement.entries, ...own], { trust, named })
+  const data = tallyData(draft, count)
+  const lines = count.sides.map(({ of, have, need, signers }) => {
+    const who = signers.map(({ label }) => label).join(', ') || 'nobody'
+    return `${draftName(draft)}  ${have} of ${need} signatures${of === '' ? '' : ` ${of}`}  ${who}`
+  })
+  const valid = pluralize(count.entries.length, 'valid signature')
+  const unknown = `${draftName(draft)}  ${valid}, trust unknown`
+  context.out.result('verify', data, lines.length === 0 ? [unknown] : lines)
+  requireQuorum(draft, count, context.args[0] ?? 'REQ')
+  return { data }
+}
+
+/** `commit`: publishes a statement that has its quorum. */
+export async function commit(context: CommandContext): Promise<CommandResult> {
+  const { flags } = context
+  const { desk: publisher, draft, trustState } = await loadDraft(context)
+  const wait = readSeedCount(context, 2)
+  const dropped = flags.list('drop')
+  if (dropped.length > 0 && draft.body.tag !== 'trust') {
+    throw new OtaError('USAGE', `--drop goes with a trust, this is ${draftName(draft)}`)
+  }
+  const givenUp = trustState === null ? [] : dropped.map((arg) => resolveRelease(trustState, arg))
+  const { own, releases } = await answersOf(context, publisher, draft, trustState)
+  // Imported lazily because it loads the network stack.
+  const { commitDraft } = await import('../commit-draft.ts')
+  return await commitDraft(context, publisher, {
+    draft,
+    entries: [...draft.statement.entries, ...own],
+    word: context.args[0] ?? 'REQ',
+    wait,
+    taken: { givenUp, answers: releases }
+  })
+}
+
+interface LoadedDraft {
+  readonly desk: PublisherContext
+  readonly trustState: TrustState | null
+  readonly draft: Draft
+  /** Null if the trust is unknown. */
+  readonly trust: Trust | null
+  /** The trust the draft references, used to validate draws. */
+  readonly named: Trust | null
+}
+
+async function loadDraft(context: CommandContext): Promise<LoadedDraft> {
+  const publisher = createPublisherContext(context)
+  const authority = await openAuthority(publisher)
+  const trustState = authority?.trustState ?? null
+  const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
+  const trust = await effectiveTrust(publisher, draft, trustState)
+  return {
+    desk: publisher,
+    trustState,
+    draft,
+    trust,
+    named: await referencedTrust(publisher, draft, trustState)
+  }
+}
+
+async function answersOf(
+  context: CommandContext,
+  publisher: PublisherContext,
+  draft: Draft,
+  trustState: TrustState | null
+): Promise<Answers> {
+  return await readAnswers(publisher, context.args.slice(1), draft, heldReleases(trustState))
+}
+
+function heldReleases(trustState: TrustState | null): readonly KnownRelease[] {
+  if (trustState === null) return []
+  const ids: readonly Bytes[] = [...trustState.held.values()].map(({ parsed }) => parsed.known.id)
+  return ids.map((id) => findHeldRelease(trustState, id)).filter((known) => known !== null)
+}
+
+/** `--append`: the answer travels on the signer's own feed too. */
+async function appendOwn(
+  context: CommandContext,
+  publisher: PublisherContext,
+  draft: Draft,
+  entries: readonly Entry[]
+): Promise<void> {
+  const { appendAnswer } = await import('../../../publish/network/local-feeds.ts')
+  const feeds = await appendAnswer(context, publisher, draft, entries)
+  context.out.note(`appended to ${pluralize(feeds, 'own feed')}: keep ota-publish seed running`)
+}
+
+function baseOf(arg: string): string {
+  return arg === '-' ? 'request' : arg.replace(/\.req$/, '')
+}

@@ -1,0 +1,175 @@
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { DAY } from '../../../base/units.ts'
+import { ROLE, type RoleName } from '../../../records/authority/roles.ts'
+import type { Card } from '../../../records/signer-exchange.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { currentTrust } from '../../../publish/drafts/control.ts'
+import { explainTrust, trustWarnings } from '../../../publish/drafts/initial-trust.ts'
+import {
+  dropEverywhere,
+  diffRoleMembers,
+  proposeTrust,
+  replaceSigner,
+  type Rotation
+} from '../../../publish/drafts/trust-rotation.ts'
+import { readCard } from '../../../publish/keys/card.ts'
+import { highestSigned } from '../../../publish/keys/signing-journal.ts'
+import { draftName, encodeDraftRequest } from '../../../publish/drafts/request.ts'
+import type { TrustState } from '../../../trust/state/trust-state.ts'
+import { formatJoin } from '../../../trust/join-string.ts'
+import { fromZ32 } from '../../../trust/z32.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { roleName, trustChanges, trustLines } from '../review/trust.ts'
+
+const EXPIRES_MS = 365 * DAY
+const FEEDS_MAX = 4
+
+/** `trust show`: prints the current roles and thresholds. */
+export async function trustShow(context: CommandContext): Promise<CommandResult> {
+  const { trustState } = await requireAuthority(createPublisherContext(context))
+  const { body, id } = currentTrust(trustState)
+  const join = formatJoin(trustState.network, { version: body.version, id })
+  const roles = body.roles.map(({ role, threshold, members }) => ({
+    role: roleName(role),
+    threshold,
+    members: members.map(({ label, key }) => ({ label, key }))
+  }))
+  const { version, epoch, membership, expiresMs, feeds, name } = body
+  const data = { trust: id, name, version, epoch, membership, expiresMs, roles, feeds, join }
+  const lines = [...trustLines(context.out, body), ...explainTrust(body), `join ${join}`]
+  context.out.result('trust', data, lines)
+  return { data }
+}
+
+/** `trust propose`: the next trust as a request; the root keys of both trusts sign it. */
+export async function trustPropose(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
+  const { flags } = context
+  const add = []
+  for (const text of flags.list('add')) add.push(await newcomer(publisher, text))
+  const drop = flags.list('drop').map((text) => {
+    const { role, value } = pair(text, '--drop ROLE=LABEL')
+    return { role, label: value }
+  })
+  const feeds = feedsOf(context)
+  return await draft(context, { desk: publisher, trustState }, { add, drop, feeds })
+}
+
+/** `trust rotate`: replaces a signer in every role. */
+export async function trustRotate(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
+  const { body } = currentTrust(trustState)
+  const label = context.flags.required('drop')
+  const card = await readCard(publisher, context.flags.required('add'))
+  const feeds = feedsOf(context) ?? feedsWith(context, body.feeds, card)
+  return await draft(
+    context,
+    { desk: publisher, trustState },
+    { ...replaceSigner(body, label, card), feeds }
+  )
+}
+
+/** `trust revoke`: removes signers from every role. */
+export async function trustRevoke(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
+  const { body } = currentTrust(trustState)
+  const drop = context.args.flatMap((label) => dropEverywhere(body, label))
+  return await draft(
+    context,
+    { desk: publisher, trustState },
+    { add: [], drop, feeds: feedsOf(context) }
+  )
+}
+
+type Moves = Pick<Rotation, 'add' | 'drop' | 'feeds'>
+
+async function draft(
+  context: CommandContext,
+  { desk: publisher, trustState }: { readonly desk: PublisherContext; readonly trustState: TrustState },
+  moves: Moves
+): Promise<CommandResult> {
+  const { flags, out } = context
+  const before = currentTrust(trustState).body
+  const request = proposeTrust(trustState, {
+    ...moves,
+    need: flags.list('need').map(needOf),
+    number: flags.count('number', 1, Number.MAX_SAFE_INTEGER),
+    signed: (await highestSigned(publisher, trustState.network, { tag: 'trust' })) ?? 0,
+    raiseEpoch: flags.has('raise-epoch'),
+    protocol: flags.count('protocol', 1, 255),
+    expiresMs: flags.duration('expires') ?? EXPIRES_MS,
+    allowSplit: flags.has('allow-split'),
+    nowMs: publisher.clock.wallMs()
+  })
+  if (request.body.tag !== 'trust') throw new OtaError('INTERNAL', 'a rotation is a trust')
+  const next = request.body.trust
+  const path = flags.text('output') ?? `t${next.version}.req`
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(request) })
+  const data = {
+    trust: request.id,
+    version: next.version,
+    ...diffRoleMembers(before, next),
+    request: path
+  }
+  out.result('propose', data, [...trustChanges(out, before, next), ...explainTrust(next)])
+  for (const warning of trustWarnings(next)) out.warn(warning)
+  out.note(`${wroteMessage(context, path)}: ${draftName(request)} needs the root keys of both trusts`)
+  return { data }
+}
+
+/** Feeds of `--feed`; null keeps those there are. */
+function feedsOf({ flags }: CommandContext): readonly Bytes[] | null {
+  const feeds = flags.list('feed')
+  return feeds.length === 0 ? null : feeds.map(fromZ32)
+}
+
+/** A trust does not record feed owners, so the new feed is added if there is room. */
+function feedsWith({ out }: CommandContext, feeds: readonly Bytes[], card: Card): readonly Bytes[] | null {
+  if (feeds.length < FEEDS_MAX) return [...feeds, card.feed]
+  out.warn(`the feeds stay as they are, without that of ${card.label}: name them all with --feed`)
+  return null
+}
+
+function needOf(text: string): Rotation['need'][number] {
+  const { role, value } = pair(text, '--need ROLE=K')
+  const number = Number(value)
+  const least = role === 'build' ? 0 : 1
+  if (/^\d+$/.test(value) && Number.isSafeInteger(number) && number >= least) {
+    return { role, threshold: number }
+  }
+  throw new OtaError('USAGE', `--need ${text}: a threshold is a whole number from ${least}`)
+}
+
+/** `ROLE=CARD`, and `build=ORG=CARD`: a builder attests for an organisation. */
+async function newcomer(publisher: PublisherContext, text: string): Promise<Rotation['add'][number]> {
+  const { role, value } = pair(text, '--add ROLE=CARD')
+  if (role !== 'build') return { role, card: await readCard(publisher, value), organisation: null }
+  const at = value.indexOf('=')
+  if (at < 1 || at === value.length - 1) {
+    throw new OtaError('USAGE', `--add ${text}: a builder needs an organisation`, {
+      hint: 'write it as --add build=ORG=CARD'
+    })
+  }
+  const card = await readCard(publisher, value.slice(at + 1))
+  return { role, card, organisation: value.slice(0, at) }
+}
+
+function pair(text: string, form: string): { role: RoleName; value: string } {
+  const at = text.indexOf('=')
+  const name = text.slice(0, at)
+  const value = text.slice(at + 1)
+  if (at < 1 || value === '') throw new OtaError('USAGE', `"${text}" is not ${form}`)
+  if (Object.hasOwn(ROLE, name)) {
+    // Cast: the keys of ROLE are the role names.
+    return { role: name as RoleName, value }
+  }
+  throw new OtaError('USAGE', `there is no role "${name}"`, {
+    hint: `roles are ${Object.keys(ROLE).join(', ')}`
+  })
+}

@@ -1,0 +1,188 @@
+import { equal, toHex } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { SECOND } from '../../../base/units.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import { sleep } from '../../../base/sleep.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { draftControl } from '../../../publish/drafts/control.ts'
+import { draftName, readAnswers, encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
+import { weakestQuorum, tally } from '../../../publish/tally.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
+import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { withPeer } from '../../../publish/network/with-peer.ts'
+import { waitForInitialSync } from '../../../publish/network/evidence-sync.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
+import { abortCommand, rolloutData, haltReason, rolloutLines, freshnessData, freshnessLine } from '../output/rollout.ts'
+
+const POLL_MS = SECOND
+
+/**
+ * `watch`: shows each channel's rollout as a read-only peer. `--once` prints after the initial sync
+ * or timeout and exits 0 regardless of state.
+ */
+export async function watch(context: CommandContext): Promise<CommandResult> {
+  const { signal, flags } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const about =
+    context.args[0] === undefined ? null : resolveRelease(authority.trustState, context.args[0])
+  const printer = new StatusPrinter(context, publisher, authority)
+  const asked = new Set<string>()
+  const network = await readNetworkOptions(context, publisher)
+  return await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+    const observer = new RolloutObserver(publisher, authority, peer)
+    await waitForInitialSync(context, publisher, peer)
+    do {
+      const rows = observer
+        .poll()
+        .filter(({ release }) => about === null || equal(about, release.id))
+      const data = printer.print(rows, observer)
+      if (flags.has('once')) return { data }
+      for (const row of rows) {
+        if (!isOpenHalt(row) || asked.has(toHex(row.release.id))) continue
+        asked.add(toHex(row.release.id))
+        await offerAbort(context, publisher, authority, row)
+      }
+      await sleep(publisher.clock, POLL_MS, signal)
+    } while (!signal.aborted)
+    return {}
+  })
+}
+
+/** Prints status only when it changes. */
+class StatusPrinter {
+  readonly #context: CommandContext
+  readonly #publisher: PublisherContext
+  readonly #authority: Authority
+  #rows = ''
+  #freshness = ''
+
+  constructor(context: CommandContext, publisher: PublisherContext, authority: Authority) {
+    this.#context = context
+    this.#publisher = publisher
+    this.#authority = authority
+  }
+
+  print(rows: readonly ChannelStatus[], observer: RolloutObserver) {
+    const { out, flags } = this.#context
+    const beacons = observer.freshness()
+    const trust = this.#authority.trustState.trust?.body ?? null
+    const lines = rows.map((row) => rolloutLines(this.#context, row))
+    if (lines.flat().join('\n') !== this.#rows) {
+      this.#rows = lines.flat().join('\n')
+      for (const [index, row] of rows.entries()) {
+        out.result('rollout', rolloutData(row), lines[index] ?? null)
+        if (isOpenHalt(row) && !this.#mayAsk()) out.note(`next: ${abortCommand(row)}`)
+      }
+    }
+    const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
+    if (summary !== this.#freshness) {
+      this.#freshness = summary
+      const line = freshnessLine(beacons, trust, this.#publisher.clock.wallMs())
+      out.result('freshness', freshnessData(beacons), line)
+    }
+    if (flags.has('once') && rows.length === 0) out.note('no release is admitted yet')
+    return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons) }
+  }
+
+  #mayAsk(): boolean {
+    return !this.#context.flags.has('once') && hasTerminal(this.#context)
+  }
+}
+
+function isOpenHalt({ halted, aborted }: ChannelStatus): boolean {
+  return halted && !aborted
+}
+
+function hasTerminal({ terminal, out }: CommandContext): boolean {
+  return terminal.stdin.isTTY === true && !out.options.json
+}
+
+/**
+ * On a terminal, offers to draft and sign an abort. Beyond a tenth of the fleet, only a quorum can
+ * roll back a halted release.
+ */
+export async function offerAbort(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority,
+  row: ChannelStatus
+): Promise<void> {
+  if (!hasTerminal(context)) return
+  const { out } = context
+  const { trustState } = authority
+  const { release, view } = row
+  const what = `release ${out.id(release.id)} "${escapeText(release.body.label)}"`
+  const reasons = view.reasons.length === 0 ? '' : ` (${view.reasons.join('; ')})`
+  out.note(`${what} of ${release.body.channel} is ${haltReason(row)}${reasons}`)
+  if (!(await context.confirm('draft an abort and sign it?'))) {
+    out.note(`later: ${abortCommand(row)}`)
+    return
+  }
+  const draft = draftControl(trustState, release, {
+    action: 'abort',
+    reason: haltReason(row),
+    floor: { tag: 'none' },
+    stage: 0,
+    lifts: [],
+    inForce: [],
+    exclude: [],
+    nowMs: publisher.clock.wallMs()
+  })
+  const path = `abort-${out.id(release.id)}.req`
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  out.note(wroteMessage(context, path))
+  const files = await signHere(context, path)
+  out.result(
+    'abort',
+    { release: release.id, control: draft.id, request: path, files: [...files] },
+    null
+  )
+  await printNextSteps(context, publisher, { draft, path, files, authority })
+}
+
+/** Returns the answer files written; none if the user cannot or does not sign. */
+async function signHere(context: CommandContext, path: string): Promise<readonly string[]> {
+  const { sign } = await import('./sign.ts')
+  try {
+    const { data } = await sign({ ...context, args: [path] })
+    const files = typeof data === 'object' && data !== null && 'files' in data ? data['files'] : []
+    return Array.isArray(files) ? files.filter((file) => typeof file === 'string') : []
+  } catch (error) {
+    // Keep watching; the request can still be sent to other signers.
+    if (!isOtaError(error)) throw error
+    context.out.warn(error.hint === null ? error.message : `${error.message}: ${error.hint}`)
+    return []
+  }
+}
+
+interface Signed {
+  readonly draft: Draft
+  readonly path: string
+  readonly files: readonly string[]
+  readonly authority: Authority
+}
+
+async function printNextSteps(
+  context: CommandContext,
+  publisher: PublisherContext,
+  { draft, path, files, authority }: Signed
+): Promise<void> {
+  const trust = authority.trustState.trust?.body ?? null
+  const given = context.dryRun ? [] : files
+  const { own: entries } = await readAnswers(publisher, given, draft, [])
+  const side = weakestQuorum(tally(draft, entries, { trust }))
+  if (side === null) throw new OtaError('TRUST_GAP', `${draftName(draft)} names an unknown trust`)
+  const answers = files.length === 0 ? 'SIG...' : files.join(' ')
+  const commit = `ota-publish commit ${path} ${answers}`
+  if (side.have >= side.need) {
+    context.out.note(`${side.have} of ${side.need} signatures; it goes out with: ${commit}`)
+    return
+  }
+  const others = side.missing.map(({ label }) => escapeText(label)).join(' or ')
+  context.out.note(`${side.have} of ${side.need} signatures: send ${path} to ${others}`)
+  context.out.note(`they run: ota-publish sign ${path}; with their answers: ${commit} SIG...`)
+}

@@ -1,0 +1,67 @@
+import { equal } from '../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../base/errors.ts'
+import { SECOND } from '../../base/units.ts'
+import type { Authority } from '../../authority/authority.ts'
+import type { PublisherContext } from '../../publish/context.ts'
+import { requireRelease } from '../../publish/drafts/release.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import type { CommandContext } from '../shared/program.ts'
+import { resolveRelease } from '../../publish/trust-store.ts'
+import { syncUntil, withPeer } from '../../publish/network/with-peer.ts'
+import { readNetworkOptions } from './network-options.ts'
+
+/** How long peers are asked for a release that this home does not hold. */
+const FIND_MS = 10 * SECOND
+
+/**
+ * Resolves a release, querying peers if needed unless `--alone` is set. Throws `USAGE` if it is
+ * unknown, and `THRESHOLD_NOT_MET` without a quorum, since nodes ignore evidence about such
+ * releases.
+ */
+export async function findAdmittedRelease(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority,
+  arg: string
+): Promise<KnownRelease> {
+  if (!isHere(authority.trustState, arg) && !context.flags.has('alone')) {
+    await askPeers(context, publisher, authority, arg)
+  }
+  const { trustState } = authority
+  const release = requireRelease(trustState, resolveRelease(trustState, arg))
+  if (trustState.releases.some(({ id }) => equal(id, release.id))) return release
+  throw new OtaError(
+    'THRESHOLD_NOT_MET',
+    `release ${toShortZ32(release.id)} has no quorum here, so no node runs it`,
+    { hint: 'see: ota-publish log' }
+  )
+}
+
+function isHere(trustState: TrustState, arg: string): boolean {
+  try {
+    resolveRelease(trustState, arg)
+    return true
+  } catch (error) {
+    if (isOtaError(error, 'USAGE')) return false
+    throw error
+  }
+}
+
+async function askPeers(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority,
+  arg: string
+): Promise<void> {
+  const network = await readNetworkOptions(context, publisher)
+  const request = {
+    what: 'asking for the release',
+    withinMs: Math.min(context.timeoutMs ?? FIND_MS, FIND_MS),
+    isHere: () => isHere(authority.trustState, arg)
+  }
+  await withPeer(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
+    await syncUntil(context, { desk: publisher, station: peer }, request)
+  })
+}

@@ -1,0 +1,144 @@
+/** Builds the publisher context and handles input paths, passphrases and output files. */
+import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { blockingDisk } from '../../host/system/blocking-disk.ts'
+import { realClock } from '../../host/system/clock.ts'
+import { readDescriptor } from '../../host/system/read-descriptor.ts'
+import { realRandom } from '../../host/system/random.ts'
+import { unpackInput } from '../../builder/unpack-input.ts'
+import { addSignatures } from '../../builder/signatures.ts'
+import { publisherPaths, pathsInHome, type PublisherContext } from '../../publish/context.ts'
+import { toLine } from '../../publish/z32-file.ts'
+import { boxCostMax, boxMemoryMin } from '../../trust/secretbox.ts'
+import type { CommandContext } from '../shared/program.ts'
+import { firstLine } from '../shared/prompt.ts'
+import { escapeText } from '../../base/format-text.ts'
+import { parseSize } from '../../base/quantities.ts'
+
+const PASSPHRASE_BYTES_MAX = 4_096
+const STDIN_BYTES_MAX = 256 * 1024
+
+/** Uses the real disk and clock. The path `-` reads standard input. */
+export function createPublisherContext(context: CommandContext): PublisherContext {
+  const disk = blockingDisk()
+  const withStdin: Disk = {
+    ...disk,
+    read: async (path) =>
+      path === '-' ? await readDescriptor(0, STDIN_BYTES_MAX) : await disk.read(path)
+  }
+  return { disk: withStdin, random: realRandom(), clock: realClock(), places: placesFor(context) }
+}
+
+/**
+ * Uses `--home`, or else the XDG config folder for keys and state folder for the rest. Empty
+ * variables count as unset.
+ */
+function placesFor({ home, terminal }: CommandContext) {
+  if (home !== null) return pathsInHome(absolute(home))
+  const { env } = terminal
+  const user = env['HOME'] ?? ''
+  const config = env['XDG_CONFIG_HOME'] || `${user}/.config`
+  const state = env['XDG_STATE_HOME'] || `${user}/.local/state`
+  return publisherPaths(absolute(`${config}/upswell/keys`), absolute(`${state}/upswell/publish`))
+}
+
+/** A path from the root, without `.`, `..` and double slashes. */
+export function absolute(path: string): string {
+  const whole = path.startsWith('/') ? path : `${process.cwd()}/${path}`
+  const parts: string[] = []
+  for (const part of whole.split('/')) {
+    if (part === '' || part === '.') continue
+    if (part === '..') parts.pop()
+    else parts.push(part)
+  }
+  return `/${parts.join('/')}`
+}
+
+/** Resolves a folder, archive or executable to a folder, adding any `--signatures` files. */
+export async function resolveTree(
+  { flags, out }: CommandContext,
+  publisher: PublisherContext,
+  path: string
+): Promise<string> {
+  const { disk, places } = publisher
+  const tree = await unpackInput(disk, absolute(path), places.laid)
+  const signatures = flags.text('signatures')
+  if (signatures === null) return tree
+  const stages = { tree, signatures: await unpackInput(disk, absolute(signatures), places.laid) }
+  const { folder, added } = await addSignatures(disk, stages, places.laid)
+  out.note(`beside what was built: ${added.map(escapeText).join(', ')}`)
+  return folder
+}
+
+/** From `--passphrase-fd`, else from the terminal; never from arguments or the environment. */
+async function askPassphrase(context: CommandContext, question: string): Promise<Bytes> {
+  const fd = context.flags.count('passphrase-fd', 0, 1_023)
+  if (fd === null) return await context.secret(question, 'passphrase-fd')
+  const bytes = await readDescriptor(fd, PASSPHRASE_BYTES_MAX)
+  try {
+    return copy(firstLine(bytes))
+  } finally {
+    bytes.fill(0)
+  }
+}
+
+/** Parses `--memory`, the key derivation cost in bytes; null selects the default. */
+export function keyMemory(context: CommandContext): number | null {
+  const text = context.flags.text('memory')
+  if (text === null) return null
+  const bytes = parseSize(text, '--memory')
+  if (bytes >= boxMemoryMin && bytes <= boxCostMax.memory) return bytes
+  throw new OtaError('USAGE', `--memory is from 64MiB to 1GiB, got "${text}"`)
+}
+
+/** A new pass phrase: on a terminal it is asked twice. */
+export async function newPassphrase(context: CommandContext, label: string): Promise<Bytes> {
+  const first = await askPassphrase(context, `new pass phrase for ${label}: `)
+  if (context.flags.has('passphrase-fd')) return first
+  try {
+    if (first.byteLength === 0) throw new OtaError('USAGE', 'the pass phrase is empty')
+    const second = await context.secret('repeat it: ', 'passphrase-fd')
+    const isSame = equal(first, second)
+    second.fill(0)
+    if (!isSame) throw new OtaError('USAGE', 'the two pass phrases differ')
+    return first
+  } catch (error) {
+    first.fill(0)
+    throw error
+  }
+}
+
+/** Writes a command's output file; `-` is standard output. */
+export async function writeOutputFile(
+  context: CommandContext,
+  publisher: PublisherContext,
+  { path, bytes }: { readonly path: string; readonly bytes: Bytes }
+): Promise<void> {
+  if (context.dryRun) return
+  if (path !== '-') {
+    await publisher.disk.writeDurable(path, bytes)
+    await publisher.disk.chmod(path, 0o644)
+    return
+  }
+  if (context.out.options.json) {
+    throw new OtaError('USAGE', '-o - and --json would share one stdout', {
+      hint: 'name a file with -o'
+    })
+  }
+  context.terminal.stdout.write(toText(bytes))
+}
+
+/** Writes an output file as one line of z32. */
+export async function writeLine(
+  context: CommandContext,
+  publisher: PublisherContext,
+  { path, bytes }: { readonly path: string; readonly bytes: Bytes }
+): Promise<void> {
+  await writeOutputFile(context, publisher, { path, bytes: toLine(bytes) })
+}
+
+/** `wrote FILE`, or what would have been written. */
+export function wroteMessage(context: CommandContext, path: string): string {
+  return context.dryRun ? `would write ${path}` : `wrote ${path}`
+}

@@ -1,0 +1,84 @@
+import { OtaError } from '../../base/errors.ts'
+import { formatParseError } from '../../base/user-text.ts'
+import { parseHostPort } from '../../gossip/discovery/peer-address.ts'
+import type { PublisherContext } from '../../publish/context.ts'
+import { openIdentity, type Identity } from '../../replica/identity.ts'
+import type { CommandContext } from '../shared/program.ts'
+import { readToml } from '../../config/toml.ts'
+import { readInvite } from '../../publish/read-invite.ts'
+import { absolute } from './io.ts'
+import type { PublisherNetworkOptions } from '../../publish/network/publisher-peer.ts'
+
+/** Reads network options from flags, then `[swarm]` in `--config`. Defaults to the public DHT. */
+export async function readNetworkOptions(context: CommandContext, publisher: PublisherContext): Promise<PublisherNetworkOptions> {
+  const { flags } = context
+  const file = context.config === null ? {} : await readSwarm(publisher, context.config)
+  const peers = flags.list('peers').flatMap((list) => list.split(','))
+  return {
+    peers: peers.length > 0 ? peers : (file.peers ?? []),
+    bootstrap: bootstrapOf(flags.text('bootstrap') ?? file.bootstrap ?? 'public'),
+    host: flags.text('host') ?? file.host ?? null,
+    port: flags.count('port', 1, 65_535) ?? file.port ?? null,
+    identity: await loadIdentity(context, publisher)
+  }
+}
+
+/** Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both (S103). */
+async function loadIdentity({ flags }: CommandContext, publisher: PublisherContext): Promise<Identity | null> {
+  const { disk, random, clock, places } = publisher
+  const folder = `${places.home}/member`
+  const path = flags.text('invite')
+  if (path === null && (await disk.stat(`${folder}/membership`)) === null) return null
+  const invite = path === null ? null : await readInvite(disk, absolute(path))
+  const ports = { disk, random, nowMs: clock.wallMs() }
+  return await openIdentity(ports, folder, { invite, slot: null })
+}
+
+interface Swarm {
+  readonly peers?: readonly string[]
+  readonly bootstrap?: string
+  readonly host?: string
+  readonly port?: number
+}
+
+function bootstrapOf(text: string): PublisherNetworkOptions['bootstrap'] {
+  if (text === 'public' || text === 'none') return text
+  return text.split(',').map(parseHostPort)
+}
+
+/** `[swarm]` with peers, bootstrap, host, port; anything else is `CONFIG_INVALID`. */
+async function readSwarm(publisher: PublisherContext, path: string): Promise<Swarm> {
+  const bytes = await publisher.disk.read(path)
+  if (bytes === null) throw new OtaError('CONFIG_INVALID', `there is no file ${path}`)
+  const read = readToml(bytes)
+  if ('reason' in read) {
+    throw new OtaError('CONFIG_INVALID', `${path}, ${formatParseError(read)}`, { hint: read.hint })
+  }
+  const whole = read.values
+  const unknownKey = Object.keys(whole).find((key) => key !== 'swarm')
+  if (unknownKey !== undefined) throw invalid(path, unknownKey, 'is not known here')
+  const swarm = whole['swarm'] ?? {}
+  if (typeof swarm !== 'object') throw invalid(path, 'swarm', 'must be a table')
+  let found: Swarm = {}
+  for (const [key, value] of Object.entries(swarm)) {
+    found = { ...found, ...swarmValue(path, key, value) }
+  }
+  return found
+}
+
+function swarmValue(path: string, key: string, value: unknown): Swarm {
+  const isTexts = Array.isArray(value) && value.every((one) => typeof one === 'string')
+  if (key === 'peers' && isTexts) return { peers: value }
+  if (key === 'bootstrap' && isTexts) return { bootstrap: value.join(',') }
+  if (key === 'bootstrap' && typeof value === 'string') return { bootstrap: value }
+  if (key === 'host' && typeof value === 'string') return { host: value }
+  if (key === 'port' && typeof value === 'number' && value > 0 && value < 65_536) {
+    return { port: value }
+  }
+  const known = ['peers', 'bootstrap', 'host', 'port'].includes(key)
+  throw invalid(path, `swarm.${key}`, known ? 'has a wrong value' : 'is not known here')
+}
+
+function invalid(path: string, key: string, reason: string): OtaError {
+  return new OtaError('CONFIG_INVALID', `${path}: ${key} ${reason}`)
+}

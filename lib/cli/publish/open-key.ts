@@ -1,0 +1,132 @@
+/** Opens signing keys with a passphrase or an external signer. */
+import { copy, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { detectEncoding, stripBom } from '../../base/user-text.ts'
+import { MINUTE } from '../../base/units.ts'
+import { readDescriptor } from '../../host/system/read-descriptor.ts'
+import { signWithAgent } from '../../publish/signer/ssh-agent.ts'
+import { splitCommand } from '../../publish/signer/split-command.ts'
+import { signWithCommand } from '../../publish/signer/command.ts'
+import { readSshPublicKey } from '../../publish/signer/ssh-public-key.ts'
+import type { PublisherContext } from '../../publish/context.ts'
+import type { KeyInfo } from '../../publish/keys/key-codec.ts'
+import {
+  openExternalKey,
+  unlockKey,
+  type ExternalSigner,
+  type SigningKey
+} from '../../publish/keys/key-store.ts'
+import { fromZ32 } from '../../trust/z32.ts'
+import type { CommandContext } from '../shared/program.ts'
+
+/** A person may have to find a token, type a PIN and touch it. */
+const SIGN_MS = 2 * MINUTE
+const PASSPHRASES_BYTES_MAX = 16_384
+const ENDS = [0x0a, 0x0d]
+
+/**
+ * Pass phrases for one command: asked on the terminal key by key, or the lines of `--passphrase-fd`
+ * in the order in which keys are opened. One line alone is for all. `wipe` in a `finally`.
+ */
+export class Passphrases {
+  readonly #context: CommandContext
+  #lines: Bytes[] | null = null
+  #used = 0
+
+  constructor(context: CommandContext) {
+    this.#context = context
+  }
+
+  /** The pass phrase of that key, its own copy: the caller wipes it. */
+  async of(label: string): Promise<Bytes> {
+    const { flags, secret } = this.#context
+    const fd = flags.count('passphrase-fd', 0, 1_023)
+    if (fd === null) return await secret(`pass phrase of ${label}: `, 'passphrase-fd')
+    this.#lines ??= linesOf(await readDescriptor(fd, PASSPHRASES_BYTES_MAX), fd)
+    const line = this.#lines.length === 1 ? this.#lines[0] : this.#lines[this.#used++]
+    if (line !== undefined && line.byteLength > 0) return copy(line)
+    throw new OtaError('USAGE', `descriptor ${fd} has no pass phrase for ${label}`, {
+      hint: 'give one line for all keys, or one line per key in the order they are asked for'
+    })
+  }
+
+  wipe(): void {
+    for (const line of this.#lines ?? []) line.fill(0)
+  }
+}
+
+/** Prompts for a passphrase only if the seed or draw secret is needed. The caller wipes the key. */
+export async function openKey(
+  context: CommandContext,
+  publisher: PublisherContext,
+  info: KeyInfo,
+  options: { readonly passphrases: Passphrases; readonly draws: boolean }
+): Promise<SigningKey> {
+  const sign = externalSignerFor(context, info.key)
+  if (sign === null && info.isElsewhere) {
+    throw new OtaError('USAGE', `key "${info.label}" is external: its file has no seed`, {
+      hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
+    })
+  }
+  if (sign !== null && !options.draws) {
+    return await openExternalKey(publisher, info.label, { sign, passphrase: null })
+  }
+  const passphrase = await options.passphrases.of(info.label)
+  try {
+    if (sign === null) return await unlockKey(publisher, info.label, passphrase)
+    return await openExternalKey(publisher, info.label, { sign, passphrase })
+  } finally {
+    passphrase.fill(0)
+  }
+}
+
+/** Returns the `--sign-with` signer, or null. */
+export function externalSignerFor({ flags, terminal, timeoutMs, signal }: CommandContext, key: Bytes) {
+  const arg = flags.text('sign-with')
+  if (arg === null) return null
+  const limits = { timeoutMs: timeoutMs ?? SIGN_MS, signal }
+  if (arg !== 'ssh-agent') {
+    const argv = splitCommand(arg)
+    const byCommand: ExternalSigner = (message) => signWithCommand({ argv, ...limits }, message)
+    return byCommand
+  }
+  const socketPath = terminal.env['SSH_AUTH_SOCK'] ?? ''
+  if (socketPath === '') {
+    throw new OtaError('SIGNER_FAILED', 'there is no ssh-agent: SSH_AUTH_SOCK is not set', {
+      hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE'
+    })
+  }
+  const byAgent: ExternalSigner = (message) => signWithAgent({ socketPath, ...limits }, key, message)
+  return byAgent
+}
+
+/** `--public`: an OpenSSH public key file, or the key itself in z32. */
+export async function readPublicKey(publisher: PublisherContext, arg: string): Promise<Bytes> {
+  const bytes = await publisher.disk.read(arg)
+  if (bytes !== null) return readSshPublicKey(toText(bytes), arg)
+  if (/^[a-z0-9]{52}$/.test(arg)) return fromZ32(arg)
+  throw new OtaError('USAGE', `--public: there is no file ${arg}, and it is no key in z32`, {
+    hint: 'give FILE.pub of ssh-keygen -t ed25519, or the 32 bytes as 52 letters of z-base-32'
+  })
+}
+
+/**
+ * Splits the input into copied lines and wipes it. Drops a byte order mark, which cannot be typed.
+ */
+function linesOf(bytes: Bytes, fd: number): Bytes[] {
+  const lines: Bytes[] = []
+  try {
+    if (detectEncoding(bytes) !== 'utf-8') {
+      throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
+    }
+    let start = bytes.byteLength - stripBom(bytes).byteLength
+    for (let at = start; at <= bytes.byteLength; at++) {
+      if (at < bytes.byteLength && !ENDS.includes(bytes[at] ?? 0)) continue
+      if (at > start) lines.push(copy(bytes.subarray(start, at)))
+      start = at + 1
+    }
+    return lines
+  } finally {
+    bytes.fill(0)
+  }
+}

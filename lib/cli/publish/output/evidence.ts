@@ -1,0 +1,120 @@
+import { unreachable } from '../../../base/assert.ts'
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import { HOUR, SECOND } from '../../../base/units.ts'
+import type { PersistedRecord } from '../../../evidence/roles/types.ts'
+import { signerLabels } from '../../../publish/drafts/control.ts'
+import { decodeEvidence } from '../../../records/evidence/envelope.ts'
+import type { Evidence } from '../../../records/evidence/types.ts'
+import type { TrustState } from '../../../trust/state/trust-state.ts'
+import { evidenceId } from '../../../trust/ids.ts'
+import { toShortZ32 } from '../../../trust/z32.ts'
+import { isLifted } from '../../../trust/queries/release-permission.ts'
+import type { OutputValue } from '../../shared/output.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+
+/** Single-key evidence as displayed by `log` and `show`. */
+export interface EvidenceView {
+  readonly id: Bytes
+  readonly type: 'brake' | 'attest' | 'beacon' | 'endorse'
+  readonly key: Bytes
+  /** As the newest trust that lists the key gives it. */
+  readonly label: string
+  /** When its signer dated it, unix ms. */
+  readonly issued: number
+  /** `live`, `over`, `lifted`; `equal` or `DISPUTE`; `newest` of a beacon. */
+  readonly standing: string
+  /** In words, escaped. */
+  readonly text: string
+  readonly facts: { readonly [name: string]: OutputValue }
+}
+
+export function evidenceViews(
+  trustState: TrustState,
+  stored: readonly PersistedRecord[],
+  nowMs: number
+): readonly EvidenceView[] {
+  // Skip the pool's one-byte markers.
+  return stored
+    .filter(({ wire }) => wire.byteLength > 1)
+    .flatMap((one) => viewOf(trustState, one, nowMs) ?? [])
+}
+
+function viewOf(trustState: TrustState, { wire, receivedMs }: PersistedRecord, nowMs: number): EvidenceView | null {
+  const evidence = decodeEvidence(wire, trustState.network)
+  const { body, signer, tsS, subject } = evidence
+  const common = {
+    id: evidenceId(evidence),
+    key: signer,
+    label: signerLabels(trustState, [signer])[0] ?? toShortZ32(signer),
+    issued: tsS * SECOND
+  }
+  const about = releaseOf(trustState, subject)
+  const what = about === null ? 'a release not here' : `release ${toShortZ32(about.id)}`
+  switch (body.tag) {
+    case 'brake': {
+      const { reason, note } = body.brake
+      const lastsMs = Math.min(evidence.ttlS === 0 ? 24 * HOUR : evidence.ttlS * SECOND, 24 * HOUR)
+      const untilMs = receivedMs + lastsMs
+      const isOver = nowMs >= untilMs
+      const standing = isLifted(trustState, common.id) ? 'lifted' : isOver ? 'over' : 'live'
+      const left = standing === 'live' ? `, ${formatDuration(untilMs - nowMs)} left` : ''
+      const text = `${what}  ${reason}: "${escapeText(note)}"${left}`
+      const facts = {
+        release: about?.id ?? null,
+        reason,
+        note,
+        received: receivedMs,
+        until: untilMs
+      }
+      return { ...common, type: 'brake', standing, text, facts }
+    }
+    case 'attest':
+      return { ...common, type: 'attest', ...describeAttestation(trustState, evidence, what) }
+    case 'beacon': {
+      const { trustVersion, trustId, digest } = body.beacon
+      const text = `trust ${trustVersion}  digest ${toShortZ32(digest)}  number ${evidence.seq}`
+      const facts = { trustVersion, trustId, digest, seq: evidence.seq }
+      return { ...common, type: 'beacon', standing: 'newest', text, facts }
+    }
+    case 'endorse': {
+      const { given } = body.endorse
+      const untilMs = evidence.ttlS === 0 ? null : (tsS + evidence.ttlS) * SECOND
+      const isOver = untilMs !== null && nowMs >= untilMs
+      const standing = given ? (isOver ? 'over' : 'given') : 'taken back'
+      const left = untilMs === null || isOver ? '' : `, for ${formatDuration(untilMs - nowMs)} more`
+      const facts = { release: about?.id ?? null, given, until: untilMs }
+      return { ...common, type: 'endorse', standing, text: `${what}${left}`, facts }
+    }
+    case 'enrol':
+    case 'outcome':
+    case 'census':
+    case 'verdict':
+    case 'vote':
+      // Publishers do not store node evidence.
+      return null
+    default:
+      return unreachable(body)
+  }
+}
+
+function describeAttestation(trustState: TrustState, evidence: Evidence, what: string) {
+  const { body, subject, stage } = evidence
+  const treeDigest = body.tag === 'attest' ? body.attest.treeDigest : evidence.subject
+  const release = releaseOf(trustState, subject)
+  const artifact = release?.body.artifacts[stage]
+  const isEqual = artifact !== undefined && equal(artifact.treeDigest, treeDigest)
+  const isOver = isLifted(trustState, evidenceId(evidence))
+  const standing = isOver ? 'lifted' : isEqual ? 'equal' : 'DISPUTE'
+  const platform = artifact === undefined ? `artifact ${stage}` : escapeText(artifact.platform)
+  const text = `${what} for ${platform}  built ${toShortZ32(treeDigest)}`
+  return { standing, text, facts: { release: release?.id ?? null, artifact: stage, treeDigest } }
+}
+
+function releaseOf({ held }: TrustState, subject: Bytes) {
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release') continue
+    if (equal(parsed.known.id.subarray(0, subject.byteLength), subject)) return parsed.known
+  }
+  return null
+}

@@ -1,0 +1,179 @@
+/** Formats rollout and beacon status for `watch`. */
+import { DAY } from '../../../base/units.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import { toShortZ32 } from '../../../trust/z32.ts'
+import type { OutputValue } from '../../shared/output.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import { formatDuration, formatShare } from '../../../base/quantities.ts'
+import type { ChannelStatus, BeaconStatus } from '../../../publish/network/rollout-observer.ts'
+import { planSummary } from './plan.ts'
+
+/** A rollout for `--json`. */
+export function rolloutData(row: ChannelStatus) {
+  const { channel, release, view, nodes, running } = row
+  const { body, id } = release
+  const { phase, stage, stages, widthPpm, treated, controls, failures, good, e, reasons } = view
+  return {
+    channel,
+    release: id,
+    label: body.label,
+    nodes,
+    running,
+    state: stateOf(row),
+    phase,
+    stage,
+    stages,
+    widthPpm,
+    treated,
+    controls,
+    failures,
+    good,
+    evidence: e,
+    verdict: view.reading.tag,
+    reasons: [...reasons],
+    queued: [...view.queued],
+    brakes: brakesData(row),
+    braked: row.brakes.acts,
+    attested: {
+      need: row.attestNeed,
+      organisations: organisationsOf(row),
+      disputes: disputesData(row)
+    },
+    ...assentData(row),
+    next: row.halted && !row.aborted ? abortCommand(row) : null
+  }
+}
+
+function assentData({ assent }: ChannelStatus): { readonly [key: string]: OutputValue } {
+  const { shadows, votes, endorsement } = assent
+  return {
+    shadows: shadows && { ...shadows },
+    votes: votes && { ...votes },
+    endorsement: endorsement && { ...endorsement }
+  }
+}
+
+function brakesData({ brakes }: ChannelStatus): OutputValue {
+  return brakes.live.map(({ id, label, reason, note, untilMs }) => {
+    return { id, label, reason, note, until: untilMs }
+  })
+}
+
+function disputesData(row: ChannelStatus): OutputValue {
+  return disputesOf(row).map(({ id, label, organisation, treeDigest }) => {
+    return { id, label, organisation, treeDigest }
+  })
+}
+
+/** Organisations that attest every platform of the release. */
+function organisationsOf({ attested }: ChannelStatus): readonly string[] {
+  const [first, ...rest] = attested.map(({ organisations }) => organisations)
+  return (first ?? []).filter((name) => rest.every((names) => names.includes(name)))
+}
+
+function disputesOf({ attested }: ChannelStatus) {
+  return attested.flatMap(({ conflicts }) => conflicts)
+}
+
+export function abortCommand(row: ChannelStatus): string {
+  return `ota-publish abort ${toShortZ32(row.release.id)} --reason "${haltReason(row)}"`
+}
+
+/** Why it was halted, as the reason of an abort. */
+export function haltReason({ view }: ChannelStatus): string {
+  const control = view.small ? '' : ` beside ${view.controls} controls`
+  const figures = `${pluralize(view.failures, 'failure')} in ${view.treated} treated${control}`
+  return `halted: ${figures}`
+}
+
+function stateOf({ view, halted, aborted, completed }: ChannelStatus): string {
+  if (aborted) return 'aborted'
+  if (halted) return 'halted'
+  if (completed) return 'completed'
+  return view.phase === 'none' ? 'no rollout' : view.phase
+}
+
+/** A rollout in one line, and one more for votes, each brake and each dispute. */
+export function rolloutLines(context: CommandContext, row: ChannelStatus): readonly string[] {
+  const { out } = context
+  const { channel, release, view, nodes, running } = row
+  const state = stateOf(row)
+  const parts = [
+    channel,
+    out.id(release.id),
+    `"${escapeText(release.body.label)}"`,
+    pluralize(nodes, 'node'),
+    `${running} running it`,
+    state
+  ]
+  if (view.phase === 'none') parts.push(planSummary(release.body.policy))
+  else {
+    const width = formatShare(view.widthPpm)
+    parts.push(
+      view.small
+        ? `${view.good} good of ${view.treated}`
+        : `stage ${view.stage} of ${view.stages} (${width})`
+    )
+    if (!view.small) parts.push(`${view.treated} treated ${view.controls} control`)
+    parts.push(pluralize(view.failures, 'failure'))
+    if (!view.small) parts.push(`evidence ${view.e.toFixed(1)}`)
+    if (view.reading.tag !== 'none') parts.push(`verdict ${view.reading.tag}`)
+  }
+  if (view.queued.length > 0) parts.push(`waiting ${view.queued.map((id) => out.id(id)).join(' ')}`)
+  if (row.attestNeed > 0) {
+    parts.push(`${organisationsOf(row).length} of ${row.attestNeed} organisations attest`)
+  }
+  const reasons = view.reasons.length === 0 ? '' : `  (${view.reasons.join('; ')})`
+  return [parts.join('  ') + reasons, ...assentLines(row), ...againstLines(context, row)]
+}
+
+/** Shows any shadow results, votes and endorsement. */
+function assentLines({ assent: { shadows, votes, endorsement } }: ChannelStatus): readonly string[] {
+  const lines: string[] = []
+  if (shadows !== null) {
+    const { ok, failed, unable } = shadows
+    lines.push(`first shadows: ${ok} passed, ${failed} failed, ${unable} could not look`)
+  }
+  if (votes !== null) lines.push(`votes: ${votes.text}`)
+  if (endorsement !== null) lines.push(`endorsement: ${endorsement.text}`)
+  return lines.map((line) => `  ${escapeText(line)}`)
+}
+
+function againstLines({ out }: CommandContext, row: ChannelStatus): readonly string[] {
+  const brakes = row.brakes.live.map(({ id, label, reason, note, untilMs }) => {
+    const why = escapeText(reason === 'other' ? note : `${reason}: ${note}`)
+    const until = formatTime(untilMs)
+    const acts = row.brakes.acts ? '' : ', too few keys to act'
+    return `  brake ${out.id(id)} by ${escapeText(label)}  "${why}"  until ${until}${acts}`
+  })
+  const disputes = disputesOf(row).map(({ id, label, organisation, treeDigest }) => {
+    const who = `${escapeText(organisation)} (${escapeText(label)})`
+    return `  DISPUTE ${out.id(id)} of ${who}: built ${out.id(treeDigest)}, the release is blocked`
+  })
+  return [...brakes, ...disputes]
+}
+
+/** Freshness for `--json`. */
+export function freshnessData({ freshness, claim }: BeaconStatus): { readonly [key: string]: OutputValue } {
+  const age = freshness.state === 'none' ? null : freshness.ageMs
+  const named =
+    claim === null
+      ? null
+      : { code: claim.code, by: [...claim.by], majority: claim.majority, trust: claim.trustVersion }
+  return { state: freshness.state, ageMs: age, claim: named }
+}
+
+/** Describes freshness, or trust expiry if there are no beacons. */
+export function freshnessLine({ freshness, claim }: BeaconStatus, trust: Trust | null, nowMs: number): string {
+  const days = trust === null ? 0 : Math.floor((trust.expiresMs - nowMs) / DAY)
+  const none = `freshness none: no beacon, trust expires in ${pluralize(days, 'day')}`
+  if (freshness.state === 'none') return none
+  const old = freshness.ageMs === null ? 'none was heard' : `${formatDuration(freshness.ageMs)} old`
+  const age = freshness.state === 'fresh' ? '' : `: the newest beacon is ${old}`
+  const what = claim?.code === 'TRUST_WITHHELD' ? `trust ${claim.trustVersion}` : 'statements'
+  const named =
+    claim === null ? '' : `; ${claim.by.map(escapeText).join(', ')} names ${what} not seen here`
+  return `freshness ${freshness.state}${age}${named}`
+}

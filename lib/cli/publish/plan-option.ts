@@ -1,0 +1,99 @@
+import type { Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import { formatParseError, decodeUserText, type ParseError } from '../../base/user-text.ts'
+import type { PublisherContext } from '../../publish/context.ts'
+import { requireRelease } from '../../publish/drafts/release.ts'
+import { parseJsonText, type Json } from '../../records/ota-json/strict-json.ts'
+import type { FindRelease } from '../../rollout/plan/read-targeting.ts'
+import { readPolicyFile, type PolicyFile } from '../../rollout/plan/read-policy-file.ts'
+import { compilePlan, presetFor } from '../../rollout/plan/presets.ts'
+import type { CommandContext } from '../shared/program.ts'
+import { readToml } from '../../config/toml.ts'
+import { parseDateTime } from '../../host/system/date-time.ts'
+import { zoneOffset } from '../../config/time-zone.ts'
+import { openAuthority, resolveRelease } from '../../publish/trust-store.ts'
+
+const PRESETS = ['standard', 'short', 'small', 'urgent'] as const
+
+/**
+ * Reads `--plan`: a preset, or a JSON or TOML policy file. Throws `POLICY_INVALID` for a bad field.
+ * An uncounted fleet is one node. `fallback` resolves releases if the home has no network.
+ */
+export async function readPlan(
+  context: CommandContext,
+  publisher: PublisherContext,
+  fleet: number,
+  fallback?: FindRelease
+): Promise<PolicyFile> {
+  const nodes = Math.max(1, fleet)
+  const arg = context.flags.text('plan')
+  const preset = PRESETS.find((name) => name === arg)
+  if (arg === null || preset !== undefined) {
+    const policy = compilePlan(preset ?? presetFor(nodes), { nodes })
+    return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
+  }
+  const bytes = await publisher.disk.read(arg)
+  if (bytes === null) {
+    throw new OtaError('USAGE', `--plan: "${arg}" is neither a preset nor a file`, {
+      hint: `presets are ${PRESETS.join(', ')}`
+    })
+  }
+  const nowMs = publisher.clock.wallMs()
+  const file = readPolicyFile(
+    planValues(bytes, arg),
+    { nodes },
+    (await finderOf(publisher)) ?? fallback,
+    (text) => momentAt(text, nowMs)
+  )
+  const zones = file.policy.time.windows.map(({ tz }) => tz)
+  const unknown = zones.find((tz) => zoneOffset(tz, nowMs) === null)
+  if (unknown === undefined) return file
+  throw new OtaError('POLICY_INVALID', `policy windows: no time zone is called "${unknown}"`, {
+    hint: 'name one like "Europe/Berlin", or UTC'
+  })
+}
+
+/** Returns a release resolver, or undefined if the home has no network. */
+async function finderOf(publisher: PublisherContext): Promise<FindRelease | undefined> {
+  const authority = await openAuthority(publisher)
+  if (authority === null) return undefined
+  const { trustState } = authority
+  return (arg) => {
+    const { id, body } = requireRelease(trustState, resolveRelease(trustState, arg))
+    return { id, order: { epoch: body.epoch, seq: body.seq } }
+  }
+}
+
+/** `start` and `end` of a plan file: a time, or how long from now; null: neither. */
+function momentAt(text: string, nowMs: number): number | null {
+  try {
+    return parseDateTime(text, 'it', nowMs)
+  } catch (error) {
+    if (isOtaError(error, 'USAGE')) return null
+    throw error
+  }
+}
+
+/** Parses a plan file, converting TOML dates to strings. Throws `POLICY_INVALID` with the line. */
+export function planValues(bytes: Bytes, path: string): unknown {
+  const refuse = (error: ParseError): never => {
+    throw new OtaError('POLICY_INVALID', `${path}, ${formatParseError(error)}`, { hint: error.hint })
+  }
+  if (!/\.toml$/i.test(path)) {
+    const text = decodeUserText(bytes)
+    return typeof text === 'string' ? plainOf(parseJsonText(text, refuse)) : refuse(text)
+  }
+  const found = readToml(bytes)
+  if ('reason' in found) return refuse(found)
+  const fields = Object.entries(found.values)
+  return Object.fromEntries(
+    fields.map(([name, value]) => [name, value instanceof Date ? value.toISOString() : value])
+  )
+}
+
+function plainOf(value: Json): unknown {
+  if (value instanceof Map) {
+    return Object.fromEntries([...value].map(([key, item]: [string, Json]) => [key, plainOf(item)]))
+  }
+  return Array.isArray(value) ? value.map(plainOf) : value
+}

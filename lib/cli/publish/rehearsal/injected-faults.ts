@@ -1,0 +1,131 @@
+import { unreachable } from '../../../base/assert.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { PPM } from '../../../base/units.ts'
+import type { Tiers } from '../../../evidence/stage-bands.ts'
+import type { Effect } from '../../../sim/failure-model.ts'
+import type { Misreporting } from '../../../sim/false-reports.ts'
+import type { Partition, ShadowFaults } from '../../../sim/options.ts'
+import type { Flags } from '../../shared/flags.ts'
+import { formatShare, parseDuration, parseShare } from '../../../base/quantities.ts'
+
+/** Faults injected into a simulated fleet. */
+export interface InjectedFaults {
+  readonly effect: Effect
+  readonly partition: Partition | null
+  readonly offlinePpm: number
+  readonly lie: Misreporting | null
+  readonly tiers: Tiers
+  readonly shadows: ShadowFaults | null
+}
+
+/** Parses the fault flags of `rehearse`. Throws `USAGE`. */
+export function readFaults(flags: Flags): InjectedFaults {
+  return {
+    effect: effectOf(flags.text('effect') ?? 'none'),
+    partition: partitionOf(flags.text('partition')),
+    offlinePpm: flags.share('offline') ?? 0,
+    lie: lieOf(flags.text('liars')),
+    tiers: tiersOf(flags.text('tiers')),
+    shadows: shadowsOf(flags.text('shadows'))
+  }
+}
+
+export function describeFaults(faults: InjectedFaults): readonly string[] {
+  const { effect, partition, offlinePpm, lie, tiers, shadows } = faults
+  const words = [`effect ${formatEffect(effect)}`]
+  if (partition !== null) words.push(`partition ${formatShare(partition.sharePpm)}`)
+  if (offlinePpm > 0) words.push(`offline ${formatShare(offlinePpm)}`)
+  if (lie !== null) words.push(`liars ${formatShare(lie.sharePpm)} ${lie.how}`)
+  const [, normal, critical] = tiers
+  if (normal + critical > 0) {
+    words.push(`normal ${formatShare(normal)}, critical ${formatShare(critical)}`)
+  }
+  if (shadows !== null) words.push(`shadows ${formatShare(shadows.sharePpm)} ${shadows.how}`)
+  return words
+}
+
+/** Formats an effect in `--effect` syntax. */
+export function formatEffect(effect: Effect): string {
+  switch (effect.tag) {
+    case 'none':
+      return 'none'
+    case 'crash':
+      return `crash=${effect.times}x${effect.group === undefined ? '' : `@${effect.group}`}`
+    case 'latency':
+      return `latency=+${effect.percent}%`
+    case 'restart':
+      return `restart=+${effect.addPpm / 10_000}%`
+    default:
+      return unreachable(effect)
+  }
+}
+
+/** `none`, `crash=` how often, `latency=+` how much later, `restart=+` how many more fail. */
+function effectOf(arg: string): Effect {
+  if (arg === 'none') return { tag: 'none' }
+  const [, factor, part] = /^crash=(\d+(?:\.\d+)?)x(?:@([1-8]))?$/.exec(arg) ?? []
+  const times = Number(factor ?? NaN)
+  if (times > 0 && times <= PPM) {
+    return part === undefined
+      ? { tag: 'crash', times }
+      : { tag: 'crash', times, group: Number(part) }
+  }
+  const percent = Number(/^latency=\+(\d+(?:\.\d+)?)%$/.exec(arg)?.[1] ?? NaN)
+  if (percent > 0 && percent <= 10_000) return { tag: 'latency', percent }
+  const added = /^restart=\+(.+)$/.exec(arg)?.[1]
+  if (added !== undefined) return { tag: 'restart', addPpm: parseShare(added, '--effect') }
+  const forms =
+    'none, a factor like crash=5x, more time like latency=+20%, ' +
+    'or what a start alone adds like restart=+1%'
+  throw new OtaError('USAGE', `--effect is ${forms}, got "${arg}"`)
+}
+
+function partitionOf(arg: string | null): Partition | null {
+  if (arg === null) return null
+  const [, share, from, time] = /^([^@]+)@(\w+)\+(\w+)$/.exec(arg) ?? []
+  if (share === undefined || from === undefined || time === undefined) {
+    throw new OtaError('USAGE', `--partition is like 30%@2h+6h, got "${arg}"`)
+  }
+  const sharePpm = parseShare(share, '--partition')
+  return {
+    sharePpm,
+    fromMs: parseDuration(from, '--partition'),
+    forMs: parseDuration(time, '--partition')
+  }
+}
+
+/** `30%,10%`: how much of the fleet is declared normal, and critical. */
+function tiersOf(arg: string | null): Tiers {
+  const shares = (arg ?? '0,0').split(',').map((item) => parseShare(item, '--tiers'))
+  const [normal = 0, critical = 0, ...more] = shares
+  if (shares.length !== 2 || more.length > 0 || normal + critical > PPM) {
+    throw new OtaError('USAGE', `--tiers are two shares, normal and critical, got "${arg}"`, {
+      hint: 'write them like 30%,10%'
+    })
+  }
+  return [PPM - normal - critical, normal, critical]
+}
+
+const liesKnown = ['failed', 'ok', 'controls', 'silent', 'lost'] as const
+
+function lieOf(arg: string | null): Misreporting | null {
+  if (arg === null) return null
+  const [share = '', mode = 'failed'] = arg.split(':')
+  const how = liesKnown.find((item) => item === mode)
+  if (how === undefined) {
+    throw new OtaError('USAGE', `--liars is a share and what they say, got "${arg}"`, {
+      hint: `write it like 2%:${liesKnown.join(' or 2%:')}`
+    })
+  }
+  return { sharePpm: parseShare(share, '--liars'), how }
+}
+
+function shadowsOf(arg: string | null): ShadowFaults | null {
+  if (arg === null) return null
+  const [share = '', mode = 'failed'] = arg.split(':')
+  const how = (['failed', 'unable'] as const).find((item) => item === mode)
+  if (how === undefined) {
+    throw new OtaError('USAGE', `--shadows is a share, then :failed or :unable, got "${arg}"`)
+  }
+  return { sharePpm: parseShare(share, '--shadows'), how }
+}

@@ -1,0 +1,35 @@
+import { join } from 'node:path'
+import { runInThread } from '../../../host/workers/run-in-thread.ts'
+import type { SimulationOptions } from '../../../sim/options.ts'
+import type { SimulationResult } from '../../../sim/result.ts'
+import { Simulation } from '../../../sim/simulation.ts'
+
+/** Fleets of this size run in a worker thread. */
+const largeNodes = 100_000
+/** A larger young generation saves about 10 % in garbage collection. */
+const youngMb = 96
+
+export interface Play {
+  readonly signal: AbortSignal
+  /** Called each simulated hour with the elapsed time. */
+  readonly played: (forMs: number) => void
+  /** Overrides the worker threshold. */
+  readonly largeNodes?: number
+}
+
+/** Runs one simulation, yielding each simulated hour. Returns null if aborted. */
+export async function runSimulation(options: SimulationOptions, play: Play): Promise<SimulationResult | null> {
+  const { signal, played } = play
+  if (options.nodes >= (play.largeNodes ?? largeNodes)) {
+    const file = join(import.meta.dirname, 'thread.js')
+    return await runInThread({ file, input: options, youngMb, signal, onProgress: played })
+  }
+  const hours = new Simulation(options).play()
+  for (;;) {
+    const next = hours.next()
+    if (next.done === true) return next.value
+    played(next.value)
+    await new Promise((resolve) => setImmediate(resolve))
+    if (signal.aborted) return null
+  }
+}

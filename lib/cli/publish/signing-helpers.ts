@@ -1,0 +1,47 @@
+/** Key selection, confirmation and wait flags shared by commands that sign. */
+import { OtaError } from '../../base/errors.ts'
+import { selectKeyForRole } from '../../publish/keys/select-key.ts'
+import type { PublisherContext } from '../../publish/context.ts'
+import type { KeyInfo } from '../../publish/keys/key-codec.ts'
+import type { SigningKey } from '../../publish/keys/key-store.ts'
+import type { RoleName } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import type { CommandContext } from '../shared/program.ts'
+import { Passphrases, openKey } from './open-key.ts'
+
+/** Returns the key named by `--key`, or the only local key with the role. */
+export async function selectRoleKey(
+  { flags }: CommandContext,
+  publisher: PublisherContext,
+  trust: Trust,
+  role: RoleName
+): Promise<KeyInfo> {
+  return await selectKeyForRole(publisher, trust, { role, label: flags.text('key') })
+}
+
+/** Asks before something is signed; `USAGE` when the answer is no. */
+export async function confirmSigning({ confirm }: CommandContext, question: string): Promise<void> {
+  if (!(await confirm(question))) throw new OtaError('USAGE', 'nothing was signed')
+}
+
+/** `--alone`, or how many other peers must hold it before the command ends. */
+export function readSeedCount({ flags }: CommandContext, fallback: number): 'alone' | number {
+  const seeds = flags.count('seeds', 1, 64)
+  if (!flags.has('alone')) return seeds ?? fallback
+  if (seeds === null) return 'alone'
+  throw new OtaError('USAGE', '--alone and --seeds exclude each other')
+}
+
+/** The caller must wipe the returned key. */
+export async function openRoleKey(
+  context: CommandContext,
+  publisher: PublisherContext,
+  actor: KeyInfo
+): Promise<SigningKey> {
+  const passphrases = new Passphrases(context)
+  try {
+    return await openKey(context, publisher, actor, { passphrases, draws: false })
+  } finally {
+    passphrases.wipe()
+  }
+}

@@ -1,0 +1,180 @@
+/** Flag parsing on top of `util.parseArgs`, with typed accessors and usage errors. */
+import { parseArgs, type ParseArgsConfig } from 'node:util'
+import { assert } from '../../base/assert.ts'
+import { OtaError } from '../../base/errors.ts'
+import { suggest } from '../../base/suggest.ts'
+import { parseCount, parseDuration, parseShare } from '../../base/quantities.ts'
+
+/** `text` takes a value once, `list` any number of times, `switch` none. */
+interface FlagSpec {
+  readonly type: 'text' | 'list' | 'switch'
+  readonly short?: string
+}
+
+export type FlagTable = Readonly<Record<string, FlagSpec>>
+
+/** Flags every command of both programs takes. */
+export const COMMON_FLAGS: FlagTable = {
+  json: { type: 'switch' },
+  long: { type: 'switch' },
+  quiet: { type: 'switch', short: 'q' },
+  verbose: { type: 'switch', short: 'v' },
+  'no-progress': { type: 'switch' },
+  yes: { type: 'switch', short: 'y' },
+  'dry-run': { type: 'switch' },
+  timeout: { type: 'text' },
+  config: { type: 'text' },
+  home: { type: 'text' },
+  help: { type: 'switch', short: 'h' },
+  version: { type: 'switch' }
+}
+
+type Values = Readonly<Record<string, unknown>>
+
+/** The parsed flags of one invocation. Reading an undeclared flag is a programming error. */
+export class Flags {
+  readonly #table: FlagTable
+  readonly #values: Values
+  readonly #help: string
+
+  /** `help` is the hint shown when a required flag is missing. */
+  constructor(table: FlagTable, values: Values, help: string) {
+    this.#table = table
+    this.#values = values
+    this.#help = help
+  }
+
+  has(name: string): boolean {
+    return this.#value(name) !== undefined
+  }
+
+  text(name: string): string | null {
+    const value = this.#value(name)
+    return typeof value === 'string' ? value : null
+  }
+
+  /** Returns the value of a required flag, or throws `USAGE`. */
+  required(name: string): string {
+    const value = this.text(name)
+    if (value !== null) return value
+    throw new OtaError('USAGE', `--${name} is missing`, { hint: this.#help })
+  }
+
+  list(name: string): readonly string[] {
+    const value = this.#value(name)
+    return Array.isArray(value) ? value.filter((item) => typeof item === 'string') : []
+  }
+
+  /** Milliseconds. */
+  duration(name: string): number | null {
+    const text = this.text(name)
+    return text === null ? null : parseDuration(text, `--${name}`)
+  }
+
+  /** Parts per million. */
+  share(name: string): number | null {
+    const text = this.text(name)
+    return text === null ? null : parseShare(text, `--${name}`)
+  }
+
+  count(name: string, min: number, max: number): number | null {
+    const text = this.text(name)
+    return text === null ? null : parseCount(text, `--${name}`, { min, max })
+  }
+
+  /** Returns one of `choices`, or null if the flag is absent. */
+  choice<T extends string>(name: string, choices: readonly T[]): T | null {
+    const text = this.text(name)
+    if (text === null) return null
+    const found = choices.find((arg) => arg === text)
+    if (found !== undefined) return found
+    throw new OtaError('USAGE', `--${name} must be one of ${choices.join(', ')}, got "${text}"`)
+  }
+
+  #value(name: string): unknown {
+    assert(name in this.#table, `the command declares --${name}`)
+    return this.#values[name]
+  }
+}
+
+export interface ParsedArgs {
+  readonly flags: Flags
+  readonly args: readonly string[]
+  /** The arguments after `--`, or null if there is no `--`. */
+  readonly rest: readonly string[] | null
+}
+
+/**
+ * Parses the arguments of one command. Throws `USAGE` with a suggestion for a misspelled flag, and
+ * with `help` as the hint otherwise.
+ */
+export function parseFlags(argv: readonly string[], table: FlagTable, help: string): ParsedArgs {
+  const all: FlagTable = { ...COMMON_FLAGS, ...table }
+  const terminator = argv.indexOf('--')
+  const beforeTerminator = terminator < 0 ? argv : argv.slice(0, terminator)
+  const rest = terminator < 0 ? null : argv.slice(terminator + 1)
+  try {
+    const parsed = parseArgs({
+      args: [...beforeTerminator],
+      options: toParseOptions(all),
+      strict: true,
+      allowPositionals: true
+    })
+    return {
+      flags: new Flags(all, rejectRepeats(beforeTerminator, all, parsed.values), help),
+      args: parsed.positionals,
+      rest
+    }
+  } catch (cause) {
+    throw toUsageError(cause, { argv: beforeTerminator, table: all, help })
+  }
+}
+
+function toParseOptions(table: FlagTable): NonNullable<ParseArgsConfig['options']> {
+  const options: NonNullable<ParseArgsConfig['options']> = {}
+  for (const [name, spec] of Object.entries(table)) {
+    options[name] = {
+      type: spec.type === 'switch' ? 'boolean' : 'string',
+      multiple: spec.type === 'list',
+      ...(spec.short === undefined ? {} : { short: spec.short })
+    }
+  }
+  return options
+}
+
+/** Rejects a repeated `text` flag; `parseArgs` would silently keep the last value. */
+function rejectRepeats(argv: readonly string[], table: FlagTable, values: Values): Values {
+  for (const [name, spec] of Object.entries(table)) {
+    if (spec.type !== 'text') continue
+    const occurrences = argv.filter((arg) => arg === `--${name}` || arg.startsWith(`--${name}=`))
+    if (occurrences.length > 1) throw new OtaError('USAGE', `--${name} is given ${occurrences.length} times`)
+  }
+  return values
+}
+
+interface ParseInput {
+  readonly argv: readonly string[]
+  readonly table: FlagTable
+  readonly help: string
+}
+
+function toUsageError(cause: unknown, input: ParseInput): unknown {
+  const { table, help: hint } = input
+  if (!(cause instanceof TypeError) || !('code' in cause)) return cause
+  if (cause.code === 'ERR_PARSE_ARGS_UNKNOWN_OPTION') return unknownFlag(cause, input)
+  if (cause.code !== 'ERR_PARSE_ARGS_INVALID_OPTION_VALUE') return cause
+  const name = /--([a-z-]+)/.exec(cause.message)?.[1] ?? ''
+  const message =
+    table[name]?.type === 'switch' ? `--${name} takes no value` : `--${name} needs a value`
+  return new OtaError('USAGE', message, { hint, cause })
+}
+
+function unknownFlag(cause: Error, { argv, table, help }: ParseInput): OtaError {
+  const flag = /'(--?[^' ]*)/.exec(cause.message)?.[1] ?? argv.join(' ')
+  const suggestion = suggest(
+    flag,
+    Object.keys(table).map((name) => `--${name}`)
+  )
+  const hint = suggestion === null ? help : `did you mean ${suggestion}?`
+  return new OtaError('USAGE', `unknown flag ${flag}`, { hint, cause })
+}

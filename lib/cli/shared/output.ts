@@ -1,0 +1,160 @@
+import type { Bytes } from '../../base/bytes.ts'
+import { toZ32, toShortZ32 } from '../../trust/z32.ts'
+
+/** The `data` of an NDJSON line. Bytes are written as z-base-32. */
+export type OutputValue =
+  | null
+  | boolean
+  | number
+  | string
+  | Bytes
+  | readonly OutputValue[]
+  | { readonly [key: string]: OutputValue | undefined }
+
+/** The part of stdout or stderr that the CLI uses. */
+export interface OutputStream {
+  write(text: string): unknown
+  once?(event: 'error', listener: () => void): unknown
+  readonly isTTY?: boolean | undefined
+  /** Width of a terminal. */
+  readonly columns?: number | undefined
+}
+
+export interface OutputOptions {
+  readonly program: string
+  readonly json: boolean
+  readonly long: boolean
+  readonly quiet: boolean
+  readonly verbose: boolean
+  /** False with `--no-progress`. */
+  readonly progress: boolean
+  /** Adds the current home flags to the commands in a hint. */
+  readonly hinted?: (text: string) => string
+}
+
+/** The last line of every `--json` command. */
+export interface FinalResult {
+  readonly ok: boolean
+  readonly code: string | null
+  readonly exit: number
+  readonly message: string
+  readonly hint: string | null
+  readonly data: OutputValue
+}
+
+const FRAME_MS = 250
+
+/**
+ * A command's output. Results go to stdout, diagnostics and progress to stderr. With `--json`,
+ * stdout carries only NDJSON: one `{"tag","data"}` per line, ending with `final`.
+ */
+export class Output {
+  readonly #out: OutputStream
+  readonly #err: OutputStream
+  readonly options: OutputOptions
+  #lineShown = false
+  #shownAtMs = 0
+  #phase = ''
+
+  constructor(out: OutputStream, err: OutputStream, options: OutputOptions) {
+    this.#out = out
+    this.#err = err
+    this.options = options
+  }
+
+  /** Prints `text`, or `{tag, data}` with `--json`. Pass null text for a JSON-only result. */
+  result(tag: string, data: OutputValue, text: string | readonly string[] | null): void {
+    this.clear()
+    if (this.options.json) this.#out.write(`${stringify({ tag, data })}\n`)
+    else if (text !== null) for (const line of asLines(text)) this.#out.write(`${line}\n`)
+  }
+
+  /** Prints information to stderr, unless `--quiet` or `--json` is set. */
+  note(text: string): void {
+    if (this.options.quiet || this.options.json) return
+    this.clear()
+    this.#err.write(`${text}\n`)
+  }
+
+  /** Prints to stderr even with `--quiet`, and adds a `warning` line with `--json`. */
+  warn(text: string): void {
+    this.clear()
+    if (this.options.json) this.#out.write(`${stringify({ tag: 'warning', data: { text } })}\n`)
+    this.#err.write(`${this.options.program}: warning: ${text}\n`)
+  }
+
+  /** Details for `--verbose`. */
+  detail(text: string): void {
+    if (!this.options.verbose) return
+    this.clear()
+    this.#err.write(`${text}\n`)
+  }
+
+  /**
+   * Shows progress. A terminal gets one line, redrawn at most four times a second; other streams
+   * get a line whenever `phase` changes.
+   */
+  progress(phase: string, text: string): void {
+    const { quiet, json, progress } = this.options
+    if (quiet || json || !progress) return
+    if (this.#err.isTTY !== true) {
+      if (phase !== this.#phase) this.#err.write(`${phase}\n`)
+      this.#phase = phase
+      return
+    }
+    const nowMs = Date.now()
+    if (this.#lineShown && nowMs - this.#shownAtMs < FRAME_MS && phase === this.#phase) return
+    this.#phase = phase
+    this.#shownAtMs = nowMs
+    this.#lineShown = true
+    this.#err.write(`\r\u001b[K${phase} ${text}`)
+  }
+
+  /** Erases the progress line, if one is shown. */
+  clear(): void {
+    if (this.#lineShown) this.#err.write('\r\u001b[K')
+    this.#lineShown = false
+  }
+
+  /** Formats an id: eight characters, or in full with `--long`. */
+  id(bytes: Bytes): string {
+    return this.options.long ? toZ32(bytes) : toShortZ32(bytes)
+  }
+
+  /** Adds the current home flags to the commands in `text`. */
+  withHomeFlags(text: string): string {
+    return this.options.hinted?.(text) ?? text
+  }
+
+  /** Ends the command: the error and its hint on stderr, and the `final` line with `--json`. */
+  end(result: FinalResult): void {
+    this.clear()
+    const final = { ...result, hint: result.hint === null ? null : this.withHomeFlags(result.hint) }
+    const { program, json } = this.options
+    if (final.code !== null && final.message !== '') {
+      this.#err.write(`${program}: error: ${final.message}\n`)
+      if (final.hint !== null) this.#err.write(`${program}: hint: ${final.hint}\n`)
+    }
+    if (json) this.#out.write(`${stringify({ tag: 'final', ...final })}\n`)
+  }
+}
+
+function asLines(text: string | readonly string[]): readonly string[] {
+  return typeof text === 'string' ? [text] : text
+}
+
+/** Encodes bytes up front, because `Buffer.toJSON` would run before a replacer. */
+function toJsonValue(value: OutputValue | undefined): unknown {
+  if (value instanceof Uint8Array) return toZ32(value)
+  if (typeof value !== 'object' || value === null) return value
+  if (isList(value)) return value.map(toJsonValue)
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, toJsonValue(item)]))
+}
+
+function isList(value: object): value is readonly OutputValue[] {
+  return Array.isArray(value)
+}
+
+function stringify(value: { readonly [key: string]: OutputValue | undefined }): string {
+  return JSON.stringify(toJsonValue(value))
+}

@@ -1,0 +1,290 @@
+/** Command dispatch for both programs: finds the command, runs it and reports the result. */
+import { EXIT, type Code } from '../../base/error-codes.ts'
+import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
+import { COMMON_FLAGS, parseFlags, type Flags, type FlagTable } from './flags.ts'
+import { insertHomeFlags, formatHomeFlags } from './command-hints.ts'
+import { wrapHelp } from './wrap-help.ts'
+import { Output, type FinalResult, type OutputStream, type OutputValue } from './output.ts'
+import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
+import { suggest } from '../../base/suggest.ts'
+
+/** The process environment of a program. Tests supply their own. */
+export interface Terminal {
+  readonly argv: readonly string[]
+  readonly env: Readonly<Record<string, string | undefined>>
+  readonly stdin: InputStream
+  readonly stdout: OutputStream
+  readonly stderr: OutputStream
+  /** Aborted with the signal's name as reason. */
+  readonly signal: AbortSignal
+}
+
+/** The arguments, output and abort signal passed to a command. */
+export interface CommandContext {
+  readonly terminal: Terminal
+  readonly flags: Flags
+  readonly args: readonly string[]
+  /** The arguments after `--`, or null if there is no `--`. */
+  readonly rest: readonly string[] | null
+  readonly out: Output
+  readonly signal: AbortSignal
+  readonly yes: boolean
+  readonly dryRun: boolean
+  /** `--timeout` in milliseconds, or null. */
+  readonly timeoutMs: number | null
+  /** `--home` as typed, or null. */
+  readonly home: string | null
+  /** `--config` as typed, or null. */
+  readonly config: string | null
+  /** Asks for confirmation unless `-y` is set. Throws `USAGE` without a terminal. */
+  readonly confirm: (question: string) => Promise<boolean>
+  /** Prompts for a secret. Without a terminal, throws `USAGE` and suggests `flag`. */
+  readonly secret: (question: string, flag: string) => Promise<Uint8Array>
+}
+
+/** A command's result. `data` goes into the `final` line; `code` fails without throwing. */
+export interface CommandResult {
+  readonly data?: OutputValue
+  readonly code?: Code
+  readonly message?: string
+}
+
+export interface Command {
+  /** One word or two: `pack`, `keys new`. */
+  readonly name: string
+  /** The help page, with flags and an example. */
+  readonly usage: string
+  readonly flags: FlagTable
+  /** The allowed number of positional arguments, and their description for errors. */
+  readonly args: { readonly min: number; readonly max: number; readonly what: string }
+  /** Whether arguments after `--` are accepted. */
+  readonly rest?: boolean
+  readonly run: (context: CommandContext) => Promise<CommandResult | void>
+}
+
+export interface Program {
+  readonly name: string
+  readonly version: string
+  /** The top-level help page. */
+  readonly usage: string
+  readonly commands: readonly Command[]
+  /** Maps an alias such as `rollout status` to the arguments it expands to. */
+  readonly aliases?: Readonly<Record<string, readonly string[]>>
+  /** Whether hints repeat the `--home` and `--config` of the invocation. */
+  readonly hasHomes?: boolean
+}
+
+const INTERRUPTED = 130
+const TERMINATED = 143
+/** Used when the stream reports no width, as with a pipe. */
+const DEFAULT_COLUMNS = 80
+/** Longer lines are hard to read. */
+const MAX_COLUMNS = 100
+
+/** Runs one command line and returns the exit code. User errors are reported, not thrown. */
+export async function runProgram(program: Program, terminal: Terminal): Promise<number> {
+  const out = createOutput(program, terminal)
+  try {
+    const invocation = parseInvocation(program, terminal.argv)
+    if (invocation.tag === 'help') {
+      out.result('usage', { text: invocation.text }, wrapForStream(terminal.stdout, invocation.text))
+      return finish(out, {})
+    }
+    if (invocation.tag === 'none') {
+      out.note(`${wrapForStream(terminal.stderr, program.usage)}\n`)
+      throw new OtaError('USAGE', 'no command given')
+    }
+    if (invocation.tag === 'version') {
+      const data = { version: program.version }
+      out.result('version', data, `${program.name} ${program.version}`)
+      return finish(out, { data })
+    }
+    const outcome = await invocation.command.run(createContext(program, invocation, terminal, out))
+    return terminal.signal.aborted ? reportSignal(out, terminal.signal) : finish(out, outcome ?? {})
+  } catch (error) {
+    if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
+    return reportError(out, error)
+  }
+}
+
+type Invocation =
+  | { readonly tag: 'none' }
+  | { readonly tag: 'help'; readonly text: string }
+  | { readonly tag: 'version' }
+  | { readonly tag: 'run'; readonly command: Command; readonly words: readonly string[] }
+
+function parseInvocation(program: Program, argv: readonly string[]): Invocation {
+  const { before, words } = leadingFlags(argv)
+  const { flags } = parseFlags(before, {}, `see: ${program.name} help`)
+  const [first] = words
+  if (flags.has('version')) return { tag: 'version' }
+  if (first === 'help') return { tag: 'help', text: helpText(program, words.slice(1)) }
+  if (flags.has('help') || wantsHelp(words)) return { tag: 'help', text: helpText(program, words) }
+  if (first === undefined) return { tag: 'none' }
+  const found = findCommand(program, words)
+  return { tag: 'run', command: found.command, words: [...before, ...found.words] }
+}
+
+function wantsHelp(words: readonly string[]): boolean {
+  const end = words.indexOf('--')
+  const beforeTerminator = end < 0 ? words : words.slice(0, end)
+  return beforeTerminator.includes('--help') || beforeTerminator.includes('-h')
+}
+
+/** Splits off the common flags that precede the command name. */
+function leadingFlags(argv: readonly string[]): { before: string[]; words: string[] } {
+  const before: string[] = []
+  let index = 0
+  for (; index < argv.length; index++) {
+    const word = argv[index] ?? ''
+    if (!word.startsWith('-') || word === '-' || word === '--') break
+    before.push(word)
+    const spec = COMMON_FLAGS[word.slice(2)]
+    if (spec?.type === 'text' && index + 1 < argv.length) before.push(argv[++index] ?? '')
+  }
+  return { before, words: argv.slice(index) }
+}
+
+function findCommand(program: Program, input: readonly string[]) {
+  const words = expandAlias(program, input)
+  for (const size of [2, 1]) {
+    const name = words.slice(0, size).join(' ')
+    const command = program.commands.find((candidate) => candidate.name === name)
+    if (command !== undefined) return { command, words: words.slice(size) }
+  }
+  throw unknownCommand(program, words)
+}
+
+function expandAlias(program: Program, words: readonly string[]): readonly string[] {
+  for (const size of [2, 1]) {
+    const to = program.aliases?.[words.slice(0, size).join(' ')]
+    if (to !== undefined && words.length >= size) return [...to, ...words.slice(size)]
+  }
+  return words
+}
+
+function unknownCommand(program: Program, words: readonly string[]): OtaError {
+  const names = [...program.commands.map((c) => c.name), ...Object.keys(program.aliases ?? {})]
+  const first = words[0] ?? ''
+  const group = names.filter((name) => name.startsWith(`${first} `))
+  const second = words[1]
+  if (group.length > 0 && (second === undefined || second.startsWith('-'))) {
+    const subcommands = group.map((name) => name.slice(first.length + 1)).join(' | ')
+    return new OtaError('USAGE', `${first} needs one of: ${subcommands}`)
+  }
+  const input = group.length > 0 ? `${first} ${second ?? ''}` : first
+  const suggestion = suggest(input, [...names, ...names.map((name) => name.split(' ')[0] ?? name)])
+  const hint = suggestion === null ? `see: ${program.name} help` : `did you mean "${suggestion}"?`
+  return new OtaError('USAGE', `unknown command "${input}"`, { hint })
+}
+
+/** Returns the help for a command, a command group or the whole program. */
+function helpText(program: Program, words: readonly string[]): string {
+  const end = words.findIndex((word) => word.startsWith('-'))
+  const topic = end < 0 ? words : words.slice(0, end)
+  if (topic.length === 0) return program.usage
+  const group = program.commands.filter((c) => c.name.startsWith(`${topic[0]} `))
+  if (topic.length === 1 && group.length > 0) return group.map((c) => c.usage).join('\n')
+  return findCommand(program, topic).command.usage
+}
+
+function createContext(
+  { name }: Program,
+  { command, words }: Extract<Invocation, { tag: 'run' }>,
+  terminal: Terminal,
+  out: Output
+): CommandContext {
+  const hint = `see: ${name} help ${command.name}`
+  const { flags, args, rest } = parseFlags(words, command.flags, hint)
+  const { min, max, what } = command.args
+  if (args.length < min) throw new OtaError('USAGE', `${command.name} needs ${what}`, { hint })
+  if (args.length > max) {
+    const extra = args.slice(max).join(' ')
+    const takes = max === 0 ? 'takes no arguments' : `takes only ${what}`
+    throw new OtaError('USAGE', `${command.name} ${takes}, got "${extra}"`, { hint })
+  }
+  if (rest !== null && command.rest !== true) {
+    throw new OtaError('USAGE', `${command.name} takes no arguments after --`)
+  }
+  const yes = flags.has('yes')
+  return {
+    terminal,
+    flags,
+    args,
+    rest,
+    out,
+    yes,
+    signal: terminal.signal,
+    dryRun: flags.has('dry-run'),
+    timeoutMs: flags.duration('timeout'),
+    home: flags.text('home'),
+    config: flags.text('config'),
+    confirm: async (question) => {
+      out.clear()
+      return yes || askConfirmation(terminal.stdin, terminal.stderr, question)
+    },
+    secret: async (question, flag) => {
+      if (terminal.stdin.isTTY !== true) {
+        throw new OtaError('USAGE', 'a pass phrase is needed and there is no terminal', {
+          hint: `pass it on a file descriptor with --${flag} N, for example: --${flag} 3 3<FILE`
+        })
+      }
+      out.clear()
+      return askSecret(terminal.stdin, terminal.stderr, question)
+    }
+  }
+}
+
+/** Reads the output flags before parsing, so that usage errors also honour `--json`. */
+function createOutput(program: Program, terminal: Terminal): Output {
+  const end = terminal.argv.indexOf('--')
+  const words = end < 0 ? terminal.argv : terminal.argv.slice(0, end)
+  const has = (...names: readonly string[]): boolean => names.some((name) => words.includes(name))
+  const place = program.hasHomes === true ? formatHomeFlags(terminal.argv) : ''
+  const names = program.commands.map(({ name }) => name)
+  return new Output(terminal.stdout, terminal.stderr, {
+    program: program.name,
+    hinted: (text) => insertHomeFlags(text, { program: program.name, names, place }),
+    json: has('--json'),
+    long: has('--long'),
+    quiet: has('-q', '--quiet'),
+    verbose: has('-v', '--verbose'),
+    progress: !has('--no-progress')
+  })
+}
+
+function wrapForStream({ columns }: OutputStream, text: string): string {
+  return wrapHelp(text, Math.min(columns ?? DEFAULT_COLUMNS, MAX_COLUMNS))
+}
+
+function finish(out: Output, outcome: CommandResult): number {
+  const code = outcome.code ?? null
+  const exit = code === null ? 0 : EXIT[code]
+  const message = outcome.message ?? (code === null ? 'done' : '')
+  const data = outcome.data ?? {}
+  out.end({ ok: code === null, code, exit, message, hint: null, data })
+  return exit
+}
+
+function reportSignal(out: Output, signal: AbortSignal): number {
+  const name = String(signal.reason)
+  const exit = name === 'SIGTERM' ? TERMINATED : INTERRUPTED
+  const final: FinalResult = { ok: false, code: null, exit, message: name, hint: null, data: {} }
+  out.end(final)
+  return exit
+}
+
+function reportError(out: Output, error: unknown): number {
+  if (isOtaError(error)) {
+    const { code, exit, message, hint, facts } = error
+    out.end({ ok: false, code, exit, message, hint, data: facts })
+    if (out.options.verbose && error.cause !== undefined) out.detail(errorStack(error.cause))
+    if (out.options.verbose && code === 'INTERNAL') out.detail(errorStack(error))
+    return exit
+  }
+  const message = errorMessage(error)
+  const hint = 'this is a bug: run the command again with --verbose and report the output'
+  out.detail(errorStack(error))
+  out.end({ ok: false, code: 'INTERNAL', exit: EXIT.INTERNAL, message, hint, data: {} })
+  return EXIT.INTERNAL
+}

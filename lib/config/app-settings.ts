@@ -1,0 +1,45 @@
+import type { LocalApp } from '../deploy/app/runspec.ts'
+import type { NodeConfig } from './schema.ts'
+
+/**
+ * The operator's settings for the app. `rest` is the command after `--`, which wins. `origins` has
+ * the keys that were set explicitly: a default never overrides the release.
+ */
+export function localApp(
+  config: NodeConfig,
+  rest: readonly string[] | null,
+  origins: ReadonlyMap<string, string>
+): LocalApp {
+  const { app, limits, policy, hooks } = config
+  const listen = app.listen.map((text) => {
+    const separator = text.indexOf('=')
+    return [text.slice(0, separator), text.slice(separator + 1).replace(/^tcp:/, '')] as const
+  })
+  return {
+    command: rest ?? app.command,
+    env: app.env,
+    listen: Object.fromEntries(listen),
+    handover: app.handover,
+    startTimeoutMs: app.startTimeout,
+    drainMaxMs: app.drain,
+    lingerMs: app.linger,
+    probes: app.health,
+    healthIntervalMs: app.healthInterval,
+    limits: {
+      memory: limits.memory,
+      pids: limits.pids,
+      nofile: limits.nofile,
+      disk: limits.disk
+    },
+    shadow: origins.has('policy.shadow') ? policy.shadow : null,
+    phoneHome: origins.has('policy.phoneHome') ? policy.phoneHome : null,
+    strike: policy.strike,
+    migrations: policy.migrations,
+    hooks: {
+      dialect: hooks.dialect,
+      before: hooks.before,
+      after: hooks.after,
+      timeoutMs: hooks.timeout
+    }
+  }
+}

@@ -1,0 +1,50 @@
+import type { HandoverPlan, Op, CutoverState } from '../state.ts'
+import { opDefaults, isControlRestart, isBefore } from './operation.ts'
+import { beginTurn } from './rehearsal.ts'
+import { otherSlot, type StepBuilder } from '../step-builder.ts'
+
+/**
+ * Control restarts. A rollout can ask control nodes to restart their old version while treated
+ * nodes start the new one, so that the effects of restarting are not blamed on the release. The
+ * edges are those of an upgrade, but the pointer keeps its release and nothing is quarantined.
+ */
+
+/** Whether the app is healthy and no other operation prevents a restart. */
+export function mayRestart({ op, pointer, pending, undo, ...state }: CutoverState): boolean {
+  const { held, fault, slots, live, parked } = state
+  // A staged release can be dropped: its files stay on disk for later.
+  const isFree = op === null || (op.state === 'waiting' && op.turn === 'no')
+  const isUndoScheduled = undo !== null && undo.atMs !== null
+  if (!isFree || isUndoScheduled || held || fault !== null || pending !== null) return false
+  if (pointer?.phase !== 'committed' || parked.includes(pointer.release)) return false
+  return slots[live]?.status === 'healthy' && slots[otherSlot(live)] === null
+}
+
+/** Edge 4 from idle, since the tree is already on disk. The caller must enrol first. */
+export function beginRestart(step: StepBuilder): boolean {
+  const { op, pointer, level } = step.state
+  if (pointer === null || !mayRestart(step.state)) return false
+  if (op !== null) step.drop(24, 'superseded')
+  const { release, gen } = pointer
+  const from = { release, gen }
+  const restartOp = { ...opDefaults, op: step.state.lastOp + 1, release, from, fromLevel: level }
+  step.edge(4, { ...restartOp, state: 'unpacked' })
+  step.command({ tag: 'prepare', op: restartOp.op, release, from })
+  return true
+}
+
+/** Edges 6 and 7 together: a restart does not wait for a turn. */
+export function onRestartPrepared(step: StepBuilder, op: Op, plan: HandoverPlan): void {
+  const restartPlan = { restarts: true, transition: false, back: 'code' } as const
+  step.edge(6, { ...op, ...plan, ...restartPlan, state: 'waiting', turn: 'no' })
+  if (!beginTurn(step, op.release, 'go')) step.drop(26, 'held')
+}
+
+/** Cancels a pending restart. Returns false if its handover has begun and must finish. */
+export function cancelRestart(step: StepBuilder): boolean {
+  const { op } = step.state
+  if (op === null || !isControlRestart(op)) return true
+  if (!isBefore(op.state, 'cutover')) return false
+  step.drop(24, 'superseded')
+  return true
+}

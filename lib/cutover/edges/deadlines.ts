@@ -1,0 +1,106 @@
+/** Transitions triggered by time. */
+import { retriesDue } from '../quarantine.ts'
+import { releaseOldProcess as letOldGo } from './handover.ts'
+import { onRehearsalDeadline } from './rehearsal.ts'
+import { onGapDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
+import { isControlRestart } from './operation.ts'
+import { clampDeadlines } from './clamp-deadlines.ts'
+import { undoNow } from './rollback-requests.ts'
+import type { Op, CutoverState } from '../state.ts'
+import { nextSeq, type StepBuilder } from '../step-builder.ts'
+
+/** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */
+export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null): number | null {
+  if (nowMs !== null && clampDeadlines(state, nowMs) !== null) return nowMs
+  const { op, undo, restartAt, gcAt, pending, fault } = state
+  const times = [restartAt]
+  if (fault === null) {
+    times.push(op?.deadline ?? null, gapEndMs(state))
+    // An undo waits for a handover to finish; cleanup waits for any op.
+    if (isUndoable(op)) times.push(undo?.atMs ?? null)
+    if (op === null && pending === null) times.push(gcAt)
+    for (const { active, nextMs } of state.quarantine) if (active) times.push(nextMs)
+  }
+  const deadlines = times.filter((ms) => ms !== null)
+  return deadlines.length === 0 ? null : Math.min(...deadlines)
+}
+
+/** Handles one expired deadline. Call it until `nextDeadlineMs` is in the future. */
+export function tick(step: StepBuilder): boolean {
+  const { op, undo, restartAt, gcAt, pending, fault } = step.state
+  const { nowMs } = step
+  const clamped = clampDeadlines(step.state, nowMs)
+  if (clamped !== null) {
+    step.set(clamped)
+    return true
+  }
+  if (restartAt !== null && restartAt <= nowMs) return restart(step)
+  if (fault !== null) return false
+  const gapMs = gapEndMs(step.state)
+  if (gapMs !== null && gapMs <= nowMs) {
+    onGapDeadline(step)
+    return true
+  }
+  if (undo !== null && undo.atMs !== null && undo.atMs <= nowMs) {
+    if (isUndoable(op)) return undoNow(step, undo) || dropUndo(step)
+  }
+  if (op !== null && op.deadline !== null && op.deadline <= nowMs) return onOpDeadline(step)
+  const retries = retriesDue(step.state, nowMs)
+  if (retries.length > 0) {
+    step.lines(retries)
+    return true
+  }
+  if (gcAt !== null && gcAt <= nowMs && op === null && pending === null) return dropPrevious(step)
+  return false
+}
+
+function isUndoable(op: Op | null): boolean {
+  return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isControlRestart(op))
+}
+
+/** The service gap's deadline, which is suspended while the pointer is being written. */
+function gapEndMs({ op, gap }: CutoverState): number | null {
+  return op === null || op.next !== null ? null : (gap?.endMs ?? null)
+}
+
+function onOpDeadline(step: StepBuilder): boolean {
+  const { op } = step.state
+  if (op === null) return false
+  if (op.state === 'trial') onTrialDeadline(step)
+  else if (op.state === 'waiting' || op.state === 'snapshot') onRehearsalDeadline(step, op)
+  else if (op.state === 'cutover' && op.next === null) letOldGo(step)
+  else retryCommand(step, op)
+  return true
+}
+
+function retryCommand(step: StepBuilder, op: Op): void {
+  step.set({ op: { ...op, deadline: null } })
+  if (op.state === 'admitted') step.command({ tag: 'fetch', op: op.op, release: op.release })
+  else if (op.next !== null) step.flip(op.next)
+}
+
+function restart(step: StepBuilder): boolean {
+  const { op, pointer, live } = step.state
+  step.set({ restartAt: null })
+  if (op?.state === 'trial') startOnTrial(step)
+  else if (pointer !== null) step.start(live, pointer, { restart: true })
+  return true
+}
+
+/** Drops an undo whose release is no longer running. */
+function dropUndo(step: StepBuilder): boolean {
+  step.set({ undo: null })
+  step.edge(36, step.state.op)
+  return true
+}
+
+/** Gives up the previous version, after its retention period or at the operator's request. */
+export function dropPrevious(step: StepBuilder): boolean {
+  const { pointer } = step.state
+  step.line({ tag: 'gc', release: pointer?.prev?.release ?? null })
+  if (pointer === null || pointer.prev === null) return true
+  const next = { ...pointer, seq: nextSeq(step.state), prev: null }
+  step.set({ pending: next })
+  step.flip(next)
+  return true
+}

@@ -1,0 +1,37 @@
+import type { ReleaseName } from '../../records/current-pointer.ts'
+import { cancelRestart } from './control-restart.ts'
+import { ensureServing } from './handover.ts'
+import { commit, endWarmPeriod } from './trial.ts'
+import { isUp, type StepBuilder } from '../step-builder.ts'
+
+/**
+ * Sets the releases that an active era forbids. If the installed release is among them, its app is
+ * drained and stays stopped until it is allowed again. Returns false while a handover must finish
+ * first. A healthy trial of such a release is committed, since it has nothing to roll back to.
+ */
+export function park(step: StepBuilder, releases: readonly ReleaseName[]): boolean {
+  const before = step.state.op
+  if (before !== null && releases.includes(before.release)) cancelRestart(step)
+  const { op, pointer, live, slots, parked } = step.state
+  if (op?.state === 'cutover' || op?.state === 'back' || op?.state === 'committed') return false
+  const isForbidden = pointer !== null && releases.includes(pointer.release)
+  if (isForbidden && op?.state === 'trial') {
+    if (slots[live]?.status !== 'healthy' || op.next !== null) return false
+    if (op.warm) endWarmPeriod(step)
+    commit(step, 17)
+    return true
+  }
+  const status = slots[live]?.status
+  const isSame = releases.join() === parked.join()
+  if (isSame && !(isForbidden && isUp(status))) return op !== before
+  step.set({ parked: releases })
+  if (!isForbidden) {
+    const wasParked = pointer !== null && parked.includes(pointer.release)
+    if (wasParked && op?.state !== 'trial') ensureServing(step)
+  } else if (isUp(status)) {
+    step.command({ tag: 'keep', slot: live, restart: false })
+    step.end(live, true)
+  } else step.slot(live, null)
+  step.set({ restartAt: isForbidden ? null : step.state.restartAt })
+  return true
+}

@@ -1,0 +1,237 @@
+/** Transitions of the rehearsal before a handover: snapshot, test migration and shadow run. */
+import { HOUR, MINUTE } from '../../base/units.ts'
+import type { ReleaseName } from '../../records/current-pointer.ts'
+import type { Event } from '../events.ts'
+import type { Reason } from '../failure-reasons.ts'
+import type { Op, OpState, Verdicts } from '../state.ts'
+import { bothUseControlStream, beginHandover } from './handover.ts'
+import { isControlRestart } from './operation.ts'
+import { otherSlot, type StepBuilder } from '../step-builder.ts'
+
+/** Delay before a blocked release is retried. */
+const blockedMs = HOUR
+
+/** Delays for a hook that asks to be retried. After the last, the host is blamed (S89). */
+const hookRetriesMs = [MINUTE, 5 * MINUTE, 15 * MINUTE]
+
+/** Edge 7: the node's turn begins. The caller must enrol first, if required. */
+export function beginTurn(step: StepBuilder, release: ReleaseName, kind: 'go' | 'shadow'): boolean {
+  const { op, held, fault, slots, live, pointer } = step.state
+  if (op === null || op.release !== release || op.state !== 'waiting') return false
+  if (op.turn !== 'no' || held || fault !== null || op.deadline !== null) return false
+  // As in tableflip, never start an upgrade while an old process is still draining.
+  const free = pointer === null ? slots[live] === null : slots[otherSlot(live)] === null
+  if (!free && kind === 'go') return false
+  const rehearsals = op.rehearsals + 1
+  step.edge(7, { ...op, turn: kind, rehearsals, reason: null, verdicts: null })
+  step.command({ tag: 'confirm', op: op.op, release })
+  return true
+}
+
+/** The guards passed: starts the rehearsal, or the handover if none remains to be done. */
+export function onConfirmed(
+  step: StepBuilder,
+  { op: opNumber, mayPause = false, alone = false }: Extract<Event, { tag: 'confirmed' }>
+): boolean {
+  const found = matchingOp(step, opNumber, ['waiting', 'checked'])
+  if (found === null || found.turn === 'no' || step.state.held) return false
+  const op = mayPause ? { ...found, maxPauseMs: null } : found
+  if (op.state === 'checked') {
+    if (op.turn !== 'go') return false
+    if (!exceedsMaxPause(op)) return beginHandover(step, op, alone)
+    block(step, op, 'pause')
+    return true
+  }
+  if (needsRehearsal(op)) {
+    step.command({ tag: 'snapshot', op: op.op, release: op.release, from: op.from })
+    return true
+  }
+  if (op.turn === 'go') return beginHandover(step, op, alone)
+  finishRehearsal(step, { shadow: 'off', phoneHome: 'off' })
+  return true
+}
+
+/** Edge 8: the snapshot is ready to be migrated. */
+export function onSnapshotTaken(step: StepBuilder, opNumber: number): boolean {
+  const op = matchingOp(step, opNumber, ['waiting'])
+  if (op === null || op.turn === 'no') return false
+  step.edge(8, { ...op, state: 'snapshot' })
+  step.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
+  return true
+}
+
+export function onRehearsed(step: StepBuilder, opNumber: number, tookMs = 0): boolean {
+  const op = matchingOp(step, opNumber, ['snapshot'])
+  if (op === null) return false
+  const pauseMs = op.transition ? tookMs : 0
+  step.edge(9, { ...op, state: 'migrated', deadline: null, pauseMs })
+  const { release, from, shadow, phoneHome } = op
+  if (shadow === 'off' && phoneHome === 'off') finishRehearsal(step, { shadow, phoneHome })
+  else step.command({ tag: 'shadow', op: op.op, release, from, shadow, phoneHome })
+  return true
+}
+
+/**
+ * A check could not run. Blocks (edge 27) if it is required; otherwise records that and continues.
+ */
+export function onUnavailable(step: StepBuilder, opNumber: number, kind: 'snapshot' | 'rehearse'): boolean {
+  const op = matchingOp(step, opNumber, [kind === 'snapshot' ? 'waiting' : 'snapshot'])
+  if (op === null || op.turn === 'no') return false
+  const verdicts = {
+    shadow: op.shadow === 'off' ? 'off' : 'unavailable',
+    phoneHome: op.phoneHome === 'off' ? 'off' : 'unavailable'
+  } as const
+  const isRequired = op.shadow === 'require' || op.phoneHome === 'require'
+  // Never migrate live state without a successful test on a copy.
+  if (isRequired || (kind === 'rehearse' && op.transition)) {
+    block(step, { ...op, verdicts }, 'unavailable')
+  } else if (kind === 'rehearse') onRehearsed(step, opNumber)
+  else finishRehearsal(step, verdicts)
+  return true
+}
+
+/** Schedules the retry that a hook requested, at most three times. */
+export function retryLater(step: StepBuilder, opNumber: number): boolean {
+  const op = matchingOp(step, opNumber, ['snapshot'])
+  if (op === null) return false
+  const delayMs = hookRetriesMs[op.tries]
+  if (delayMs === undefined) return onCheckFailed(step, op, 'hook-retries')
+  step.edge(8, { ...op, tries: op.tries + 1, deadline: step.nowMs + delayMs })
+  return true
+}
+
+/** Edge 10: the shadow has started. */
+export function onShadowReady(step: StepBuilder, opNumber: number): boolean {
+  const op = matchingOp(step, opNumber, ['migrated'])
+  if (op === null) return false
+  step.edge(10, { ...op, state: 'shadow' })
+  return true
+}
+
+/** Edge 11, or 27 if a required check did not pass. */
+export function onShadowed(
+  step: StepBuilder,
+  { op: opNumber, readyMs = 0, shadow, phoneHome }: Extract<Event, { tag: 'shadowed' }>
+): boolean {
+  const op = matchingOp(step, opNumber, ['migrated', 'shadow'])
+  if (op === null) return false
+  const verdicts: Verdicts = { shadow, phoneHome }
+  // Loading while the old version still serves adds no downtime.
+  const isLoaded = bothUseControlStream(op) && !op.transition
+  step.set({ op: { ...op, pauseMs: op.pauseMs + (isLoaded ? 0 : readyMs) } })
+  const isMissingCheck = (['shadow', 'phoneHome'] as const).some(
+    (check) => op[check] === 'require' && verdicts[check] !== 'pass'
+  )
+  if (isMissingCheck) block(step, { ...op, verdicts }, 'unavailable')
+  else finishRehearsal(step, verdicts)
+  return true
+}
+
+/** Edge 28: a rehearsal check failed. */
+export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolean {
+  const inShadow = op.state === 'migrated' || op.state === 'shadow'
+  const phoned = reason === 'phone-home'
+  const verdicts = inShadow
+    ? ({ shadow: phoned ? 'pass' : 'fail', phoneHome: phoned ? 'fail' : 'unavailable' } as const)
+    : null
+  step.set({ op: { ...op, verdicts } })
+  step.drop(28, reason)
+  return true
+}
+
+/** Edge 26: returns to waiting. The enrolment stays; the rehearsal is repeated on fresh state. */
+export function withhold(step: StepBuilder, release: ReleaseName | null): boolean {
+  const { op } = step.state
+  if (op === null || (release !== null && op.release !== release)) return false
+  if (!isPreparingHandover(op)) return false
+  if (isControlRestart(op)) {
+    step.drop(26, 'held')
+    return true
+  }
+  step.edge(26, resetToWaiting(op))
+  endShadow(step, op)
+  return true
+}
+
+/** Whether the op's turn has begun but its handover has not. */
+export function isPreparingHandover({ state, turn: rolloutTurn }: Op): boolean {
+  const states: readonly OpState[] = ['waiting', 'snapshot', 'migrated', 'shadow', 'checked']
+  return rolloutTurn !== 'no' && states.includes(state)
+}
+
+/** Handles the deadline of a hook retry or of a block. */
+export function onRehearsalDeadline(step: StepBuilder, op: Op): void {
+  step.set({ op: { ...op, deadline: null } })
+  if (op.state !== 'snapshot') return
+  step.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
+}
+
+/** Resets the op to wait for another turn. A clean stop does not count towards `rehearsalsMax`. */
+function resetToWaiting(op: Op): Op {
+  const rehearsals = Math.max(0, op.rehearsals - 1)
+  return { ...op, state: 'waiting', turn: 'no', rehearsals, deadline: null }
+}
+
+function needsRehearsal({ transition, shadow, phoneHome }: Op): boolean {
+  return transition || shadow !== 'off' || phoneHome !== 'off'
+}
+
+/** Takes the remaining edges up to 11, then continues to the handover or back to waiting. */
+function finishRehearsal(step: StepBuilder, verdicts: Verdicts): void {
+  const edges = { waiting: 8, snapshot: 9, migrated: 10, shadow: 11 } as const
+  const states = { 8: 'snapshot', 9: 'migrated', 10: 'shadow', 11: 'checked' } as const
+  for (let { op } = step.state; op !== null && op.state !== 'checked'; op = step.state.op) {
+    const { state } = op
+    if (state !== 'waiting' && state !== 'snapshot' && state !== 'migrated' && state !== 'shadow') {
+      return
+    }
+    const edge = edges[state]
+    step.edge(edge, { ...op, state: states[edge], verdicts: edge === 11 ? verdicts : null })
+  }
+  const { op } = step.state
+  if (op === null) return
+  endShadow(step, op)
+  if (op.turn === 'go') {
+    step.command({ tag: 'confirm', op: op.op, release: op.release })
+    return
+  }
+  // The turn was for a shadow run only.
+  step.edge(12, resetToWaiting(op))
+  step.report(op, 'shadowed', null)
+}
+
+/** Whether the measured downtime, plus a 50% margin, exceeds the release's limit. */
+function exceedsMaxPause({ from, handover, maxPauseMs, pauseMs }: Op): boolean {
+  const isPause = from !== null && handover === 'exclusive'
+  return isPause && maxPauseMs !== null && pauseMs * 1.5 > maxPauseMs
+}
+
+/** Lifts a downtime block immediately, because the operator accepted the pause. */
+export function unblock(step: StepBuilder, release: ReleaseName): boolean {
+  const { op } = step.state
+  if (op?.release !== release || op.state !== 'waiting' || op.reason !== 'pause') return false
+  step.set({ op: { ...op, deadline: null, reason: null } })
+  return true
+}
+
+/** Edge 27: retries in an hour or at the next start. Does not count against the release. */
+function block(step: StepBuilder, op: Op, reason: 'unavailable' | 'pause'): void {
+  if (isControlRestart(op)) {
+    step.drop(27, 'unavailable')
+    return
+  }
+  const deadline = step.nowMs + blockedMs
+  const blocked: Op = { ...resetToWaiting(op), deadline, reason }
+  step.edge(27, blocked)
+  endShadow(step, op)
+  step.report(blocked, 'blocked', null)
+}
+
+function endShadow(step: StepBuilder, op: Op): void {
+  if (needsRehearsal(op)) step.command({ tag: 'end-shadow', op: op.op })
+}
+
+function matchingOp(step: StepBuilder, opNumber: number, states: readonly OpState[]): Op | null {
+  const { op } = step.state
+  return op !== null && op.op === opNumber && states.includes(op.state) ? op : null
+}

@@ -1,0 +1,89 @@
+/** Schedules, cancels and starts rollbacks requested by the fleet or the operator. */
+import type { ReleaseName } from '../../records/current-pointer.ts'
+import type { Event } from '../events.ts'
+import { liftedByResume } from '../quarantine.ts'
+import type { Op, Undo } from '../state.ts'
+import { cancelRestart } from './control-restart.ts'
+import { beginRollback, finishRollback, findRollbackTarget } from './rollback.ts'
+import { onHalted } from './staging.ts'
+import { opDefaults } from './operation.ts'
+import { commit } from './trial.ts'
+import type { StepBuilder } from '../step-builder.ts'
+
+/** Edge 32: schedules the rollback of a halted or aborted release. */
+export function scheduleUndo(step: StepBuilder, event: Extract<Event, { tag: 'undo' }>): boolean {
+  const { release, atMs, why } = event
+  const { pointer, op } = step.state
+  if (pointer?.release !== release) return onHalted(step, release, why)
+  if (step.state.undo?.release === release) return false
+  if (op?.state === 'back' || op?.state === 'stuck') return false
+  if (findRollbackTarget(step, why) === null) {
+    reportNoTarget(step, { release, atMs, why })
+    return true
+  }
+  step.set({ undo: { release, atMs, why } })
+  cancelRestart(step)
+  step.edge(32, step.state.op)
+  return true
+}
+
+/** Edge 36: cancels the fleet's undo and quarantine. Local quarantines remain. */
+export function onResume(step: StepBuilder, release: ReleaseName, by: string): boolean {
+  const lifted = liftedByResume(step.state, release, by)
+  const cancels = step.state.undo?.release === release
+  step.lines(lifted)
+  if (cancels) {
+    step.set({ undo: null })
+    step.edge(36, step.state.op)
+  }
+  return cancels || lifted.length > 0
+}
+
+/** Starts an operator's rollback immediately. */
+export function onManualRollback(step: StepBuilder, loss: boolean): boolean {
+  const { pointer, op } = step.state
+  if (pointer === null || op?.state === 'back') return false
+  if (findRollbackTarget(step, 'operator', loss) === null || !cancelRestart(step)) return false
+  return undoNow(step, { release: pointer.release, atMs: step.nowMs, why: 'operator' }, loss)
+}
+
+/** Edge 32 when an undo is due, or an operator's rollback. */
+export function undoNow(step: StepBuilder, due: Undo, loss = false): boolean {
+  const { pointer, op } = step.state
+  if (pointer === null || pointer.release !== due.release) return false
+  if (op !== null && op.release !== due.release) {
+    if (op.state === 'cutover') return false
+    if (op.state !== 'stuck') step.drop(24, 'superseded')
+  }
+  if (findRollbackTarget(step, due.why, loss) === null) {
+    reportNoTarget(step, due)
+    return true
+  }
+  const current = step.state.op
+  step.set({ op: { ...(current ?? committedOp(step, due.release, pointer.gen)), loss } })
+  beginRollback(step, current?.state === 'stuck' ? 35 : 32, due.why)
+  return true
+}
+
+/** Edge 35: the operator resolves a stuck op by keeping the installed release. */
+export function keepInstalled(step: StepBuilder): boolean {
+  const { op, pointer, live } = step.state
+  if (op?.state !== 'stuck' || pointer === null) return false
+  if (pointer.release === op.release) commit(step, 35)
+  else finishRollback(step, live)
+  return true
+}
+
+/** Edge 32 without a rollback target: keeps the release and alerts the operator once. */
+function reportNoTarget(step: StepBuilder, due: Undo): void {
+  step.set({ undo: { ...due, atMs: null } })
+  step.edge(32, step.state.op)
+  step.command({ tag: 'alarm', what: 'kept', release: due.release })
+}
+
+/** Reconstructs the op that installed the running release, so that it can be rolled back. */
+function committedOp(step: StepBuilder, release: ReleaseName, gen: string): Op {
+  const { lastOp, handover, level, prevLevel, restarts } = step.state
+  const plan = { handover, level, fromLevel: prevLevel, restarts }
+  return { ...opDefaults, op: lastOp, release, state: 'committed', from: null, gen, ...plan }
+}

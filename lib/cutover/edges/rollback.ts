@@ -1,0 +1,235 @@
+/** Transitions that carry out a rollback to the previous version. */
+import { assert } from '../../base/assert.ts'
+import type { Pair, Pointer } from '../../records/current-pointer.ts'
+import type { SlotEvent } from '../events.ts'
+import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reasons.ts'
+import type { Op, Slot, SlotName } from '../state.ts'
+import { restartPointer } from './handover.ts'
+import { isControlRestart } from './operation.ts'
+import { isUp, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
+
+/** The release and generation to roll back to, and how the app's state is handled. */
+export interface RollbackTarget {
+  readonly pair: Pair
+  /** `code`: state unchanged; `down`: migrated down; `loss`: the old generation as it was left. */
+  readonly how: 'code' | 'down' | 'loss'
+}
+
+/** Null if there is no usable previous version, for example because of a floor (S102). */
+export function findRollbackTarget(step: StepBuilder, reason: Reason, loss = false): RollbackTarget | null {
+  const { pointer, barred, dead } = step.state
+  const prev = pointer?.prev ?? null
+  if (prev === null || dead.includes(prev.release)) return null
+  if (barred.includes(prev.release) && !isLivenessFailure(reason)) return null
+  const pair = { release: prev.release, gen: prev.gen }
+  if (prev.back === 'code') return { pair, how: 'code' }
+  if (prev.back === 'snapshot') return { pair, how: 'down' }
+  return loss ? { pair, how: 'loss' } : null
+}
+
+/** Like `findRollbackTarget`, except that a control restart returns to its old process. */
+export function rollbackTargetForOp(step: StepBuilder, op: Op, reason: Reason): RollbackTarget | null {
+  const { from } = op
+  return from !== null && isControlRestart(op) ? { pair: from, how: 'code' } : findRollbackTarget(step, reason, op.loss)
+}
+
+/**
+ * Edges 31, 32 and 35 to `back`, or to `stuck` if there is no target. Signatures are not checked:
+ * the previous version stays runnable after its signer is revoked (S97).
+ */
+export function beginRollback(step: StepBuilder, edge: 31 | 32 | 35, reason: Reason): void {
+  const { op, pointer } = step.state
+  assert(op !== null && pointer !== null, 'a rollback requires an op and a pointer')
+  const recordedReason = edge === 31 && op.reason === 'baseline-bad' ? 'baseline-bad' : reason
+  const destination = rollbackTargetForOp(step, op, reason)
+  const slot = outgoingSlot(step, op)
+  step.command({ tag: 'disarm' })
+  if (destination === null) {
+    markStuck(step, edge, { ...op, reason: recordedReason })
+    // The old process can no longer be used and would block the next upgrade.
+    if (slot === step.state.live) step.end(otherSlot(slot), true)
+    return
+  }
+  const next = destination.how === 'down' ? null : rollbackPointer(step, op, destination.pair)
+  const from = destination.pair
+  step.set({ restartAt: null, gap: null, ...(isControlRestart(op) ? {} : { undo: null }) })
+  const changes = { state: 'back', from, reason: recordedReason, next, deadline: null } as const
+  step.edge(edge, { ...op, ...changes })
+  if (next === null) stopForDownMigration(step)
+  else {
+    switchToOld(step, slot)
+    step.flip(next)
+  }
+}
+
+/** Moves traffic off the new version, immediately if the old one is on warm standby. */
+function switchToOld(step: StepBuilder, slot: SlotName): void {
+  const { op } = step.state
+  const old = step.state.slots[otherSlot(slot)]
+  const isExclusive = (op?.handover ?? step.state.handover) === 'exclusive'
+  if (old?.status === 'released') {
+    step.set({ live: otherSlot(slot) })
+    // The old process can reacquire the lock only after the new one has exited.
+    if (isExclusive && isUp(step.state.slots[slot]?.status)) step.end(slot, false)
+    else if (!isExclusive || step.state.slots[slot]?.status !== 'ending') step.resume(otherSlot(slot))
+  } else if (old?.status === 'healthy' || old?.status === 'bad') {
+    // Restore service first; the pointer is written afterwards.
+    step.set({ live: otherSlot(slot) })
+    step.route(otherSlot(slot))
+  } else {
+    if (old !== null && old.status !== 'taking') step.end(otherSlot(slot), false)
+    if (step.state.slots[slot]?.status !== 'healthy') step.route(null)
+  }
+}
+
+/** Stops both processes, because the state must have no writer during a down migration. */
+export function stopForDownMigration(step: StepBuilder): void {
+  step.route(null)
+  for (const name of ['a', 'b'] as const) {
+    const slot = step.state.slots[name]
+    if (slot?.status !== 'ending') step.end(name, slot?.status === 'healthy')
+  }
+  migrateDownIfStopped(step)
+}
+
+/** Requests the down migration once the last process has exited. */
+function migrateDownIfStopped(step: StepBuilder): void {
+  const { op, pointer, slots } = step.state
+  if (op?.state !== 'back' || op.from === null || pointer === null) return
+  if (slots.a !== null || slots.b !== null) return
+  const from = { release: pointer.release, gen: pointer.gen }
+  step.command({ tag: 'down', op: op.op, release: op.release, from, to: op.from })
+}
+
+/** Points at the generation prepared for the old version, unless that is a forbidden data loss. */
+export function onDownMigrated(step: StepBuilder, op: Op, gen: string): boolean {
+  const { pointer } = step.state
+  if (op.from === null || pointer === null || pointer.release === op.from.release) return false
+  const mayLose = op.loss || pointer.phase === 'trial'
+  if (gen === op.from.gen && !mayLose) return onDownMigrationFailed(step, op)
+  const from = { release: op.from.release, gen }
+  const next = rollbackPointer(step, op, from)
+  step.edge(rollbackEdge(op), { ...op, from, next })
+  step.flip(next)
+  return true
+}
+
+/** After a failed down migration, rolls back only if the operator accepted data loss. */
+export function onDownMigrationFailed(step: StepBuilder, op: Op): boolean {
+  const { pointer } = step.state
+  if (op.from === null || pointer === null || op.next !== null) return false
+  if (pointer.release === op.from.release) return false
+  if (op.loss) return onDownMigrated(step, op, op.from.gen)
+  markStuck(step, 34, op)
+  return true
+}
+
+/** Handles a process event during a rollback. `before` is the slot before the event. */
+export function onRollbackSlotEvent(step: StepBuilder, before: Slot, name: SlotName, event: SlotEvent): void {
+  const { op, pointer } = step.state
+  assert(op?.state === 'back', 'expected a rollback in progress')
+  if (op.next === null && pointer?.release !== op.from?.release) {
+    if (step.state.slots[name]?.status === 'down') step.slot(name, null)
+    migrateDownIfStopped(step)
+    return
+  }
+  const isOld = op.slot === null ? before.release === op.from?.release : name !== op.slot
+  const isCold = op.next === null && before.status === 'starting'
+  const fails = event.tag === 'exited' || event.tag.startsWith('start-') // never served
+  if (isOld && isCold && (fails || event.tag === 'unhealthy')) onOldVersionFailed(step)
+  else if (isOld && event.tag === 'takeover-timeout') step.end(name, false)
+  else continueRollback(step)
+}
+
+/** Continues a rollback whose pointer is on disk. Called again after each process event. */
+export function continueRollback(step: StepBuilder): void {
+  const { op, pointer } = step.state
+  assert(op?.state === 'back' && op.from !== null, 'expected a rollback with a target')
+  if (op.next !== null || pointer?.release !== op.from.release) return
+  const slot = outgoingSlot(step, op)
+  const old = step.state.slots[otherSlot(slot)]
+  const outgoing = step.state.slots[slot]
+  if (old !== null && old.release !== op.from.release) return
+  const isExclusive = (op.handover ?? step.state.handover) === 'exclusive'
+  if (old?.status === 'healthy') finishRollback(step, otherSlot(slot))
+  else if (old === null || old.status === 'down' || old.status === 'released') {
+    if (isExclusive && outgoing !== null && outgoing.status !== 'down') {
+      step.route(null)
+      if (outgoing.status !== 'ending') step.end(slot, outgoing.status === 'healthy')
+    } else if (old?.status === 'released') step.resume(otherSlot(slot))
+    else step.start(otherSlot(slot), op.from, { restart: true })
+  }
+}
+
+/** Edge 34: the old version fails to start as well. */
+function onOldVersionFailed(step: StepBuilder): void {
+  const { op } = step.state
+  assert(op?.state === 'back', 'expected a rollback in progress')
+  const slot = outgoingSlot(step, op)
+  if (isControlRestart(op)) {
+    // The release did not change, so ordinary restart supervision applies.
+    finishRollback(step, otherSlot(slot))
+    step.route(null)
+    step.set({ restartAt: step.nowMs })
+    return
+  }
+  markStuck(step, 34, op)
+  step.set({ live: otherSlot(slot) })
+  step.end(slot, false)
+}
+
+/** Edge 33: the old version is serving; quarantines the release that was rolled back. */
+export function finishRollback(step: StepBuilder, slot: SlotName): void {
+  const { op } = step.state
+  assert(op !== null, 'finishing a rollback requires an op')
+  const reason = op.reason ?? 'operator'
+  const outgoing = step.state.slots[otherSlot(slot)]
+  step.set({ live: slot, ...(isControlRestart(op) ? {} : { undo: null }) })
+  step.route(slot)
+  step.edge(33, null)
+  step.command({ tag: 'keep', slot, restart: true })
+  step.end(otherSlot(slot), outgoing?.status === 'healthy')
+  if (!isControlRestart(op)) step.quarantine(op.release, reason)
+  step.report(op, isUndo(reason) ? 'undone' : 'failed', reason)
+}
+
+/** Gives up the rollback, keeps the app running if possible, and alerts the operator. */
+function markStuck(step: StepBuilder, edge: 31 | 32 | 34 | 35, op: Op): void {
+  const { dead, barred, pointer } = step.state
+  step.edge(edge, { ...op, state: 'stuck', next: null, deadline: null })
+  const prev = pointer?.prev?.release ?? ''
+  const isClosed = dead.includes(prev) || barred.includes(prev)
+  step.command({ tag: 'alarm', what: isClosed ? 'kept' : 'stuck', release: op.release })
+  step.report(op, 'failed', op.reason)
+  const { slots, live } = step.state
+  const status = slots[live]?.status
+  if (pointer !== null && (status === 'down' || status === undefined)) {
+    step.set({ restartAt: step.nowMs })
+  } else step.command({ tag: 'keep', slot: live, restart: true })
+}
+
+/** The slot of the release being rolled back. */
+function outgoingSlot(step: StepBuilder, op: Op): SlotName {
+  const { slots, live } = step.state
+  if (op.slot !== null) return op.slot
+  if (slots.a?.release === op.release) return 'a'
+  if (slots.b?.release === op.release) return 'b'
+  const targetRelease = op.from?.release
+  if (targetRelease !== undefined && slots.a?.release === targetRelease) return 'b'
+  if (targetRelease !== undefined && slots.b?.release === targetRelease) return 'a'
+  return live
+}
+
+function rollbackPointer(step: StepBuilder, op: Op, pair: Pair): Pointer {
+  if (isControlRestart(op)) return restartPointer(step, op)
+  const seq = nextSeq(step.state)
+  return { v: 1, seq, op: op.op, ...pair, phase: 'committed', prev: null }
+}
+
+function rollbackEdge(op: Op): 31 | 32 {
+  return op.reason !== null && isUndo(op.reason) ? 32 : 31
+}
+
+function isUndo(reason: Reason): boolean {
+  return reason === 'operator' || quarantineKind(reason) === 'fleet'
+}

@@ -1,0 +1,99 @@
+import { unreachable } from '../../base/assert.ts'
+import type { SlotEvent } from '../events.ts'
+import { backoffMs, recordExit } from '../restart-backoff.ts'
+import type { Slot, SlotName } from '../state.ts'
+import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
+import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
+import { onParamsRollbackEvent } from './params-update.ts'
+import { onNewSlotInTrial, onOldSlotInTrial } from './trial.ts'
+import type { StepBuilder } from '../step-builder.ts'
+
+/** Updates a slot from a process event and dispatches the event by the state of the current op. */
+export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent): boolean {
+  const before = step.state.slots[name]
+  if (before === null) return false
+  const hasExited = event.tag === 'ended' || event.tag === 'exited'
+  // For a process being stopped, only its exit matters.
+  if (before.status === 'ending' && !hasExited) return true
+  step.slot(name, updatedSlot(before, event, step.nowMs))
+  const { op, live } = step.state
+  if (op?.state === 'cutover' || op?.state === 'trial') {
+    const isNew = before.release === op.release && newSlot(step, op) === name
+    if (op.state === 'cutover') (isNew ? onNewSlotInHandover : onOldSlotInHandover)(step, op, event)
+    else (isNew ? onNewSlotInTrial : onOldSlotInTrial)(step, op, event)
+  } else if (op?.state === 'back' && !op.restarts) onParamsRollbackEvent(step, event)
+  else if (op?.state === 'back') onRollbackSlotEvent(step, before, name, event)
+  else if (name !== live) {
+    if (step.state.slots[name]?.status === 'down') step.slot(name, null)
+    // The live process can now reacquire its lock.
+    if (step.state.slots[name] === null && isLiveReleased(step)) ensureServing(step)
+  } else if (op?.state === 'stuck' && isServing(event)) {
+    step.route(name)
+    if (before.release === op.from?.release) finishRollback(step, name)
+  } else superviseLiveSlot(step, name, event)
+  return true
+}
+
+/** Keeps the installed release running while no handover is in progress. */
+function superviseLiveSlot(step: StepBuilder, name: SlotName, event: SlotEvent): void {
+  const { pointer, slots } = step.state
+  const serves = isServing(event) || event.tag === 'start-timeout'
+  if (serves && slots[name]?.status !== 'released') step.route(name)
+  if (pointer === null) {
+    if (event.tag === 'exited' || event.tag === 'ended') step.slot(name, null)
+    return
+  }
+  if (event.tag === 'ended') step.start(name, pointer, { restart: true })
+  // The process failed to resume after an aborted handover: stop it for a cold start.
+  if (event.tag === 'takeover-timeout') step.end(name, false)
+  if (event.tag === 'released') ensureServing(step)
+  const restarts = event.tag === 'exited' && event.restarting
+  const current = step.state.slots[name]
+  if (!restarts && current?.status === 'down') {
+    step.set({ restartAt: step.nowMs + backoffMs(current.exits.length) })
+  }
+}
+
+function isServing({ tag }: SlotEvent): boolean {
+  return tag === 'healthy' || tag === 'primary'
+}
+
+function isLiveReleased({ state }: StepBuilder): boolean {
+  return state.slots[state.live]?.status === 'released'
+}
+
+function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
+  const { status, exits } = slot
+  switch (event.tag) {
+    case 'healthy':
+      // A passing health check does not make the process active.
+      return status === 'taking' || status === 'released' ? slot : { ...slot, status: 'healthy' }
+    case 'primary':
+      return { ...slot, status: 'healthy' }
+    case 'released':
+      return { ...slot, status: 'released' }
+    case 'refused':
+      return { ...slot, status: 'healthy' }
+    case 'loaded':
+    case 'release-timeout':
+      return slot
+    case 'unhealthy':
+    case 'start-timeout':
+    case 'takeover-timeout':
+    case 'watchdog':
+    case 'over-limit':
+    case 'starved':
+      return status === 'released' ? slot : { ...slot, status: 'bad' }
+    case 'exited': {
+      if (status === 'ending') return null
+      const isRestarting = event.restarting
+      return { ...slot, status: isRestarting ? 'starting' : 'down', exits: recordExit(exits, nowMs) }
+    }
+    case 'start-failed':
+      return { ...slot, status: 'down', exits: recordExit(exits, nowMs) }
+    case 'ended':
+      return null
+    default:
+      return unreachable(event)
+  }
+}

@@ -1,0 +1,124 @@
+/** Transitions that download and stage a release, and that abandon it before the pointer flips. */
+import { HOUR, MINUTE } from '../../base/units.ts'
+import type { ReleaseName } from '../../records/current-pointer.ts'
+import { backoffMs } from '../restart-backoff.ts'
+import { isQuarantined } from '../quarantine.ts'
+import { quarantineKind, type Reason } from '../failure-reasons.ts'
+import type { HandoverPlan } from '../state.ts'
+import { onRestartPrepared } from './control-restart.ts'
+import { opDefaults, isControlRestart, isBefore } from './operation.ts'
+import { onDownMigrated, onDownMigrationFailed } from './rollback.ts'
+import { abortHandover, proposePointer } from './handover.ts'
+import { onCheckFailed, isPreparingHandover } from './rehearsal.ts'
+import type { StepBuilder } from '../step-builder.ts'
+
+const KINDS: readonly string[] = ['params', 'code', 'stateful']
+const fetchBackoff = { leastMs: MINUTE, mostMs: 6 * HOUR }
+
+/** Edge 1, preceded by 35 when stuck. The caller checks signatures and release order. */
+export function beginUpgrade(step: StepBuilder, release: ReleaseName, kind: string): boolean {
+  const { op, pointer, lastOp, fault } = step.state
+  if (fault !== null || !KINDS.includes(kind)) return false
+  if (op !== null && op.state !== 'stuck') return false
+  if (pointer?.release === release || isQuarantined(step.state, release)) return false
+  if (op !== null) step.edge(35, null)
+  const from = pointer === null ? null : { release: pointer.release, gen: pointer.gen }
+  step.edge(1, { ...opDefaults, op: lastOp + 1, release, from, fromLevel: step.state.level })
+  step.command({ tag: 'preflight', op: lastOp + 1, release })
+  return true
+}
+
+/** Edges 2 to 6. Each issues the command for the next staging step. */
+export function advanceStaging(step: StepBuilder, opNumber: number, eventTag: string, plan?: HandoverPlan): boolean {
+  const { op } = step.state
+  if (op === null || op.op !== opNumber) return false
+  const { release } = op
+  switch (`${op.state} ${eventTag}`) {
+    case 'admitted preflighted':
+      step.command({ tag: 'fetch', op: opNumber, release })
+      return true
+    case 'admitted fetched':
+      step.edge(2, { ...op, state: 'fetched', deadline: null, tries: 0 })
+      step.command({ tag: 'verify', op: opNumber, release })
+      return true
+    case 'fetched verified':
+      step.edge(3, { ...op, state: 'verified' })
+      step.command({ tag: 'place', op: opNumber, release })
+      return true
+    case 'verified placed':
+      step.edge(4, { ...op, state: 'unpacked' })
+      step.command({ tag: 'prepare', op: opNumber, release, from: op.from })
+      return true
+    case 'unpacked prepared':
+    case 'built prepared':
+      if (plan === undefined) return false
+      if (isControlRestart(op)) {
+        onRestartPrepared(step, op, plan)
+        return true
+      }
+      step.edge(6, { ...op, ...plan, state: 'waiting', turn: 'no' })
+      return true
+    default:
+      return false
+  }
+}
+
+/** Edge 20 (no source) or 21 (hash mismatch): retries with backoff, without quarantine. */
+export function retryFetch(step: StepBuilder, opNumber: number, hashDiffers: boolean): boolean {
+  const { op } = step.state
+  if (op === null || op.op !== opNumber) return false
+  if (op.state !== (hashDiffers ? 'fetched' : 'admitted')) return false
+  const tries = op.tries + 1
+  const deadline = step.nowMs + backoffMs(tries, fetchBackoff)
+  step.edge(hashDiffers ? 21 : 20, { ...op, state: 'admitted', tries, deadline })
+  return true
+}
+
+/** Handles a failed command: edge 20 or 22 in staging, 28 in rehearsal, 30 in handover. */
+export function onCommandFailed(step: StepBuilder, opNumber: number, reason: Reason): boolean {
+  const { op } = step.state
+  if (op === null || op.op !== opNumber) return false
+  if (isPreparingHandover(op)) return onCheckFailed(step, op, reason)
+  if (op.state === 'back') return onDownMigrationFailed(step, op)
+  if (op.state === 'cutover' && op.next === null) {
+    abortHandover(step, reason)
+    return true
+  }
+  if (!isBefore(op.state, 'cutover')) return false
+  step.drop(quarantineKind(reason) === 'host' ? 20 : 22, reason)
+  return true
+}
+
+/** Handles a completed state generation, from either an up or a down migration. */
+export function onSealed(step: StepBuilder, opNumber: number, gen: string): boolean {
+  const { op } = step.state
+  if (op === null || op.op !== opNumber || op.next !== null) return false
+  if (op.state === 'back') return onDownMigrated(step, op, gen)
+  if (op.state !== 'cutover' || !op.transition) return false
+  step.set({ op: { ...op, gen } })
+  proposePointer(step)
+  return true
+}
+
+/** Edges 24 and 25: drops an op whose handover has not begun. */
+export function dropBeforeHandover(step: StepBuilder, release: ReleaseName, reason: Reason): boolean {
+  const { op } = step.state
+  if (op === null || op.release !== release || !isBefore(op.state, 'cutover')) return false
+  // Rollout events about the running release do not affect a control restart.
+  if (isControlRestart(op)) return false
+  step.drop(reason === 'superseded' ? 24 : 25, reason)
+  return true
+}
+
+/** Handles a halt: edge 25, or 30 before the flip. Otherwise only quarantines the release (S78). */
+export function onHalted(step: StepBuilder, release: ReleaseName, reason: 'halted' | 'aborted'): boolean {
+  const { op, pointer } = step.state
+  if (op?.release === release && !isControlRestart(op)) {
+    if (isBefore(op.state, 'cutover')) return dropBeforeHandover(step, release, reason)
+    if (op.state !== 'cutover' || op.next !== null) return false
+    abortHandover(step, reason)
+    return true
+  }
+  // A node that runs the release receives `undo` instead.
+  return pointer?.release !== release && step.quarantine(release, reason)
+}

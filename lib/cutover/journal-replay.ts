@@ -1,0 +1,166 @@
+/** Converts between the cutover state and journal lines. */
+import { unreachable } from '../base/assert.ts'
+import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
+import { isControlRestart } from './edges/operation.ts'
+import { applyQuarantine } from './quarantine.ts'
+import { isReason, type Reason } from './failure-reasons.ts'
+import type { Op, CutoverState, Undo } from './state.ts'
+
+const rolledBackEdge = 33
+
+/** The state of a new node. */
+export const emptyState: CutoverState = {
+  pointer: null,
+  op: null,
+  lastOp: 0,
+  quarantine: [],
+  undo: null,
+  lastGood: null,
+  gcAt: null,
+  held: false,
+  barred: [],
+  parked: [],
+  dead: [],
+  handover: 'overlap',
+  level: 0,
+  prevLevel: 0,
+  restarts: true,
+  live: 'a',
+  routed: null,
+  pending: null,
+  slots: { a: null, b: null },
+  gap: null,
+  restartAt: null,
+  fault: null
+}
+
+/**
+ * Applies a journal line. `step` makes its persistent changes through this function too, so a
+ * replay always reaches the same state.
+ */
+export function applyLine(state: CutoverState, line: JournalDraft): CutoverState {
+  switch (line.tag) {
+    case 'edge': {
+      const lastOp = Math.max(state.lastOp, line.op)
+      const undo = readUndo(line)
+      const after = { ...state, op: readOp(line), lastOp, undo }
+      const { level, fromLevel, from, release } = line
+      // A control restart leaves the recorded levels unchanged.
+      if (release !== null && isControlRestart({ release, from })) return after
+      if (line.edge === rolledBackEdge) {
+        return { ...after, level: fromLevel, prevLevel: 0, restarts: true }
+      }
+      if (line.state !== 'trial') return after
+      const handover = line.handover ?? state.handover
+      return { ...after, handover, level, prevLevel: fromLevel, restarts: line.restarts }
+    }
+    case 'exec': {
+      const { op } = state
+      const isCurrent = op !== null && op.op === line.op
+      return isCurrent ? { ...state, op: { ...op, boots: line.boots } } : state
+    }
+    case 'quarantine':
+    case 'unquarantine': {
+      const code = line.tag === 'quarantine' ? readReason(line.code, line.why) : 'operator'
+      return { ...state, quarantine: applyQuarantine(state.quarantine, line, code) }
+    }
+    case 'completed': {
+      const lastGood = line.how === 'completed' ? line.release : state.lastGood
+      return { ...state, lastGood, gcAt: line.gcAt }
+    }
+    case 'hold':
+      return { ...state, held: line.on }
+    case 'gc':
+      return { ...state, gcAt: null }
+    case 'base': {
+      const { pointer, lastOp, lastGood, gcAt, held, handover, level, prevLevel, restarts } = line
+      const levels = { level, prevLevel, restarts }
+      return { ...emptyState, pointer, lastOp, lastGood, gcAt, held, handover, ...levels }
+    }
+    case 'note':
+      return state
+    default:
+      return unreachable(line)
+  }
+}
+
+/** The journal line for an edge that results in `state`. `ended` is the op it ended, if any. */
+export function edgeLine(state: CutoverState, edge: number, ended: Op | null = null): EdgeLine {
+  const op = state.op ?? ended
+  const { undo } = state
+  const slot = op?.slot ?? null
+  return {
+    ...(slot === null ? {} : { slot }),
+    tag: 'edge',
+    edge,
+    op: op?.op ?? 0,
+    state: state.op === null ? 'idle' : state.op.state,
+    release: op?.release ?? null,
+    gen: op?.gen ?? null,
+    from: op?.from ?? null,
+    handover: op?.handover ?? null,
+    warmMs: op?.warmMs ?? 0,
+    observeMs: op?.observeMs ?? 0,
+    level: op?.level ?? 0,
+    fromLevel: op?.fromLevel ?? 0,
+    split: op?.split ?? false,
+    back: op?.back ?? 'code',
+    transition: op?.transition ?? false,
+    maxPauseMs: op?.maxPauseMs ?? null,
+    pauseMs: op?.pauseMs ?? 0,
+    restarts: op?.restarts ?? true,
+    shadow: op?.shadow ?? 'off',
+    phoneHome: op?.phoneHome ?? 'off',
+    verdicts: op?.verdicts ?? null,
+    loss: op?.loss ?? false,
+    warm: op?.warm ?? false,
+    boots: op?.boots ?? 0,
+    rehearsals: op?.rehearsals ?? 0,
+    tries: op?.tries ?? 0,
+    turn: op?.turn ?? 'no',
+    deadline: op?.deadline ?? null,
+    reason: op?.reason ?? null,
+    next: op?.next ?? null,
+    undo: undo?.release ?? null,
+    undoAt: undo?.atMs ?? null,
+    undoWhy: undo?.why ?? null
+  }
+}
+
+/** Everything persistent, as the lines of a fresh journal (without notes). */
+export function compactLines(state: CutoverState): readonly JournalDraft[] {
+  const { pointer, lastOp, lastGood, gcAt, held, handover, level, prevLevel, restarts } = state
+  const quarantine: JournalDraft[] = state.quarantine.map(({ nextMs, ...rest }) => ({
+    tag: 'quarantine',
+    ...rest,
+    next: nextMs
+  }))
+  const persistent = { lastOp, pointer, lastGood, gcAt, held, handover, level, prevLevel, restarts }
+  const base: JournalDraft = { tag: 'base', ...persistent }
+  return [base, ...quarantine, edgeLine(state, 0)]
+}
+
+function readOp(line: EdgeLine): Op | null {
+  const { op, state, release, from, gen, handover, warmMs, observeMs, level, fromLevel } = line
+  const { split, back, transition, shadow, phoneHome, verdicts, loss, warm, turn } = line
+  const { boots, rehearsals, tries, deadline, next, restarts, maxPauseMs, pauseMs } = line
+  if (state === 'idle' || release === null) return null
+  const checks = { shadow, phoneHome }
+  const strategy = { handover, level, split, back, transition, restarts }
+  const plan = { ...strategy, warmMs, observeMs, maxPauseMs, ...checks }
+  const counts = { boots, rehearsals, tries, deadline, pauseMs }
+  const reason = isReason(line.reason) ? line.reason : null
+  const progress = { op, release, state, from, gen, fromLevel, verdicts, loss, warm, turn, next }
+  return { ...plan, ...counts, ...progress, slot: line.slot ?? null, reason, quiet: false }
+}
+
+function readUndo({ undo, undoAt, undoWhy }: EdgeLine): Undo | null {
+  if (undo === null) return null
+  const why = undoWhy === 'aborted' || undoWhy === 'operator' ? undoWhy : 'halted'
+  return { release: undo, atMs: undoAt, why }
+}
+
+function readReason(code: string, why: 'host' | 'own' | 'fleet'): Reason {
+  if (isReason(code)) return code
+  return why === 'host' ? 'unavailable' : why === 'own' ? 'operator' : 'halted'
+}

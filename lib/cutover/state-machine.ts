@@ -1,0 +1,250 @@
+import { assert, unreachable } from '../base/assert.ts'
+import { beginRestart } from './edges/control-restart.ts'
+import { advanceStaging, dropBeforeHandover, onCommandFailed, onHalted, retryFetch, onSealed, beginUpgrade } from './edges/staging.ts'
+import { continueRollback } from './edges/rollback.ts'
+import { abortHandover } from './edges/handover.ts'
+import * as rehearsal from './edges/rehearsal.ts'
+import { onSlotEvent } from './edges/slot-events.ts'
+import { restoreParams, beginParamsTrial } from './edges/params-update.ts'
+import { beginTrial, finishCommit, scheduleFlipRetry } from './edges/trial.ts'
+import { park } from './edges/era-parking.ts'
+import { keepInstalled, onResume, onManualRollback, scheduleUndo } from './edges/rollback-requests.ts'
+import {
+  liftedByCompletion,
+  liftedByClear,
+  liftedByPlan,
+  liftedByFreeSpace,
+  liftedByApply,
+  previousRetentionMs
+} from './quarantine.ts'
+import type { ReleaseName } from '../records/current-pointer.ts'
+import type { Event, ExternalEvent, RehearsalEvent } from './events.ts'
+import type { CutoverState } from './state.ts'
+import { dropPrevious, tick } from './edges/deadlines.ts'
+import { versionsInUse, StepBuilder, type Step } from './step-builder.ts'
+
+/**
+ * The cutover state machine's pure transition function. Returns the new state, the journal lines to
+ * persist, and the commands to execute afterwards. An event that matches no edge is ignored.
+ * `nowMs` is wall time.
+ */
+export function step(state: CutoverState, event: Event, nowMs: number): Step {
+  const builder = new StepBuilder(state, nowMs)
+  // Era restrictions apply even when the journal is unusable.
+  if (event.tag === 'park') return builder.result(!park(builder, event.releases))
+  return builder.result(!(event.tag === 'forget' ? forget(builder) : dispatch(builder, event)))
+}
+
+/** Drops the previous version, unless an operation in progress may need it. */
+function forget(builder: StepBuilder): boolean {
+  const { op, pointer, pending, fault } = builder.state
+  const isFree = op === null && pending === null && fault === null
+  return isFree && pointer !== null && pointer.prev !== null && dropPrevious(builder)
+}
+
+function dispatch(builder: StepBuilder, event: Exclude<Event, { tag: 'park' | 'forget' }>): boolean {
+  switch (event.tag) {
+    case 'want':
+      return beginUpgrade(builder, event.release, event.kind)
+    case 'preflighted':
+    case 'fetched':
+    case 'verified':
+    case 'placed':
+      return advanceStaging(builder, event.op, event.tag)
+    case 'prepared':
+      return advanceStaging(builder, event.op, event.tag, event.plan)
+    case 'no-source':
+    case 'hash-differs':
+      return retryFetch(builder, event.op, event.tag === 'hash-differs')
+    case 'failed':
+      return onCommandFailed(builder, event.op, event.reason)
+    case 'withhold':
+      return rehearsal.withhold(builder, event.release) || stopCutover(builder, event.release)
+    case 'healthy':
+    case 'unhealthy':
+    case 'start-timeout':
+    case 'start-failed':
+    case 'exited':
+    case 'over-limit':
+    case 'starved':
+    case 'ended':
+    case 'watchdog':
+    case 'loaded':
+    case 'released':
+    case 'release-timeout':
+    case 'primary':
+    case 'takeover-timeout':
+    case 'refused':
+      return onSlotEvent(builder, event.slot, event)
+    case 'flipped':
+      return onFlipped(builder, event.seq)
+    case 'flip-failed':
+      return onFlipFailed(builder, event)
+    case 'tick':
+      return tick(builder)
+    case 'go':
+    case 'restart':
+    case 'shadow':
+    case 'snapped':
+    case 'rehearsed':
+    case 'retry-later':
+    case 'unavailable':
+    case 'shadow-ready':
+    case 'shadowed':
+    case 'confirmed':
+      return dispatchRehearsal(builder, event)
+    case 'sealed':
+      return onSealed(builder, event.op, event.gen)
+    case 'halted':
+    case 'undo':
+    case 'resume':
+    case 'completed':
+    case 'superseded':
+    case 'hold':
+    case 'floor':
+    case 'rollback':
+    case 'keep':
+    case 'clear':
+    case 'apply':
+    case 'retry':
+      return dispatchExternal(builder, event)
+    default:
+      return unreachable(event)
+  }
+}
+
+function dispatchRehearsal(builder: StepBuilder, event: RehearsalEvent): boolean {
+  switch (event.tag) {
+    case 'go':
+    case 'shadow':
+      return rehearsal.beginTurn(builder, event.release, event.tag)
+    case 'restart':
+      return beginRestart(builder)
+    case 'confirmed':
+      return rehearsal.onConfirmed(builder, event)
+    case 'snapped':
+      return rehearsal.onSnapshotTaken(builder, event.op)
+    case 'rehearsed':
+      return rehearsal.onRehearsed(builder, event.op, event.pauseMs)
+    case 'retry-later':
+      return rehearsal.retryLater(builder, event.op)
+    case 'unavailable':
+      return rehearsal.onUnavailable(builder, event.op, event.what)
+    case 'shadow-ready':
+      return rehearsal.onShadowReady(builder, event.op)
+    case 'shadowed':
+      return rehearsal.onShadowed(builder, event)
+    default:
+      return unreachable(event)
+  }
+}
+
+function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
+  // Never append to an unusable journal. `floor` is allowed because it is not journaled.
+  if (builder.state.fault !== null && event.tag !== 'floor') return false
+  switch (event.tag) {
+    case 'halted':
+      return onHalted(builder, event.release, event.why)
+    case 'undo':
+      return scheduleUndo(builder, event)
+    case 'resume':
+      return onResume(builder, event.release, event.by)
+    case 'completed':
+      return onCompleted(builder, event.release)
+    case 'superseded':
+      return dropBeforeHandover(builder, event.release, 'superseded') || onInstalledSuperseded(builder, event.release)
+    case 'hold': {
+      if (builder.state.held === event.on) return false
+      builder.line({ tag: 'hold', on: event.on })
+      if (event.on && !rehearsal.withhold(builder, null)) stopCutover(builder, null)
+      return true
+    }
+    case 'floor':
+      builder.set({ barred: event.barred, dead: event.dead ?? [] })
+      return true
+    case 'rollback':
+      return onManualRollback(builder, event.acceptLoss === true)
+    case 'keep':
+      return keepInstalled(builder)
+    case 'clear':
+    case 'apply':
+    case 'retry': {
+      const hasFreeSpace = event.tag === 'retry' && event.room === true
+      const lifted = lifts[hasFreeSpace ? 'room' : event.tag](builder.state, event.release)
+      builder.lines(lifted)
+      const isUnblocked = event.tag === 'apply' && rehearsal.unblock(builder, event.release)
+      return lifted.length > 0 || isUnblocked
+    }
+    default:
+      return unreachable(event)
+  }
+}
+
+const lifts = {
+  clear: liftedByClear,
+  apply: liftedByApply,
+  retry: liftedByPlan,
+  room: liftedByFreeSpace
+}
+
+function onFlipped(builder: StepBuilder, seq: number): boolean {
+  const { op, pending } = builder.state
+  if (pending?.seq === seq) {
+    builder.set({ pointer: pending, pending: null })
+    builder.command({ tag: 'gc', keep: versionsInUse(builder.state) })
+    return true
+  }
+  if (op?.next?.seq !== seq) return false
+  if (op.state === 'cutover') (op.restarts ? beginTrial : beginParamsTrial)(builder)
+  else if (op.state === 'committed') finishCommit(builder)
+  else {
+    assert(op.state === 'back', 'only a handover, commit or rollback writes a pointer')
+    builder.set({ pointer: op.next, op: { ...op, next: null, deadline: null } })
+    if (!restoreParams(builder)) continueRollback(builder)
+  }
+  return true
+}
+
+function onFlipFailed(builder: StepBuilder, event: Extract<Event, { tag: 'flip-failed' }>): boolean {
+  const { op, pending } = builder.state
+  if (pending?.seq === event.seq) {
+    builder.set({ pending: null })
+    return true
+  }
+  if (op?.next?.seq !== event.seq) return false
+  if (op.state === 'cutover') abortHandover(builder, event.reason)
+  else scheduleFlipRetry(builder)
+  return true
+}
+
+/** Edge 30: aborts a handover that has not yet proposed a pointer. */
+function stopCutover(builder: StepBuilder, release: ReleaseName | null): boolean {
+  const { op } = builder.state
+  if (op?.state !== 'cutover' || op.next !== null) return false
+  if (release !== null && op.release !== release) return false
+  abortHandover(builder, 'held')
+  return true
+}
+
+function onCompleted(builder: StepBuilder, release: ReleaseName): boolean {
+  const lifted = liftedByCompletion(builder.state, release)
+  builder.lines(lifted)
+  const { pointer, lastGood } = builder.state
+  if (pointer?.release !== release || lastGood === release) return lifted.length > 0
+  recordRolloutEnd(builder, release, 'completed')
+  return true
+}
+
+function onInstalledSuperseded(builder: StepBuilder, release: ReleaseName): boolean {
+  const { pointer, gcAt } = builder.state
+  if (pointer?.release !== release || pointer.prev === null || gcAt !== null) return false
+  recordRolloutEnd(builder, release, 'superseded')
+  return true
+}
+
+/** Starts the previous version's retention period, regardless of when the local trial ended. */
+function recordRolloutEnd(builder: StepBuilder, release: ReleaseName, how: 'completed' | 'superseded'): void {
+  const prev = builder.state.pointer?.prev ?? null
+  const gcAt = prev === null ? null : (builder.state.gcAt ?? builder.nowMs + previousRetentionMs)
+  builder.line({ tag: 'completed', release, how, gcAt })
+}

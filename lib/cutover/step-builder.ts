@@ -1,0 +1,195 @@
+import { assert } from '../base/assert.ts'
+import type { JournalDraft } from '../records/journal-line.ts'
+import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
+import type { Edge } from './edges/edge-numbers.ts'
+import { applyLine, edgeLine } from './journal-replay.ts'
+import { isControlRestart } from './edges/operation.ts'
+import { quarantineLine } from './quarantine.ts'
+import { quarantineKind, type Reason } from './failure-reasons.ts'
+import type { Command, Report } from './commands.ts'
+import type { Op, Slot, SlotName, CutoverState } from './state.ts'
+
+/** The result of one event. Persist `lines` before executing `commands`. */
+export interface Step {
+  readonly state: CutoverState
+  readonly lines: readonly JournalDraft[]
+  readonly commands: readonly Command[]
+  /** The event matched no edge and changed nothing. */
+  readonly ignored: boolean
+}
+
+export function otherSlot(slot: SlotName): SlotName {
+  return slot === 'a' ? 'b' : 'a'
+}
+
+interface StartOptions {
+  readonly restart?: boolean
+  readonly mode?: 'live' | 'wait'
+}
+
+/** Accumulates the state changes, journal lines and commands of a single step. */
+export class StepBuilder {
+  readonly nowMs: number
+  state: CutoverState
+  readonly #lines: JournalDraft[] = []
+  readonly #commands: Command[] = []
+
+  constructor(state: CutoverState, nowMs: number) {
+    this.state = state
+    this.nowMs = nowMs
+  }
+
+  result(ignored: boolean): Step {
+    return { state: this.state, lines: this.#lines, commands: this.#commands, ignored }
+  }
+
+  command(command: Command): void {
+    this.#commands.push(command)
+  }
+
+  line(line: JournalDraft): void {
+    this.#lines.push(line)
+    this.state = applyLine(this.state, line)
+  }
+
+  lines(lines: readonly JournalDraft[]): void {
+    for (const line of lines) this.line(line)
+  }
+
+  /** Journals an edge that replaces the current op with `op`; null ends it. */
+  edge(edge: Edge, op: Op | null): void {
+    const ended = op === null ? this.state.op : null
+    this.line(edgeLine({ ...this.state, op }, edge, ended))
+  }
+
+  /** Changes the state without journaling. */
+  set(change: Partial<CutoverState>): void {
+    this.state = { ...this.state, ...change }
+  }
+
+  slot(name: SlotName, slot: Slot | null): void {
+    this.set({ slots: { ...this.state.slots, [name]: slot } })
+  }
+
+  route(slot: SlotName | null): void {
+    if (this.state.routed === slot) return
+    this.set({ routed: slot })
+    this.command({ tag: 'route', slot })
+  }
+
+  /** Starts `pair` in `slot`, which must be free; a parked release is not started. */
+  start(slot: SlotName, pair: Pair, { restart = false, mode = 'live' }: StartOptions = {}): void {
+    if (this.state.parked.includes(pair.release)) {
+      this.slot(slot, null)
+      this.set({ restartAt: null })
+      return
+    }
+    const exits = this.state.slots[slot]?.exits ?? []
+    this.slot(slot, { release: pair.release, status: 'starting', exits })
+    this.set({ restartAt: null })
+    const { release, gen } = pair
+    this.command({ tag: 'start', slot, release, gen, restart, mode })
+  }
+
+  /** Journals a start of the op's release, then starts it. */
+  exec(slot: SlotName, op: Op, mode: 'live' | 'wait'): void {
+    const { release, gen } = op
+    assert(gen !== null, 'starting a release requires a generation')
+    this.line({ tag: 'exec', op: op.op, release, boots: op.boots + 1 })
+    this.start(slot, { release, gen }, { mode })
+  }
+
+  /** Asks a waiting or released process to become active. */
+  takeOver(slot: SlotName): void {
+    this.#setStatus(slot, 'taking')
+    this.command({ tag: 'takeover', slot })
+  }
+
+  /** Reactivates a previously active process. */
+  resume(slot: SlotName): void {
+    this.#setStatus(slot, 'taking')
+    this.command({ tag: 'resume', slot })
+    this.route(slot)
+  }
+
+  /** Marks the slot released before the process confirms; only `resume` reverses that. */
+  release(slot: SlotName): void {
+    this.#setStatus(slot, 'released')
+    this.command({ tag: 'release', slot })
+  }
+
+  #setStatus(slot: SlotName, status: 'taking' | 'released'): void {
+    const current = this.state.slots[slot]
+    if (current !== null) this.slot(slot, { ...current, status })
+  }
+
+  /** Stops the process in `slot`. A repeated request to drain is ignored. */
+  end(slot: SlotName, drain: boolean): void {
+    const current = this.state.slots[slot]
+    if (current === null) return
+    if (current.status === 'down') {
+      this.slot(slot, null)
+      return
+    }
+    if (current.status === 'ending' && drain) return
+    this.slot(slot, { ...current, status: 'ending' })
+    this.command({ tag: 'end', slot, drain })
+  }
+
+  flip(pointer: Pointer): void {
+    this.command({ tag: 'flip', pointer })
+  }
+
+  /** Abandons the op. `reason` determines the quarantine, if any. */
+  drop(edge: Edge, reason: Reason): void {
+    const { op } = this.state
+    if (op === null) return
+    this.edge(edge, null)
+    if (!isControlRestart(op)) this.quarantine(op.release, reason)
+    if (isRehearsing(op)) this.command({ tag: 'end-shadow', op: op.op })
+    this.command({ tag: 'discard', op: op.op })
+    const isOwn = quarantineKind(reason) === 'own'
+    // A node that only ran a shadow does not count as treated.
+    const result = op.turn === 'shadow' ? 'shadowed' : isOwn ? 'failed' : 'dropped'
+    this.report(op, result, reason)
+  }
+
+  quarantine(release: ReleaseName, reason: Reason): boolean {
+    const why = quarantineKind(reason)
+    if (why === null) return false
+    const line = quarantineLine(this.state, release, { why, code: reason }, this.nowMs)
+    if (line === null) return false
+    this.line(line)
+    return true
+  }
+
+  report(op: Op, result: Report['result'], reason: Reason | null): void {
+    const why = reason === null ? null : quarantineKind(reason)
+    const { release, verdicts } = op
+    const again = isControlRestart(op) ? { again: true as const } : {}
+    this.command({ tag: 'report', op: op.op, release, result, why, reason, verdicts, ...again })
+  }
+}
+
+/** Whether a shadow or state copy may exist and need cleanup. */
+function isRehearsing({ turn, state, transition, shadow, phoneHome }: Op): boolean {
+  const hasChecks = transition || shadow !== 'off' || phoneHome !== 'off'
+  return hasChecks && turn !== 'no' && state !== 'cutover'
+}
+
+/** Whether the process exists and is not being stopped. */
+export function isUp(status: string | undefined): boolean {
+  return status !== undefined && status !== 'down' && status !== 'ending'
+}
+
+/** The sequence number of the next pointer. */
+export function nextSeq({ pointer, pending, op }: CutoverState): number {
+  return Math.max(pointer?.seq ?? 0, pending?.seq ?? 0, op?.next?.seq ?? 0) + 1
+}
+
+/** The versions in use, which cleanup must keep. */
+export function versionsInUse({ pointer, lastGood, op, slots }: CutoverState): readonly ReleaseName[] {
+  const referenced = [pointer?.release, pointer?.prev?.release, lastGood, op?.release, op?.from?.release]
+  const running = [slots.a, slots.b].flatMap((slot) => [slot?.release, slot?.tree])
+  return [...new Set([...referenced, ...running])].filter((name) => typeof name === 'string')
+}

@@ -1,0 +1,26 @@
+import { join } from 'node:path'
+import type { OfferResult } from '../../evidence/gossip-interface.ts'
+import type { ReleaseStore } from '../../feed/release-store.ts'
+import { toZ32 } from '../../trust/z32.ts'
+import type { DaemonContext } from '../context.ts'
+import type { BundleStorage } from '../../offline/bundle-storage.ts'
+
+export const platform = `${process.platform}-${process.arch}`
+
+/** Adapts a home for import and export. `offerEvidence` may also forward evidence to peers. */
+export function createHomeStorage(
+  { authority, clock, disk, home, pool }: DaemonContext,
+  store: ReleaseStore,
+  offerEvidence: (bytes: Uint8Array) => OfferResult
+): BundleStorage {
+  return {
+    disk,
+    home,
+    authority,
+    pool,
+    store,
+    nowMs: () => clock.wallMs(),
+    offerEvidence,
+    versionFolder: (release) => join(home, 'versions', toZ32(release))
+  }
+}

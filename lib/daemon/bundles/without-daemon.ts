@@ -1,0 +1,47 @@
+import { join } from 'node:path'
+import { noop } from '../../base/noop.ts'
+import { takeLock } from '../../deploy/home/lock.ts'
+import { EvidenceStore } from '../../replica/evidence-store.ts'
+import { trackAuthority } from '../../replica/replication.ts'
+import type { NodeConfig } from '../../config/schema.ts'
+import { ResourceGroup, openDaemonContext, createNodeStore } from '../context.ts'
+import type { BundleStorage } from '../../offline/bundle-storage.ts'
+import { createHomeStorage } from './home-storage.ts'
+
+/**
+ * Locks and opens a home while no daemon runs, calls `action`, then closes it. The daemon picks up
+ * the changes when it next starts. Throws `LOCKED` if a daemon or seeder is using the home.
+ */
+export async function withLockedHome<T>(
+  home: string,
+  config: NodeConfig,
+  action: (storage: BundleStorage, config: NodeConfig) => Promise<T>
+): Promise<T> {
+  const results: T[] = []
+  const resources = new ResourceGroup(async (own) => {
+    const { realDisk } = await import('../../host/system/disk.ts')
+    await realDisk().makeFolder(home, 0o711)
+    own(await takeLock(join(home, 'lock')))
+    const context = await openDaemonContext(home, config, noop)
+    const { authority, clock, disk, pool } = context
+    own(trackAuthority(pool, authority))
+    const evidence = await EvidenceStore.open(disk, noop, {
+      path: join(home, 'evidence'),
+      pool,
+      nowMs: clock.wallMs()
+    })
+    const store = own(createNodeStore(context))
+    await store.ready()
+    const storage = createHomeStorage(context, store, (bytes) => pool.offer(bytes, clock.wallMs()))
+    results.push(await action(storage, config))
+    await evidence.write()
+  })
+  try {
+    await resources.ready()
+  } finally {
+    await resources.close()
+  }
+  const [result] = results
+  if (result === undefined) throw new Error('the bundle action returned no result')
+  return result
+}

@@ -1,0 +1,122 @@
+/** Opens the state of a home, and creates the store and network that depend on it. */
+import { join } from 'node:path'
+import type { Clock, Random, Disk, Log } from '../base/ports.ts'
+import { Resource } from '../base/resource.ts'
+import { Authority } from '../authority/authority.ts'
+import { Pool } from '../evidence/pool.ts'
+import { MirrorSet } from '../feed/mirror/mirror-set.ts'
+import { ReleaseStore } from '../feed/release-store.ts'
+import { parseHostPort } from '../gossip/discovery/peer-address.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import { realClock } from '../host/system/clock.ts'
+import { realRandom } from '../host/system/random.ts'
+import { realDisk } from '../host/system/disk.ts'
+import { compileLess } from '../host/system/v8-flags.ts'
+import { threadedTreeWork } from '../host/workers/tree-worker.ts'
+import { windowBits } from '../host/workers/decoder-window.ts'
+import type { Running } from '../records/frames/hello.ts'
+import { openIdentity, openKeyPair, type Identity } from '../replica/identity.ts'
+import { createNetwork } from '../replica/network.ts'
+import type { Join } from '../trust/join-string.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import { openPeerCache } from './peer-cache.ts'
+import { resolveNetwork } from './resolve-network.ts'
+
+/** The configuration, identity and trust state that a daemon or seeder starts from. */
+export interface DaemonContext {
+  readonly home: string
+  readonly config: NodeConfig
+  readonly clock: Clock
+  readonly random: Random
+  readonly disk: Disk
+  readonly log: Log
+  readonly join: Join
+  readonly identity: Identity
+  readonly authority: Authority
+  readonly pool: Pool
+  /** Not open yet. */
+  readonly mirrors: MirrorSet
+}
+
+/** Reads a home's keys and statements. Throws the errors of `resolveNetwork`. */
+export async function openDaemonContext(home: string, config: NodeConfig, log: Log): Promise<DaemonContext> {
+  compileLess()
+  const clock = realClock()
+  const dice = realRandom()
+  const disk = realDisk()
+  await disk.makeFolder(home, 0o711)
+  const nowMs = clock.wallMs()
+  const { join: networkJoin, invite } = await resolveNetwork(disk, home, { config, nowMs })
+  await disk.makeFolder(join(home, 'daemon'), 0o700)
+  const keys = join(home, 'daemon', 'keys')
+  const enrolment = { invite, slot: config.slot }
+  const identity = await openIdentity({ disk, random: dice, nowMs }, keys, enrolment)
+  const authority = await Authority.open(disk, log, {
+    folder: home,
+    join: networkJoin,
+    nowMs: () => clock.wallMs()
+  })
+  const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
+  const { urls } = config.mirrors
+  const mirrors = new MirrorSet({ clock, random: dice, disk, log }, { urls, network: networkJoin.network })
+  return { home, config, clock, random: dice, disk, log, join: networkJoin, identity, authority, pool, mirrors }
+}
+
+/** Creates the core store. It is only a cache, and is deleted if it fails to open. */
+export function createNodeStore(context: DaemonContext): ReleaseStore {
+  const { clock, random, disk, log, home, config, identity, mirrors } = context
+  const { upload, seeds } = config.limits
+  return new ReleaseStore(clock, random, log, {
+    disk,
+    folder: join(home, 'daemon'),
+    cache: true,
+    mirrors,
+    work: threadedTreeWork(disk),
+    lgwinMax: windowBits(),
+    seed: config.swarm.seed,
+    ticket: identity.pair.key,
+    ...(upload === null ? {} : { uploadBytesPerSecond: upload }),
+    ...(seeds === null ? {} : { seedBytesMax: seeds })
+  })
+}
+
+/** Creates the gossip network without opening it. */
+export async function createNodeNetwork(
+  context: DaemonContext,
+  options: { readonly running: () => Running | null }
+): Promise<GossipNetwork> {
+  const { random, disk, log, home, authority, pool, identity } = context
+  const { swarm, channel } = context.config
+  const needsStableKey = swarm.port !== 0 || swarm.rendezvous
+  const path = join(home, 'daemon', 'keys', 'swarm')
+  const passive = await openPeerCache(disk, log, join(home, 'daemon', 'peers'))
+  const state = { authority, pool, identity, channel }
+  return createNetwork(context, state, {
+    keyPair: needsStableKey ? await openKeyPair(disk, random, path) : null,
+    port: swarm.port === 0 ? null : swarm.port,
+    host: swarm.host,
+    dataPort: swarm.dataPort,
+    peers: swarm.peers,
+    bootstrap: Array.isArray(swarm.bootstrap)
+      ? swarm.bootstrap.map(parseHostPort)
+      : swarm.bootstrap,
+    rendezvous: swarm.rendezvous,
+    passive,
+    running: options.running,
+    servesBytes: swarm.seed !== 'off'
+  })
+}
+
+/** Owns the resources that `open` registers, and closes them in reverse order. */
+export class ResourceGroup extends Resource {
+  readonly #open: () => Promise<void>
+
+  constructor(open: (own: <T extends { close(): unknown }>(resource: T) => T) => Promise<void>) {
+    super()
+    this.#open = async () => await open((resource) => this.own(resource))
+  }
+
+  protected async start(): Promise<void> {
+    await this.#open()
+  }
+}

@@ -1,0 +1,117 @@
+/** The daemon side of `ota-node check`. */
+import { equal, toHex } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Clock } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
+import type { Node } from '../../node/node.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { ParsedStatement } from '../../trust/state/known-statement.ts'
+import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
+import { toZ32, toShortZ32 } from '../../trust/z32.ts'
+import { authorityDigest } from '../../trust/queries/state-digest.ts'
+import { pluralize } from '../../base/format-text.ts'
+import type { ControlDeps } from './deps.ts'
+
+/** Peers answer within a round trip. Later answers are still handled by normal gossip. */
+const minWaitMs = SECOND
+const maxWaitMs = 6 * SECOND
+const pollMs = SECOND / 4
+
+/** Ids are z-base-32. */
+export interface UpdateCheckResult {
+  /** `asked` peers were queried; `agree` of them now have this node's authority digest. */
+  readonly asked: number
+  readonly agree: number
+  /** Statements admitted during the check. */
+  readonly news: readonly { readonly id: string; readonly type: string }[]
+  /** The latest release, if it is newer than the running one. */
+  readonly newest: string | null
+  readonly message: string
+}
+
+/**
+ * Queries all peers and waits for their answers. Throws `NO_PEERS` if none is connected, and
+ * `NOTHING_TO_DO` if there is neither a new statement nor a newer release.
+ */
+export async function checkForUpdates(
+  node: Pick<Node, 'status'>,
+  { clock, authority, pool, wire }: Pick<ControlDeps, 'clock' | 'authority' | 'pool' | 'wire'>
+): Promise<UpdateCheckResult> {
+  const before = authority.trustState
+  if (readyPeers(wire).length === 0) {
+    throw new OtaError('NO_PEERS', 'no peer is connected', {
+      hint: 'see the peers with: ota-node status'
+    })
+  }
+  // Starting a search queries all peers at once. A search already in progress is left running.
+  const isSearching = wire.rung > 0
+  wire.search(true)
+  await waitForAnswers(clock, () => countAgreeing(wire, authority.trustState) === readyPeers(wire).length)
+  if (!isSearching && isUpToDate(pool, clock.wallMs())) wire.search(false)
+  const { trustState } = authority
+  const news = newlyAdmitted(before, trustState)
+  const newest = findNewerRelease(trustState, await node.status())
+  const asked = readyPeers(wire).length
+  const peersText = `${pluralize(asked, 'peer')} asked`
+  if (news.length === 0 && newest === null) {
+    throw new OtaError('NOTHING_TO_DO', `${peersText}, there is nothing new`)
+  }
+  const received = news.length === 0 ? 'no new statements' : `${pluralize(news.length, 'statement')} received`
+  const next = newest === null ? 'no newer release' : `newest release ${toShortZ32(newest)}`
+  return {
+    asked,
+    agree: countAgreeing(wire, trustState),
+    news,
+    newest: newest && toZ32(newest),
+    message: `${peersText}: ${received}, ${next}`
+  }
+}
+
+/** Whether the node has no reason of its own to keep searching. */
+function isUpToDate(pool: ControlDeps['pool'], nowMs: number): boolean {
+  const { state } = pool.freshness(nowMs)
+  return (state === 'none' || state === 'fresh') && pool.claim(nowMs) === null
+}
+
+function readyPeers(wire: ControlDeps['wire']): ReturnType<ControlDeps['wire']['peers']> {
+  return wire.peers().filter((peer) => peer.ready)
+}
+
+function countAgreeing(wire: ControlDeps['wire'], believed: TrustState): number {
+  const digest = authorityDigest(believed)
+  return readyPeers(wire).filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
+}
+
+/** Waits until `agree` returns true, for at least `minWaitMs` and at most `maxWaitMs`. */
+function waitForAnswers(clock: Clock, agree: () => boolean): Promise<void> {
+  const startMs = clock.steadyMs()
+  return new Promise((resolve) => {
+    const poll = (): void => {
+      const elapsedMs = clock.steadyMs() - startMs
+      if (elapsedMs >= maxWaitMs || (elapsedMs >= minWaitMs && agree())) resolve()
+      else clock.after(pollMs, poll)
+    }
+    poll()
+  })
+}
+
+function newlyAdmitted(before: TrustState, after: TrustState): UpdateCheckResult['news'] {
+  return [...after.held.values()].flatMap(({ parsed, status }) => {
+    const previous = before.held.get(toHex(parsed.known.id))?.status.tag
+    const isNew = status.tag === 'admitted' && previous !== 'admitted'
+    return isNew ? [{ id: toZ32(parsed.known.id), type: typeOf(parsed) }] : []
+  })
+}
+
+function typeOf(any: ParsedStatement): string {
+  return any.tag === 'other' ? `type ${any.known.body.type}` : any.tag
+}
+
+function findNewerRelease(
+  believed: TrustState,
+  { channel, running }: Awaited<ReturnType<Node['status']>>
+): Uint8Array | null {
+  const [newest] = admittedReleases(believed, channel)
+  if (newest === undefined) return null
+  return running === null || compareOrder(newest.body, running) > 0 ? newest.id : null
+}

@@ -1,0 +1,29 @@
+import type { Authority } from '../../authority/authority.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { Pool } from '../../evidence/pool.ts'
+import type { MirrorSet } from '../../feed/mirror/mirror-set.ts'
+import type { ReleaseStore } from '../../feed/release-store.ts'
+import type { GossipNetwork } from '../../gossip/gossip-network.ts'
+import type { Identity } from '../../replica/identity.ts'
+import type { DeploymentReleases, DeploymentView } from '../status/deployment.ts'
+import type { ParamsChange } from '../status/app-params.ts'
+import type { SelfUpdateView } from '../self-update/status.ts'
+
+/** The dependencies of the control socket handlers, apart from the `Node`. */
+export interface ControlDeps {
+  readonly clock: Clock
+  readonly identity: Identity
+  readonly authority: Pick<Authority, 'trustState' | 'height'>
+  readonly pool: Pool
+  readonly store: Pick<ReleaseStore, 'feeds'>
+  readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind'>
+  readonly mirrors: Pick<MirrorSet, 'views'>
+  /** Reports the app's isolation, limits, shadow result and failures. */
+  readonly machine: (names: DeploymentReleases) => Promise<DeploymentView>
+  /** Stops launcher and daemon. With `keep`, leaves the app running and returns its pid. */
+  readonly quit: (options: { readonly keep: boolean }) => Promise<number | null>
+  /** Compares a release's parameters with those of the running release. */
+  readonly params: (release: string | null, running: string | null) => Promise<ParamsChange | null>
+  /** The self-update status, or null if self-update is not configured. */
+  readonly self: () => Promise<SelfUpdateView | null>
+}

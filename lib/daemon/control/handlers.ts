@@ -1,0 +1,199 @@
+import { OtaError } from '../../base/errors.ts'
+import type { ControlApi } from '../../control/api.ts'
+import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
+import type { StatusView } from '../../node/status/views.ts'
+import type { Node } from '../../node/node.ts'
+import { parseChoice } from '../../rollout/approval/draft-vote.ts'
+import { fromZ32, toShortZ32 } from '../../trust/z32.ts'
+import { formatTime } from '../../host/system/date-time.ts'
+import type { ControlDeps } from './deps.ts'
+import { findNewerFleetRelease } from '../status/newer-release.ts'
+import type { BundleService } from '../bundles/bundle-service.ts'
+import { checkForUpdates } from './check-for-updates.ts'
+import { fleetView } from '../status/fleet-versions.ts'
+import { inviteSlotStatus, type SlotView } from '../status/invite-slot.ts'
+
+/** Creates the control socket handlers, which pass operator commands to the `Node`. */
+export function createControlHandlers(
+  node: Node,
+  deps: ControlDeps,
+  bundles: Pick<BundleService, 'exportBundle' | 'importBundle'>
+): ControlApi {
+  return {
+    status: async () => {
+      const mirrors = deps.mirrors.views()
+      const status = await node.status()
+      const names = { running: node.runs(), next: status.next?.release ?? null }
+      const { failures: all = [], ...machine } = await deps.machine(names)
+      const failures = currentFailures(all, status)
+      const behind = findNewerFleetRelease(deps)
+      const self = await deps.self()
+      return { ...status, slot: ownSlot(deps), mirrors, behind, machine, self, failures }
+    },
+    why: async (release) => {
+      const view = await node.why(release)
+      const running = node.runs()
+      const { shadow, failures: all = [] } = await deps.machine({ running, next: view.release })
+      const current = release ? [] : currentFailures(all, await node.status())
+      const failures = all.filter((entry) => entry.release === view.release || current.includes(entry))
+      return { ...view, params: await deps.params(view.release, running), shadow, failures }
+    },
+    onEvent: (fn) => node.onEvent(fn),
+    trust: async () => await dumpTrust(deps),
+    command: async (command, args) => {
+      if (command === 'check') return await checkForUpdates(node, deps)
+      if (command === 'quit') return await quit(deps, args)
+      if (command === 'versions') return fleetView(deps)
+      if (command === 'import') return await bundles.importBundle(args)
+      if (command === 'export') return await bundles.exportBundle(args)
+      return await dispatch(node, command, args)
+    }
+  }
+}
+
+/** Failures of the running release, the next one, and the quarantined one that failed last. */
+function currentFailures(all: readonly Failure[], status: StatusView): readonly Failure[] {
+  const { running, next, quarantine } = status
+  const last = all.findLast(({ release }) => quarantine.some((entry) => entry.release === release))
+  return all.filter(({ release }) => [running, next, last].some((entry) => entry?.release === release))
+}
+
+function ownSlot({ identity, authority, pool, clock }: ControlDeps): SlotView | null {
+  return inviteSlotStatus(identity, { trustState: authority.trustState, pool }, clock.wallMs())
+}
+
+async function dumpTrust({ authority, pool, store, clock }: ControlDeps): Promise<object> {
+  const { createTrustDump } = await import('../trust-dump/create-dump.ts')
+  return createTrustDump({
+    source: 'daemon',
+    trustState: authority.trustState,
+    height: (channel) => authority.height(channel),
+    pool,
+    feeds: store.feeds(),
+    nowMs: clock.wallMs()
+  })
+}
+
+type Args = Readonly<Record<string, string>>
+
+/** Handlers by command name, which is part of the protocol. Each result has a `message`. */
+const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<object>>> = {
+  hold,
+  unhold: async (node) => {
+    const changed = await node.unhold()
+    const detail = 'accepts new releases'
+    return { changed, message: changed ? `this node ${detail} again` : `this node already ${detail}` }
+  },
+  pin: async (node, args) => {
+    const { release, changed } = await node.pin(args['release'] ?? '')
+    return { release, changed, message: `pinned to ${shortId(release)}` }
+  },
+  unpin: async (node) => {
+    const { changed } = await node.pin(null)
+    return { changed, message: changed ? 'pin removed' : 'nothing was pinned' }
+  },
+  skip: async (node, args) => {
+    const { release, changed } = await node.skip(args['release'] ?? '', true)
+    return { release, changed, message: `${shortId(release)} will be skipped on this node` }
+  },
+  unskip: async (node, args) => {
+    const { release, changed } = await node.skip(args['release'] ?? '', false)
+    const done = changed ? 'is no longer skipped' : 'was not skipped'
+    return { release, changed, message: `${shortId(release)} ${done}` }
+  },
+  vote: async (node, args) => {
+    const choice = parseChoice(args['choice'] ?? '')
+    const { release, changed } = await node.vote(
+      args['release'] ?? '',
+      choice,
+      args['reason'] ?? ''
+    )
+    const verb = changed ? 'votes' : 'has voted'
+    return { release, choice, changed, message: `this node ${verb} ${choice} on ${shortId(release)}` }
+  },
+  rollback: async (node, args) => {
+    const acceptLoss = args['accept-loss'] === 'yes'
+    const { from, to, leaves } = await node.rollback({ to: args['to'] ?? null, acceptLoss })
+    const suffix = leaves === null ? '' : `; newer data is kept in generation ${leaves}`
+    return { from, to, leaves, message: `rolling back from ${shortId(from)} to ${shortId(to)}${suffix}` }
+  },
+  keep: async (node) => {
+    const release = await node.keep()
+    return { release, message: `staying on ${shortId(release)}` }
+  },
+  gc: async (node) => {
+    const release = await node.forget()
+    return {
+      release,
+      message: `removing ${shortId(release)}; you can no longer roll back to it`
+    }
+  },
+  'quarantine clear': async (node, args) => {
+    const release = await node.clear(args['release'] ?? '')
+    const detail = 'it starts as soon as all other conditions are met'
+    return { release, message: `${shortId(release)} is out of quarantine: ${detail}` }
+  },
+  label: async (node, args) => {
+    const labels = await node.label(parseLabels(args))
+    return { labels, message: formatLabels(labels) }
+  },
+  apply
+}
+
+async function dispatch(node: Node, command: string, args: Args): Promise<object> {
+  const handler = Object.hasOwn(handlers, command) ? handlers[command] : undefined
+  if (handler === undefined) throw new OtaError('USAGE', `unknown daemon command "${command}"`)
+  return await handler(node, args)
+}
+
+async function quit(deps: ControlDeps, args: Args): Promise<object> {
+  const pid = await deps.quit({ keep: args['keep-app'] === 'yes' })
+  if (pid === null) return { pid, message: 'stopping the app, daemon and launcher' }
+  const until = 'until the next ota-node run restarts it'
+  return { pid, message: `stopping the node; the app keeps running as process ${pid} ${until}` }
+}
+
+async function hold(node: Node, args: Args): Promise<object> {
+  const untilMs = args['until'] === undefined ? null : Number(args['until'])
+  const reason = (args['reason'] ?? '').slice(0, maxReasonLength)
+  const changed = await node.hold({ untilMs, reason })
+  const detail = 'on hold'
+  const until = untilMs === null ? '' : ` until ${formatTime(untilMs)}`
+  return {
+    changed,
+    untilMs,
+    message: changed ? `this node is ${detail}${until}` : `this node is already ${detail}`
+  }
+}
+
+async function apply(node: Node, args: Args): Promise<object> {
+  const options = { now: args['now'] === 'yes', skipWindow: args['skip-window'] === 'yes' }
+  const { release, waits } = await node.apply(args['release'] ?? '', options)
+  const start = options.now
+    ? 'starts now, ahead of its turn; the result is not reported to the fleet'
+    : 'starts here when its turn comes'
+  const suffix = waits === null ? '' : `; still waiting: ${waits}`
+  return { release, waits, message: `${shortId(release)} ${start}${suffix}` }
+}
+
+const maxReasonLength = 200
+
+function parseLabels(args: Args): Readonly<Record<string, string>> {
+  const pairs = (args['labels'] ?? '').split(',').filter((pair) => pair !== '')
+  return Object.fromEntries(
+    pairs.map((pair) => {
+      const separator = pair.indexOf('=')
+      if (separator > 0) return [pair.slice(0, separator), pair.slice(separator + 1)] as const
+      throw new OtaError('USAGE', `invalid label "${pair}": expected name=value`)
+    })
+  )
+}
+
+function formatLabels(labels: Readonly<Record<string, string>>): string {
+  const pairs = Object.entries(labels).map(([name, value]) => `${name}=${value}`)
+  return pairs.length === 0 ? 'no labels' : pairs.join(' ')
+}
+
+function shortId(name: string | null): string {
+  return name === null ? 'none' : toShortZ32(fromZ32(name))
+}

@@ -1,0 +1,194 @@
+/** Gathers the facts about a machine and home that the `doctor` checks evaluate. */
+import * as fs from 'node:fs/promises'
+import { join } from 'node:path'
+import { tryDecodePointer } from '../../records/current-pointer.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { diskMarginBytes } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
+import { Home } from '../../deploy/home/home.ts'
+import { probeCapabilities, type Capabilities } from '../../deploy/host-capabilities.ts'
+import { livingPid } from '../../host/launcher/pid-files.ts'
+import { readRunSpec } from '../../deploy/app/runspec.ts'
+import { detectConfinement, execErrno } from '../../host/sandbox/privileges/drop.ts'
+import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
+
+/** The permissions of a path that must be protected from other users. */
+export interface PathPermissions {
+  readonly path: string
+  readonly kind: 'folder' | 'file' | 'link' | 'other'
+  readonly mode: number
+  readonly uid: number
+  /** `own`: only the owner may access it. `write`: only the owner may write to it. */
+  readonly needs: 'own' | 'write'
+}
+
+export interface MachineFacts {
+  readonly home: string
+  readonly uid: number
+  readonly modes: readonly PathPermissions[]
+  readonly space: { readonly freeBytes: number; readonly needBytes: number }
+  readonly capabilities: Capabilities
+  readonly means: ConfinementSupport
+  /** Whether systemd is running, and the unit that starts this home. */
+  readonly systemd: { readonly runs: boolean; readonly unit: string | null }
+  readonly launcherPid: number | null
+  /** Whether the running launcher manages a cgroup for the app. */
+  readonly isGrouped: boolean
+  /** The soft open-file limit of the launcher, or of this process if none is running. */
+  readonly openFiles: number | null
+  /** The rollback target, or null if there is none. */
+  readonly previous: { readonly release: string; readonly fault: string | null } | null
+  readonly running: string | null
+}
+
+const privateFolders = ['daemon', 'daemon/keys', 'run', 'trusted']
+const writeProtectedFolders = ['', 'versions', 'state', 'config']
+/** Measuring a folder's size stops after this many entries. */
+const maxEntries = 200_000
+
+/** Takes about two seconds and leaves the home unchanged. */
+export async function inspectMachine(disk: Disk, home: string): Promise<MachineFacts> {
+  const pointer = tryDecodePointer(await disk.read(join(home, 'current')))
+  const launcherPid = livingPid(join(home, 'run'), 'launcher.pid')
+  return {
+    home,
+    uid: process.getuid?.() ?? 0,
+    modes: await readPermissions(home),
+    space: await measureSpace(disk, home, pointer),
+    capabilities: await probeHome(home),
+    means: await detectConfinement({ look: true }),
+    systemd: await inspectSystemd(home),
+    launcherPid,
+    isGrouped: await managesCgroup(launcherPid),
+    openFiles: await readOpenFileLimit(launcherPid),
+    previous: await inspectPrevious(disk, home, pointer?.prev?.release ?? null),
+    running: pointer?.release ?? null
+  }
+}
+
+async function probeHome(home: string): Promise<Capabilities> {
+  const folder = await probeFolder(home)
+  try {
+    return await probeCapabilities({ folder })
+  } finally {
+    await fs.rm(folder, { recursive: true, force: true })
+  }
+}
+
+/** Prefers a folder in the home, because reflink support depends on the file system. */
+async function probeFolder(home: string): Promise<string> {
+  const within = await fs.mkdtemp(join(home, '.doctor-')).catch(() => null)
+  return within ?? (await fs.mkdtemp('/tmp/upswell-doctor-'))
+}
+
+async function readPermissions(home: string): Promise<readonly PathPermissions[]> {
+  const facts: PathPermissions[] = []
+  const inspect = async (path: string, needs: PathPermissions['needs']): Promise<void> => {
+    const stat = await fs.lstat(path).catch(() => null)
+    if (stat === null) return
+    const { mode, uid } = stat
+    const kind = stat.isSymbolicLink()
+      ? 'link'
+      : stat.isDirectory()
+        ? 'folder'
+        : stat.isFile()
+          ? 'file'
+          : 'other'
+    facts.push({ path, kind, mode: mode & 0o7777, uid, needs })
+  }
+  for (const name of writeProtectedFolders) await inspect(join(home, name), 'write')
+  for (const name of privateFolders) await inspect(join(home, name), 'own')
+  const keys = join(home, 'daemon', 'keys')
+  const names = await fs.readdir(keys).catch(() => [])
+  for (const name of names) await inspect(join(keys, name), 'own')
+  return facts
+}
+
+async function measureSpace(
+  disk: Disk,
+  home: string,
+  pointer: { readonly release: string; readonly gen: string } | null
+): Promise<MachineFacts['space']> {
+  const folders =
+    pointer === null
+      ? []
+      : [
+          { path: join(home, 'versions', pointer.release), times: 2 },
+          { path: join(home, 'state', pointer.gen), times: 1.2 }
+        ]
+  let needBytes = diskMarginBytes
+  for (const { path, times } of folders) needBytes += Math.ceil(times * (await folderSize(path)))
+  return { freeBytes: await disk.freeBytes(home), needBytes }
+}
+
+/** Sums the file sizes under a folder, up to `maxEntries`, without following symlinks. */
+async function folderSize(top: string): Promise<number> {
+  const pending = [top]
+  let [bytes, entries] = [0, 0]
+  for (let folder = pending.pop(); folder !== undefined && entries < maxEntries;) {
+    for (const name of await fs.readdir(folder).catch(() => [])) {
+      entries += 1
+      const path = join(folder, name)
+      const stat = await fs.lstat(path).catch(() => null)
+      if (stat?.isDirectory() === true) pending.push(path)
+      else bytes += stat?.size ?? 0
+    }
+    folder = pending.pop()
+  }
+  return bytes
+}
+
+async function inspectSystemd(home: string): Promise<MachineFacts['systemd']> {
+  const runs = await fs.access('/run/systemd/system').then(
+    () => true,
+    () => false
+  )
+  const folder = '/etc/systemd/system'
+  for (const name of await fs.readdir(folder).catch(() => [])) {
+    if (!name.startsWith('ota-node@') || !name.endsWith('.service')) continue
+    const text = await fs.readFile(join(folder, name), 'utf8').catch(() => '')
+    if (new RegExp(`--home "?${escapeRegExp(home)}"?(?: |$)`, 'm').test(text))
+      return { runs, unit: name }
+  }
+  return { runs, unit: null }
+}
+
+function escapeRegExp(text: string): string {
+  return text.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&')
+}
+
+/** A launcher that manages a cgroup for its app runs in the leaf group `upswell`. */
+export async function managesCgroup(pid: number | null): Promise<boolean> {
+  if (pid === null) return false
+  return /^0::\/.*\/upswell$/m.test(
+    await fs.readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '')
+  )
+}
+
+async function readOpenFileLimit(pid: number | null): Promise<number | null> {
+  const path = `/proc/${pid ?? 'self'}/limits`
+  const text = await fs.readFile(path, 'utf8').catch(() => '')
+  const value = Number(/^Max open files\s+(\S+)/m.exec(text)?.[1])
+  return Number.isSafeInteger(value) ? value : null
+}
+
+async function inspectPrevious(
+  disk: Disk,
+  path: string,
+  release: string | null
+): Promise<MachineFacts['previous']> {
+  if (release === null) return null
+  const home = new Home(disk, path)
+  try {
+    if ((await disk.stat(home.tree(release)))?.type !== 'folder') {
+      return { release, fault: 'its folder is missing' }
+    }
+    const { argv, env } = await readRunSpec(disk, home.runSpec(release))
+    const lookup = { cwd: home.tree(release), path: env['PATH'] ?? process.env['PATH'] ?? '' }
+    const reason = await execErrno(argv[0] ?? '', lookup)
+    return { release, fault: reason === null ? null : `its program "${argv[0]}" is missing` }
+  } catch (error) {
+    if (!isOtaError(error)) throw error
+    return { release, fault: error.message }
+  }
+}

@@ -1,0 +1,162 @@
+/** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
+import { relative } from 'node:path'
+import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
+
+/** The result of one check. */
+export interface Finding {
+  readonly id: string
+  readonly state: 'ok' | 'warn' | 'fail'
+  readonly text: string
+  /** The suggested fix, if any. */
+  readonly next: string | null
+}
+
+/** The operator's policy. A missing capability fails the check if it is set to `require`. */
+export interface DoctorPolicy {
+  readonly shadow: 'off' | 'prefer' | 'require'
+  readonly phoneHome: 'off' | 'prefer' | 'require'
+  /** `[app] user`. */
+  readonly user: string | null
+}
+
+const recommendedOpenFiles = 4_096
+const minOpenFiles = 1_024
+
+/** Returns the findings in a fixed order. */
+export function diagnoseMachine(facts: MachineFacts, policy: DoctorPolicy): readonly Finding[] {
+  return [
+    checkPermissions(facts),
+    checkSpace(facts),
+    checkJail(facts, policy),
+    checkEgress(facts, policy),
+    checkSnapshot(facts),
+    checkIsolation(facts, policy),
+    checkLimits(facts),
+    checkService(facts),
+    checkOpenFiles(facts),
+    checkRollback(facts)
+  ]
+}
+
+export function finding(
+  id: string,
+  state: Finding['state'],
+  text: string,
+  next: string | null = null
+): Finding {
+  return { id, state, text, next }
+}
+
+function checkPermissions({ modes: found, home, uid }: MachineFacts): Finding {
+  const bad = found.map((entry) => ({ entry, fault: permissionProblem(entry, uid) })).find(({ fault }) => fault)
+  if (bad === undefined) return finding('modes', 'ok', 'keys and folders have safe permissions')
+  const name = relative(home, bad.entry.path) || 'the home'
+  const mode = bad.entry.needs === 'own' ? 'go-rwx' : 'go-w'
+  return finding('modes', 'fail', `${name} ${bad.fault}`, `run: chmod ${mode} ${bad.entry.path}`)
+}
+
+function permissionProblem({ kind, mode, needs, uid }: PathPermissions, currentUid: number): string | null {
+  if (kind === 'link') return 'is a symlink, so its target cannot be trusted'
+  if (uid !== currentUid && uid !== 0 && currentUid !== 0) return `belongs to user ${uid}`
+  if (needs === 'own' && (mode & 0o077) !== 0) return `is accessible to others (${mode.toString(8)})`
+  return (mode & 0o022) === 0 ? null : `is writable by others (${mode.toString(8)})`
+}
+
+function checkSpace({ space: { freeBytes, needBytes }, home }: MachineFacts): Finding {
+  const text = `${megabytes(freeBytes)} free, the next install needs about ${megabytes(needBytes)}`
+  if (freeBytes >= 2 * needBytes) return finding('space', 'ok', text)
+  const state = freeBytes >= needBytes ? 'warn' : 'fail'
+  return finding('space', state, text, `free up space on the disk of ${home}`)
+}
+
+function megabytes(bytes: number): string {
+  return `${Math.ceil(bytes / 1_000_000)} MB`
+}
+
+function checkJail({ capabilities: { jail: found, why } }: MachineFacts, policy: DoctorPolicy): Finding {
+  if (found !== null)
+    return finding('jail', 'ok', `new versions are tested in a jail (${found.kind})`)
+  const text = `no jail: ${why === '' ? 'none can be made here' : why}`
+  if (policy.shadow === 'off') return finding('jail', 'ok', `${text}; shadow is off`)
+  const next = 'allow user namespaces, or install bubblewrap and util-linux'
+  return finding('jail', policy.shadow === 'require' ? 'fail' : 'warn', text, next)
+}
+
+function checkEgress({ capabilities: { has } }: MachineFacts, policy: DoctorPolicy): Finding {
+  if (has['netwatch-full']) {
+    return finding('egress', 'ok', 'outbound connections of a new version are identified')
+  }
+  const next = 'allow network namespaces and packet sockets in them'
+  if (has['netwatch-count']) {
+    return finding(
+      'egress',
+      'warn',
+      'outbound connections of a new version are counted, but not identified',
+      next
+    )
+  }
+  if (policy.phoneHome === 'off') return finding('egress', 'ok', 'not checked: phoneHome is off')
+  const state = policy.phoneHome === 'require' ? 'fail' : 'warn'
+  return finding('egress', state, 'outbound connections of a new version cannot be monitored', next)
+}
+
+function checkSnapshot({ capabilities: { has } }: MachineFacts): Finding {
+  if (has.reflink)
+    return finding('snapshot', 'ok', 'state snapshots share blocks (reflink)')
+  if (has['overlay-userns']) {
+    return finding('snapshot', 'ok', 'state snapshots use a layered mount (overlay)')
+  }
+  const next = 'put the home on XFS or btrfs, which support reflinks'
+  return finding('snapshot', 'warn', 'state snapshots are full copies, costing time and space', next)
+}
+
+function checkIsolation({ means }: MachineFacts, { user }: DoctorPolicy): Finding {
+  if (user !== null && means.isRoot) {
+    const rights = means.setpriv === null ? '' : ', and cannot gain privileges'
+    return finding('isolation', 'ok', `the app runs as ${user}${rights}`)
+  }
+  const text = 'isolation: none, the app is the same user as the daemon and can read its keys'
+  const next = means.isRoot
+    ? 'set [app] user to a dedicated user: useradd --system --no-create-home NAME'
+    : 'run the launcher as root and set [app] user'
+  return finding('isolation', 'warn', text, next)
+}
+
+function checkLimits({ means, isGrouped }: MachineFacts): Finding {
+  if (isGrouped) return finding('limits', 'ok', 'limits are enforced by a control group')
+  if (means.prlimit !== null) {
+    const text = 'limits are enforced by prlimit: the memory limit is per process'
+    return finding('limits', 'ok', text)
+  }
+  return finding('limits', 'warn', 'memory limits cannot be enforced', 'install util-linux')
+}
+
+function checkService({ systemd, launcherPid }: MachineFacts): Finding {
+  if (systemd.unit !== null) return finding('service', 'ok', `${systemd.unit} starts this home`)
+  const by = launcherPid === null ? '' : `, process ${launcherPid} runs it`
+  const text = `no service starts this home after a reboot${by}`
+  const next = systemd.runs
+    ? 'run: ota-node install'
+    : 'systemd not found; run this at boot: ota-node run'
+  return finding('service', 'warn', text, next)
+}
+
+function checkOpenFiles({ openFiles: value }: MachineFacts): Finding {
+  if (value === null) return finding('open-files', 'ok', 'no limit on open files')
+  const text = `${value} open files at most`
+  if (value >= recommendedOpenFiles) return finding('open-files', 'ok', text)
+  const state = value >= minOpenFiles ? 'warn' : 'fail'
+  return finding('open-files', state, text, 'raise it: LimitNOFILE=65536 in the unit, or ulimit -n')
+}
+
+function checkRollback({ previous: found, running }: MachineFacts): Finding {
+  if (running === null) return finding('way-back', 'ok', 'nothing is installed yet')
+  if (found === null) {
+    return finding('way-back', 'ok', 'no previous version is kept')
+  }
+  const name = found.release.slice(0, 8)
+  if (found.fault === null)
+    return finding('way-back', 'ok', `the previous version, ${name}, can start`)
+  const text = `the previous version, ${name}, cannot start: ${found.fault}`
+  return finding('way-back', 'fail', text, 'fix this now: the running version cannot be rolled back')
+}

@@ -1,0 +1,150 @@
+/** The `doctor` checks of daemon, clock, trust, feeds, peers, mirrors and slot. */
+import { DAY, HOUR, MINUTE } from '../../base/units.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../evidence/offer-results.ts'
+import { finding, type Finding } from './machine-checks.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { signedDateMs } from '../../trust/queries/signed-date.ts'
+import { formatTime } from '../../host/system/date-time.ts'
+import { formatDuration } from '../../base/quantities.ts'
+import { VERSION } from '../../base/package-version.ts'
+import type { NodeConfig } from '../../config/schema.ts'
+import type { NodeStatus } from '../status/node-status.ts'
+
+/** Gathered from the daemon, or from the home's files if none is running. */
+export interface NetworkFacts {
+  readonly nowMs: number
+  /** Null: no daemon answers. */
+  readonly status: NodeStatus | null
+  /** Empty if no daemon is running. */
+  readonly feeds: readonly { readonly key: string; readonly state: string }[]
+  /** Null: the home holds no statements. */
+  readonly trustState: TrustState | null
+  readonly config: NodeConfig
+}
+
+/** Signers need time to renew a trust, so its expiry is reported this far ahead. */
+const renewMs = 60 * DAY
+const skewWarnMs = MINUTE
+
+/** Returns the findings in a fixed order. */
+export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
+  return [
+    checkDaemon(facts),
+    checkClock(facts),
+    checkTrust(facts),
+    ...(facts.status === null ? [] : [checkFreshness(facts.status), checkFeeds(facts)]),
+    ...(facts.status === null ? [] : [checkPeers(facts.status, facts), ...checkMirrors(facts.status)]),
+    ...(facts.status === null ? [] : [checkSlot(facts.status)])
+  ]
+}
+
+function checkDaemon({ status }: NetworkFacts): Finding {
+  if (status === null) {
+    const text = 'no daemon answers: checks that need one were skipped'
+    return finding('daemon', 'warn', text, 'start it with: ota-node run')
+  }
+  const { self = null } = status
+  if (self !== null && self.fault !== null) {
+    const text = `self-update is not working: ${self.fault}`
+    return finding('daemon', 'warn', text, 'fix [self], then restart the node')
+  }
+  if (self !== null && self.running !== null) {
+    const text = `the daemon is ${self.running.label}, from the self-update network`
+    return finding('daemon', 'ok', text)
+  }
+  if (status.daemon === VERSION) return finding('daemon', 'ok', `the daemon is ${VERSION}`)
+  const text = `the daemon is ${status.daemon}, this program is ${VERSION}`
+  const remedy = 'stop the daemon process: the launcher starts the new one and the app keeps running'
+  return finding('daemon', 'warn', text, remedy)
+}
+
+function checkClock({ status, trustState, nowMs }: NetworkFacts): Finding {
+  const signedMs = trustState === null ? 0 : signedDateMs(trustState)
+  if (nowMs < signedMs) {
+    const text = `the clock reads ${formatTime(nowMs)}, before the newest signed date`
+    return finding('clock', 'fail', text, 'synchronise the clock: timedatectl set-ntp true')
+  }
+  const skewMs = status?.clockSkewMs ?? null
+  if (skewMs === null) return finding('clock', 'ok', 'not before the newest signed date')
+  const aheadNote = skewMs < -aheadMsMax ? ', ahead of them: they ignore this node' : ''
+  const text = `${formatDuration(Math.abs(skewMs))} off the median of the peers${aheadNote}`
+  if (Math.abs(skewMs) <= skewWarnMs) return finding('clock', 'ok', text)
+  const state = Math.abs(skewMs) > HOUR ? 'fail' : 'warn'
+  return finding('clock', state, text, 'synchronise the clock: timedatectl set-ntp true')
+}
+
+function checkTrust({ trustState, nowMs, config }: NetworkFacts): Finding {
+  const newest = trustState?.trust ?? null
+  if (newest === null) {
+    const hasNoInvite = config.invite === null
+    const inviteHint = hasNoInvite ? '; a members-only network needs: ota-node join INVITE-FILE' : ''
+    const remedy = `wait for a peer to send it${inviteHint}`
+    return finding('trust', 'warn', 'no trust received yet', remedy)
+  }
+  const { version, expiresMs } = newest.body
+  if (trustState !== null && trustState.fork.length > 0) {
+    const text = `trust ${version} conflicts with another: installs are blocked`
+    return finding('trust', 'fail', text, 'ask the signers for a trust that both sides sign')
+  }
+  const leftMs = expiresMs - nowMs
+  const left = leftMs <= 0 ? 'has expired' : `expires in ${formatDuration(leftMs)}`
+  const text = `trust ${version} ${left}`
+  if (leftMs > renewMs) return finding('trust', 'ok', text)
+  return finding('trust', 'fail', text, 'ask the signers to renew it: ota-publish trust propose')
+}
+
+function checkFreshness({ freshness: { state, ageMs } }: NodeStatus): Finding {
+  if (state === 'none') {
+    return finding('freshness', 'ok', 'no beacon is listed: only the trust expiry applies')
+  }
+  const age =
+    ageMs === null ? 'no beacon received yet' : `last beacon ${formatDuration(ageMs)} ago`
+  if (state === 'fresh') return finding('freshness', 'ok', age)
+  const severity = state === 'stale' ? 'warn' : 'fail'
+  return finding('freshness', severity, `${state}: ${age}`, 'look for other peers: ota-node check')
+}
+
+function checkFeeds({ feeds: list }: NetworkFacts): Finding {
+  const live = list.filter(({ state }) => state === 'reading')
+  const text = `${live.length} of ${list.length} feeds are readable`
+  if (list.length === 0) return finding('feeds', 'ok', 'the trust names no feed')
+  if (live.length === list.length) return finding('feeds', 'ok', text)
+  const state = live.length === 0 ? 'fail' : 'warn'
+  return finding('feeds', state, text, 'ask the signers to name another feed in the next trust')
+}
+
+function checkPeers({ peers: count, mirrors: all = [] }: NodeStatus, { config }: NetworkFacts): Finding {
+  if (count > 0) return finding('peers', 'ok', `${count} connected`)
+  if (all.some(({ dropped }) => dropped === null)) {
+    const text = 'no peers connected: a mirror provides releases, but no turn in a rollout'
+    return finding('peers', 'warn', text, 'install releases manually: ota-node apply --now')
+  }
+  const { peers: configured, bootstrap } = config.swarm
+  const isOffline = configured.length === 0 && bootstrap === 'none'
+  if (isOffline) {
+    const remedy = 'import releases from a file: ota-node import FILE'
+    return finding('peers', 'warn', 'no peers connected, and none configured', remedy)
+  }
+  const remedy = 'allow outbound UDP, or specify a peer: --peers HOST:PORT#KEY'
+  return finding('peers', 'fail', 'no peers connected', remedy)
+}
+
+function checkMirrors({ mirrors: all = [] }: NodeStatus): readonly Finding[] {
+  return all.map(({ url, dropped }) => {
+    if (dropped === null) return finding('mirror', 'ok', url)
+    const remedy = 'check its address, or export it again: ota-publish export --mirror DIR'
+    return finding('mirror', 'warn', `${url}: ${dropped.text}`, remedy)
+  })
+}
+
+function checkSlot({ slot: view }: NodeStatus): Finding {
+  if (view === null) return finding('slot', 'ok', 'no slot: open network, or no invite')
+  const name = `slot ${view.slot} of its invite`
+  if (view.state === 'held') return finding('slot', 'ok', `${name} is held only by this node`)
+  if (view.state === 'doubled') {
+    const remedy = 'give one of the two nodes another slot: ota-node join INVITE --slot N'
+    return finding('slot', 'fail', `${name} is claimed by another node too`, remedy)
+  }
+  const state = view.state === 'refused' ? 'fail' : 'warn'
+  return finding('slot', state, `${name} does not count: ${view.reason}`, 'ask for a new invite')
+}

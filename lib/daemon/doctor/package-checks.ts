@@ -1,0 +1,129 @@
+/** The `doctor` checks of native addons and dependency versions. */
+import { execFile } from 'node:child_process'
+import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { finding, type Finding } from './machine-checks.ts'
+
+/** Every native addon that Upswell loads. It can run without the optional ones. */
+export const addons: Readonly<Record<string, 'required' | 'optional'>> = {
+  'fs-native-extensions': 'required',
+  'rocksdb-native': 'required',
+  'sodium-native': 'required',
+  'udx-native': 'required',
+  'quickbit-native': 'optional',
+  'simdle-native': 'optional',
+  koffi: 'optional'
+}
+
+/** The newest symbol versions that the prebuilt addons link against. */
+export const platformFloor = { GLIBC: '2.34', GLIBCXX: '3.4.30' } as const
+
+interface Manifest {
+  readonly version?: string
+  readonly dependencies?: Readonly<Record<string, string>>
+  readonly optionalDependencies?: Readonly<Record<string, string>>
+}
+
+interface InstalledPackage {
+  readonly name: string
+  readonly folder: string
+  readonly version: string | undefined
+}
+
+const packageRoot = join(import.meta.dirname, '..', '..', '..', '..')
+const reinstall = 'reinstall Upswell globally or in a project of its own'
+const loadScript = `try { require(process.argv[1]) } catch (error) {
+  console.log(String((error.cause ?? error).message).split('\\n')[0])
+  process.exitCode = 1
+}`
+
+/** Loads every addon of the package at `root`, and compares installed with pinned versions. */
+export async function checkPackages(root = packageRoot): Promise<readonly Finding[]> {
+  const declared = Object.entries(dependenciesOf(readManifest(root)))
+  const pins = new Map(declared.filter(([, range]) => /^\d+\.\d+\.\d+$/.test(range)))
+  const installed = findInstalled(root, [...Object.keys(addons), ...pins.keys()])
+  return [...(await checkAddons(installed)), checkVersions(installed, pins)]
+}
+
+async function checkAddons(installed: readonly InstalledPackage[]): Promise<readonly Finding[]> {
+  const next =
+    `the addons need Linux on x64 or arm64 with glibc ${platformFloor.GLIBC}, libstdc++ with ` +
+    `GLIBCXX_${platformFloor.GLIBCXX} and libatomic; if this machine has them, ${reinstall}`
+  const problems: Finding[] = []
+  for (const [name, need] of Object.entries(addons)) {
+    const state = need === 'required' ? 'fail' : 'warn'
+    const copies = installed.filter((copy) => copy.name === name)
+    if (copies.length === 0) {
+      problems.push(finding('addons', state, `${name} is not installed`, reinstall))
+    }
+    for (const { folder, version } of copies) {
+      const failure = await tryLoad(folder)
+      if (failure === null) continue
+      const text = `${name} ${version} does not load on Node ${process.version}: ${failure.reason}`
+      // A crash cannot be caught, so it is fatal in an optional addon too.
+      problems.push(finding('addons', failure.crashed ? 'fail' : state, text, next))
+    }
+  }
+  if (problems.length > 0) return problems
+  return [finding('addons', 'ok', `all native addons load on Node ${process.version}`)]
+}
+
+/** Uses a child process, because an addon built for a newer Node-API crashes its host. */
+function tryLoad(folder: string): Promise<{ reason: string; crashed: boolean } | null> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, ['-e', loadScript, folder], { timeout: 60_000 }, (error, stdout) => {
+      if (error === null) resolve(null)
+      else if (error.signal) resolve({ reason: `killed by ${error.signal}`, crashed: true })
+      else resolve({ reason: stdout.trim() || `exit code ${error.code}`, crashed: false })
+    })
+  })
+}
+
+function checkVersions(
+  installed: readonly InstalledPackage[],
+  pins: ReadonlyMap<string, string>
+): Finding {
+  const drifted = installed
+    .filter(({ name, version }) => pins.has(name) && pins.get(name) !== version)
+    .map(({ name, version }) => `${name} ${version} (expected ${pins.get(name)})`)
+  return drifted.length === 0
+    ? finding('packages', 'ok', 'no dependency differs from its pinned version')
+    : finding('packages', 'warn', `untested versions: ${drifted.join(', ')}`, reinstall)
+}
+
+/** Every copy of the named packages that `root` loads, directly or through one of them. */
+function findInstalled(root: string, names: readonly string[]): readonly InstalledPackage[] {
+  const found = new Map<string, InstalledPackage>()
+  const visit = (from: string, name: string): void => {
+    const folder = resolvePackage(from, name)
+    if (folder === null || found.has(folder)) return
+    const manifest = readManifest(folder)
+    found.set(folder, { name, folder, version: manifest.version })
+    for (const child of Object.keys(dependenciesOf(manifest))) {
+      if (names.includes(child)) visit(folder, child)
+    }
+  }
+  for (const name of names) visit(root, name)
+  return [...found.values()]
+}
+
+/** Searches the module paths itself, because `exports` can hide a package.json. */
+function resolvePackage(from: string, name: string): string | null {
+  const paths = createRequire(join(from, 'package.json')).resolve.paths(name) ?? []
+  const parent = paths.find((path) => existsSync(join(path, name, 'package.json')))
+  return parent === undefined ? null : realpathSync(join(parent, name))
+}
+
+/** A missing or damaged manifest reads as empty, and so shows up as a wrong version. */
+function readManifest(folder: string): Manifest {
+  try {
+    return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest
+  } catch {
+    return {}
+  }
+}
+
+function dependenciesOf(manifest: Manifest): Readonly<Record<string, string>> {
+  return { ...manifest.dependencies, ...manifest.optionalDependencies }
+}

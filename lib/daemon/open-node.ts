@@ -1,0 +1,183 @@
+/** Wires a node together: deployer, store, network, control socket and mirrors. */
+import { join } from 'node:path'
+import { OtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
+import type { ControlApi } from '../control/api.ts'
+import { ControlServer } from '../control/server.ts'
+import type { LocalApp } from '../deploy/app/runspec.ts'
+import { socketPath } from '../host/launcher/socket-path.ts'
+import { Deployer, type DeployerOptions } from '../deploy/deployer.ts'
+import type { ReleaseFacts } from '../deploy/file-executor.ts'
+import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
+import { describeRunningRelease } from '../gossip/versions/running-release.ts'
+import { OwnEvidenceLog } from '../authority/own-evidence-log.ts'
+import { Node } from '../node/node.ts'
+import type { NodeOptions, NodeDeps } from '../node/dependencies.ts'
+import { MetricHistory } from '../node/metric-history.ts'
+import { findHeldRelease } from '../trust/state/derive-state.ts'
+import { fromZ32 } from '../trust/z32.ts'
+import { VERSION } from '../base/package-version.ts'
+import { BundleService } from './bundles/bundle-service.ts'
+import { platform, createHomeStorage } from './bundles/home-storage.ts'
+import type { ControlDeps } from './control/deps.ts'
+import { createControlHandlers } from './control/handlers.ts'
+import { createEraAdapter, createEraStartupCheck } from './era-adapter.ts'
+import { zoneOffset } from '../config/time-zone.ts'
+import { createMirrorReceiver } from './mirror-receiver.ts'
+import { readDeploymentView, type DeploymentReleases } from './status/deployment.ts'
+import { createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
+import type { SelfUpdateView } from './self-update/status.ts'
+import { previewParamsChange } from './status/app-params.ts'
+import { explainIncompatibility } from './status/incompatibility.ts'
+
+export interface OpenNodeOptions {
+  readonly own: <T extends { close(): unknown }>(thing: T) => T
+  readonly local: LocalApp
+  readonly onFatal: (error: unknown) => void
+  /** The app's user, an extra check for trees, and capability overrides. */
+  readonly machine: Pick<DeployerOptions, 'user' | 'check' | 'means'>
+  /** Returns the self-update status. */
+  readonly self: () => Promise<SelfUpdateView | null>
+}
+
+/** Opens a home's components in dependency order and returns its `Node`. */
+export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
+  const { own, local, onFatal, self } = options
+  const { clock, disk, log, home, authority, pool, identity, config, mirrors, join: networkJoin } = context
+  const { user = null } = options.machine
+  const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
+  const deployer = new Deployer(clock, disk, log, {
+    ...options.machine,
+    home,
+    local: () => local,
+    facts: hostFacts,
+    release: (name) => releaseFacts(context, name),
+    crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
+    onMetric: (reading) => readings.add(reading, clock.wallMs()),
+    parked: createEraStartupCheck(context),
+    onLost: () => onFatal(new OtaError('INTERNAL', 'lost the connection to the launcher'))
+  })
+  own(deployer)
+  await deployer.ready()
+  const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
+    network: networkJoin.network,
+    pair: identity.pair
+  })
+  const store = createNodeStore(context)
+  const running = () => describeRunningRelease(authority.trustState, node.runs())
+  const wire = await createNodeNetwork(context, { running })
+  const node: Node = new Node(
+    { clock, disk, log },
+    {
+      unfitText: async (name) => await explainIncompatibility(name, { disk, home: deployer.home, local, facts: hostFacts }),
+      authority,
+      pool,
+      said: ownEvidence,
+      readings,
+      ...deployerDeps(deployer),
+      store,
+      wire,
+      ...(await localSources(config, disk)),
+      eras: createEraAdapter(disk, deployer)
+    },
+    nodeOptions(context),
+    onFatal
+  )
+  own(node)
+  await node.ready()
+  const storage = createHomeStorage(context, store, (bytes) => wire.publish(bytes))
+  const onImported = async (names: readonly string[]) => await node.onImported(names)
+  const bundles = new BundleService(storage, { channel: config.channel, onImported })
+  const readDeployment = createDeploymentReader(disk, deployer, user)
+  const params: ControlDeps['params'] = async (about, current) =>
+    await previewParamsChange(disk, deployer.home, { about, running: current })
+  const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
+  const callbacks = { machine: readDeployment, params, self, quit }
+  const controlDeps = { clock, identity, authority, pool, store, wire, mirrors, ...callbacks }
+  const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
+  const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
+  own(server)
+  await server.ready()
+  own(store)
+  await store.ready()
+  own(wire)
+  await wire.ready()
+  await node.attach()
+  bundles.open()
+  own(mirrors)
+  await mirrors.ready()
+  mirrors.follow(createMirrorReceiver(context, wire))
+  log('ready', { address: wire.address() ?? '', release: node.runs() })
+  return node
+}
+
+function createDeploymentReader(disk: Disk, deployer: Deployer, user: AppUser | null): ControlDeps['machine'] {
+  const failures = () => deployer.failures.all
+  const configFault = () => deployer.configFault
+  const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
+  return async (names: DeploymentReleases) => await readDeploymentView({ ...deps, failures }, names)
+}
+
+/** Imported on demand, because only `[policy] build` needs it. */
+async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeDeps['builder']>> {
+  const { SourceBuilder } = await import('../builder/source-builder.ts')
+  return new SourceBuilder(disk)
+}
+
+/** The dependencies of the `Node` that the deployer provides. */
+function deployerDeps(
+  deployer: Deployer
+): Pick<NodeDeps, 'machine' | 'responsibility' | 'lacksRoom' | 'roomText' | 'verify'> {
+  return {
+    machine: deployer,
+    responsibility: () => deployer.responsibility,
+    lacksRoom: async () => await deployer.lacksRoom(),
+    roomText: async (release) => await deployer.roomText(release),
+    verify: async (release) => await deployer.verify(release)
+  }
+}
+
+/** The host properties that a release's requirements are checked against. */
+export const hostFacts = {
+  platform: process.platform,
+  arch: process.arch,
+  node: process.versions.node,
+  daemon: VERSION
+}
+
+function nodeOptions({ config, identity, join: networkJoin }: DaemonContext): NodeOptions {
+  const { policy } = config
+  return {
+    network: networkJoin.network,
+    pair: identity.pair,
+    membership: identity.membership,
+    platform,
+    channel: config.channel,
+    tier: policy.tier,
+    level: config.level,
+    attest: policy.attest,
+    windows: policy.windows,
+    zone: zoneOffset,
+    urgentWaits: policy.urgent === 'no',
+    consent: policy.consent,
+    refusesRestart: policy.shamRestart === 'no',
+    jitterMs: policy.jitter ?? 0,
+    daemon: VERSION,
+    pids: { daemon: process.pid, launcher: process.ppid }
+  }
+}
+
+function releaseFacts({ authority }: DaemonContext, name: string): ReleaseFacts | null {
+  const known = findHeldRelease(authority.trustState, fromZ32(name))
+  const found = known?.body.artifacts.find(
+    (artifact) => artifact.platform === platform && artifact.component === ''
+  )
+  if (known === null || found === undefined) return null
+  const { kind, policy } = known.body
+  return { ...found, kind, needsShadow: policy.others.shadow === 'require' }
+}
+
+/** Local sources of trees: other homes, and building from source. */
+async function localSources({ mirrors, policy }: DaemonContext['config'], disk: DaemonContext['disk']) {
+  return { homes: mirrors.homes, builder: policy.build ? await loadSourceBuilder(disk) : null }
+}

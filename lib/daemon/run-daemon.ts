@@ -1,0 +1,57 @@
+import type { Log } from '../base/ports.ts'
+import { launchedUser } from './launched-user.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import { localApp } from '../config/app-settings.ts'
+import { ResourceGroup, openDaemonContext } from './context.ts'
+import { SelfUpdater } from './self-update/self-updater.ts'
+import { openNode } from './open-node.ts'
+
+/**
+ * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
+ * aborts, and rejects on a fatal error.
+ */
+export async function runDaemon(
+  home: string,
+  config: NodeConfig,
+  options: {
+    readonly log: Log
+    readonly signal: AbortSignal
+    readonly rest: readonly string[] | null
+    /** The keys that the operator set. */
+    readonly origins: ReadonlyMap<string, string>
+  }
+): Promise<void> {
+  const { log, signal, rest } = options
+  const context = await openDaemonContext(home, config, log)
+  const fatal = new AbortController()
+  const onFatal = (error: unknown): void => fatal.abort(error)
+  const local = localApp(config, rest, options.origins)
+  const selfUpdate = new SelfUpdater(home, config, log)
+  const user = await launchedUser(home, config.app.user)
+  const resources = new ResourceGroup(async (own) => {
+    await openNode(context, {
+      own,
+      local,
+      onFatal,
+      machine: { user },
+      self: async () => await selfUpdate.view()
+    })
+    own(selfUpdate)
+    await selfUpdate.open()
+  })
+  try {
+    await resources.ready()
+    await Promise.race([waitForAbort(fatal.signal), waitForAbort(signal)])
+    fatal.signal.throwIfAborted()
+  } finally {
+    await resources.close()
+  }
+}
+
+/** Resolves when `signal` aborts. */
+export async function waitForAbort(signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return
+  await new Promise<void>((resolve) => {
+    signal.addEventListener('abort', () => resolve(), { once: true })
+  })
+}

@@ -1,0 +1,130 @@
+import { join } from 'node:path'
+import { isOtaError } from '../base/errors.ts'
+import type { Log } from '../base/ports.ts'
+import { inBackground } from '../base/resource.ts'
+import { SerialQueue } from '../base/queue.ts'
+import type { ReleaseStore } from '../feed/release-store.ts'
+import type { Artifact } from '../records/authority/release.ts'
+import { EvidenceStore } from '../replica/evidence-store.ts'
+import { Replication, trackAuthority } from '../replica/replication.ts'
+import { toZ32 } from '../trust/z32.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import { waitForAbort } from './run-daemon.ts'
+import { createMirrorReceiver } from './mirror-receiver.ts'
+import { ResourceGroup, openDaemonContext, createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
+
+/** Number of releases per channel that a seeder stores in full. */
+const releasesPerChannel = 3
+
+/**
+ * Seeds a network's statements, evidence and latest releases, for all channels and platforms,
+ * without running an app. Resolves when `signal` aborts.
+ */
+export async function runSeeder(
+  home: string,
+  config: NodeConfig,
+  options: {
+    readonly log: Log
+    readonly signal: AbortSignal
+    readonly onOpen: (address: string | null) => void
+  }
+): Promise<void> {
+  const { log, signal, onOpen } = options
+  const context = await openDaemonContext(home, config, log)
+  const resources = new ResourceGroup(async (own) => {
+    const { clock, disk, authority, pool } = context
+    own(trackAuthority(pool, authority))
+    const path = join(home, 'evidence')
+    const evidence = own(await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() }))
+    const store = own(createNodeStore(context))
+    await store.ready()
+    const wire = own(await createNodeNetwork(context, { running: () => null }))
+    const downloader = own(new ReleaseDownloader(context, store))
+    const onChange = (): void => void evidence.write().catch(inBackground)
+    await own(new Replication({ clock, authority, pool, store, wire }, { onChange })).ready()
+    await wire.ready()
+    onOpen(wire.address())
+    downloader.open()
+    own(context.mirrors)
+    await context.mirrors.ready()
+    context.mirrors.follow(createMirrorReceiver(context, wire))
+  })
+  try {
+    await resources.ready()
+    await waitForAbort(signal)
+  } finally {
+    await resources.close()
+  }
+}
+
+/** Downloads the newest releases of every channel. */
+class ReleaseDownloader {
+  readonly #context: DaemonContext
+  readonly #store: ReleaseStore
+  readonly #stop = new AbortController()
+  readonly #scheduled = new Set<string>()
+  readonly #downloads = new SerialQueue()
+  #unsubscribe: () => void = () => undefined
+
+  constructor(context: DaemonContext, store: ReleaseStore) {
+    this.#context = context
+    this.#store = store
+  }
+
+  open(): void {
+    this.#unsubscribe = this.#context.authority.onChange(() => this.#scheduleLatest())
+    this.#scheduleLatest()
+  }
+
+  async close(): Promise<void> {
+    this.#unsubscribe()
+    this.#stop.abort()
+    await this.#downloads.idle()
+  }
+
+  #scheduleLatest(): void {
+    if (this.#stop.signal.aborted) return
+    const { trustState } = this.#context.authority
+    const perChannel = new Map<string, number>()
+    for (const { body } of trustState.releases) {
+      const count = (perChannel.get(body.channel) ?? 0) + 1
+      perChannel.set(body.channel, count)
+      if (count <= releasesPerChannel) for (const artifact of body.artifacts) this.#schedule(artifact)
+    }
+  }
+
+  #schedule(artifact: Artifact): void {
+    const name = toZ32(artifact.tree.key)
+    if (this.#scheduled.has(name)) return
+    this.#scheduled.add(name)
+    // Expected failures are retried by `#fetch`; any other ends the process.
+    void this.#downloads.run(() => this.#fetch(artifact, name))
+  }
+
+  /** Unpacks the tree into a temporary folder so that the full core can be rebuilt from it. */
+  async #fetch(artifact: Artifact, name: string): Promise<void> {
+    const { disk, log, home, clock } = this.#context
+    const into = join(home, 'tmp', name)
+    try {
+      const { signal } = this.#stop
+      if (!(await this.#store.hasWhole(artifact.tree))) {
+        await disk.remove(into)
+        await disk.makeFolder(join(home, 'tmp'), 0o700)
+        await this.#store.fetchTree(artifact, { into, signal })
+        const result = await this.#store.rebuild(artifact, into)
+        log('carrying', { core: name, result })
+      }
+      // Download the blocks if the rebuild differed (another encoder) or sparse seeding skipped it.
+      await this.#store.fetchCore(artifact.tree, { signal })
+      if (artifact.patch !== null) await this.#store.fetchCore(artifact.patch, { signal })
+    } catch (error) {
+      if (this.#stop.signal.aborted) return
+      if (!isOtaError(error)) throw error
+      log('carry-failed', { core: name, code: error.code, message: error.message })
+      this.#scheduled.delete(name)
+      clock.after(10_000, () => this.#scheduleLatest())
+    } finally {
+      await disk.remove(into)
+    }
+  }
+}

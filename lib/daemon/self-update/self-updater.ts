@@ -1,0 +1,89 @@
+import { join } from 'node:path'
+import { toText } from '../../base/bytes.ts'
+import { errorMessage, isOtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import { realDisk } from '../../host/system/disk.ts'
+import { checkDaemon, prepareSelfUpdateHome } from '../../deploy/self-update-home.ts'
+import type { Node } from '../../node/node.ts'
+import { hasSelfUpdate } from '../../config/self-update.ts'
+import type { NodeConfig } from '../../config/schema.ts'
+import { ResourceGroup, openDaemonContext } from '../context.ts'
+import { hostFacts, openNode } from '../open-node.ts'
+import { daemonAppSettings, selfUpdateConfig } from './config.ts'
+import { selfUpdateView, type SelfUpdateView } from './status.ts'
+
+const noJail = { tag: 'none', why: 'a daemon is not run in a jail' } as const
+
+/**
+ * Updates the daemon by running a second `Node` in the nested home `self`, whose app is the daemon
+ * itself. A failure here leaves the real app and the current daemon running.
+ */
+export class SelfUpdater {
+  readonly #home: string
+  readonly #config: NodeConfig
+  readonly #log: Log
+  #resources: ResourceGroup | null = null
+  #node: Node | null = null
+  #packaged = ''
+  #error: string | null = null
+
+  constructor(home: string, config: NodeConfig, log: Log) {
+    this.#home = join(home, 'self')
+    this.#config = config
+    this.#log = (event, fields = {}) => log(event, { ...fields, of: 'self' })
+  }
+
+  /** Joins the self-update network, if configured. Errors are reported by `view`. */
+  async open(): Promise<void> {
+    if (!hasSelfUpdate(this.#config)) return
+    const resources = new ResourceGroup(async (own) => await this.#open(own))
+    this.#resources = resources
+    await resources.ready().catch((error: unknown) => this.#onError(error))
+  }
+
+  async close(): Promise<void> {
+    await this.#resources?.close()
+  }
+
+  /** Returns the status, or null if self-update is not configured. */
+  async view(): Promise<SelfUpdateView | null> {
+    if (!hasSelfUpdate(this.#config)) return null
+    const status = await this.#node?.status()
+    const view = status && selfUpdateView(this.#home, this.#packaged, status)
+    return { ...(view ?? { ...openingView, home: this.#home }), fault: this.#error }
+  }
+
+  async #open(own: <T extends { close(): unknown }>(resource: T) => T): Promise<void> {
+    const disk = realDisk()
+    await prepareSelfUpdateHome(disk, this.#home, hostFacts)
+    this.#packaged = toText(
+      (await disk.read(join(this.#home, 'packaged'))) ?? new Uint8Array()
+    ).trim()
+    const config = selfUpdateConfig(join(this.#home, '..'), this.#config)
+    const context = await openDaemonContext(this.#home, config, this.#log)
+    this.#node = await openNode(context, {
+      own,
+      local: daemonAppSettings,
+      onFatal: (error) => this.#onError(error),
+      machine: {
+        check: async (tree) => await checkDaemon(disk, tree),
+        means: {
+          jail: async () => await Promise.resolve(noJail),
+          watches: () => Promise.resolve(null)
+        }
+      },
+      self: async () => await Promise.resolve(null)
+    })
+  }
+
+  #onError(error: unknown): void {
+    if (this.#resources?.closing) return
+    const text = errorMessage(error)
+    this.#error = text
+    this.#log('own-network-failed', { code: isOtaError(error) ? error.code : null, text })
+    // Release the lock, which would otherwise block the next start.
+    void this.#resources?.close()
+  }
+}
+
+const openingView = { network: null, running: null, state: 'opening', next: null, quarantine: [] }

@@ -1,0 +1,55 @@
+/** Reports the app's active parameters and how a release would change them. */
+import { isOtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { resolveParams, paramsOf } from '../../deploy/app/params.ts'
+import { readOtaJson } from '../../deploy/app/runspec.ts'
+import type { Home } from '../../deploy/home/home.ts'
+import { changedParams, showParam } from '../../records/ota-json/params.ts'
+import type { ParamValue, ParamValues } from '../../records/ota-json/types.ts'
+
+/** Parameters of the app by name. */
+export type ActiveParams = Readonly<Record<string, ParamValue>>
+
+export interface ParamsChange {
+  readonly changes: readonly { readonly name: string; readonly from: string; readonly to: string }[]
+  /** The reason this node rejects the parameters, including the path, or null. */
+  readonly refused: string | null
+}
+
+/** Returns null if no release is running or it has no parameters. */
+export async function readActiveParams(
+  disk: Disk,
+  home: Home,
+  running: string | null
+): Promise<ActiveParams | null> {
+  const values = running === null ? null : await paramsOf(disk, home, running)
+  return values === null ? null : Object.fromEntries(values)
+}
+
+/** Returns null if the release is not downloaded, is already running, or has no parameters. */
+export async function previewParamsChange(
+  disk: Disk,
+  home: Home,
+  { about, running }: { readonly about: string | null; readonly running: string | null }
+): Promise<ParamsChange | null> {
+  if (about === null || about === running) return null
+  if ((await disk.stat(home.tree(about))) === null) return null
+  try {
+    const ota = await readOtaJson(disk, home.tree(about))
+    if (ota.params.size === 0) return null
+    const before = running === null ? null : await paramsOf(disk, home, running)
+    const next = await resolveParams(disk, home, { release: about, ota, from: running })
+    return { changes: describeChanges(before ?? new Map(), next), refused: null }
+  } catch (error) {
+    if (isOtaError(error)) return { changes: [], refused: error.message }
+    throw error
+  }
+}
+
+function describeChanges(before: ParamValues, next: ParamValues): ParamsChange['changes'] {
+  return changedParams(before, next).map((name) => ({
+    name,
+    from: showParam(before.get(name)),
+    to: showParam(next.get(name))
+  }))
+}

@@ -1,0 +1,83 @@
+/** Reports how the app is deployed: its user, limits, parameters, last shadow and failures. */
+import type { Disk } from '../../base/ports.ts'
+import { readRunSpec } from '../../deploy/app/runspec.ts'
+import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
+import { managesCgroup } from '../doctor/inspect-machine.ts'
+import type { Home } from '../../deploy/home/home.ts'
+import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
+import { enforcedLimits, type LimitsView } from '../../host/sandbox/privileges/limits.ts'
+import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
+import { readShadowReport, formatShadowReport } from '../../deploy/shadow/report.ts'
+import { readActiveParams, type ActiveParams } from './app-params.ts'
+import { detailLines } from './failure-details.ts'
+
+/** The `machine` field of the status response. */
+export interface DeploymentView {
+  /** The app's user. Null if it runs as the daemon's user, without isolation. */
+  readonly user: string | null
+  /** Whether the operator's command overrides the release's. */
+  readonly overridden: boolean
+  /** The reason the configuration could not be applied, if any. */
+  readonly configFault?: string | null
+  /** Null: nothing is installed, or its run spec cannot be read. */
+  readonly limits: LimitsView | null
+  /** The formatted shadow report of the next release, or else of the running one. */
+  readonly shadow: readonly string[]
+  /** Recent failures on this machine, oldest first. */
+  readonly failures?: readonly Failure[]
+  /** The active parameters, or null if the app has none. */
+  readonly params: ActiveParams | null
+}
+
+export interface DeploymentViewDeps {
+  readonly disk: Disk
+  readonly home: Home
+  readonly user: AppUser | null
+  readonly launcherPid: number
+  readonly failures: () => readonly Failure[]
+  readonly configFault: () => string | null
+}
+
+export interface DeploymentReleases {
+  readonly running: string | null
+  readonly next: string | null
+}
+
+/** Probed once, because capabilities do not change while the daemon runs. */
+let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
+
+export async function readDeploymentView(
+  { disk, home, user, launcherPid, configFault, failures }: DeploymentViewDeps,
+  releases: DeploymentReleases
+): Promise<DeploymentView> {
+  const { running, next } = releases
+  const subject = next ?? running
+  const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
+  const capabilities = await (cachedCapabilities ??= detectConfinement({ look: true }))
+  const group = (await managesCgroup(launcherPid)) ? home.path : null
+  return {
+    user: user?.name ?? null,
+    overridden: spec?.overridden ?? false,
+    configFault: configFault(),
+    limits: spec === null ? null : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
+    shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
+    failures: failures(),
+    params: await readActiveParams(disk, home, running)
+  }
+}
+
+/** `detailed` adds the output of an inconclusive shadow; a failed one is among the failures. */
+async function shadowLines(disk: Disk, home: Home, release: string, detailed: boolean) {
+  const report = await readShadowReport(disk, home.path, release)
+  if (report === null) {
+    const isOff = (await readSpecIfPresent(disk, home, release))?.shadow.policy === 'off'
+    return isOff ? ['shadow skipped: the release turns it off'] : []
+  }
+  const details = detailed && report.shadow === 'unavailable' ? detailLines(report) : []
+  return [...formatShadowReport(report), ...details]
+}
+
+async function readSpecIfPresent(disk: Disk, home: Home, release: string) {
+  const path = home.runSpec(release)
+  return (await disk.stat(path))?.type === 'file' ? await readRunSpec(disk, path) : null
+}

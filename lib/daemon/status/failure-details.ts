@@ -1,0 +1,22 @@
+/** Makes the output of a failed app, hook or probe safe to display. */
+import { stripVTControlCharacters } from 'node:util'
+import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
+import { escapeText } from '../../base/format-text.ts'
+
+/** Enough for an error message followed by its stack trace. */
+const outputLinesMax = 30
+
+/** One line of app output without colours or other terminal controls. */
+export function printable(line: string): string {
+  const plain = stripVTControlCharacters(line).trimEnd().replaceAll('\t', '  ')
+  return plain.replaceAll(/[\p{Cc}\p{Cf}]/gu, escapeText)
+}
+
+/** A probe's answer and the last lines of output. */
+export function detailLines({ probe, output }: Pick<Failure, 'probe' | 'output'>): string[] {
+  const lines = output.split('\n').filter((line) => line.trim() !== '')
+  return [
+    ...(probe === null ? [] : [`probe: ${printable(probe)}`]),
+    ...lines.slice(-outputLinesMax).map((line) => `| ${printable(line)}`)
+  ]
+}

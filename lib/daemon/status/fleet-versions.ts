@@ -1,0 +1,71 @@
+/** Builds the census summary for `ota-node versions`. */
+import { toHex } from '../../base/bytes.ts'
+import type { FleetSummary, FleetGroup, Share } from '../../evidence/census/fleet-summary.ts'
+import { censusPlatforms } from '../../rollout/reporting/census.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { toZ32 } from '../../trust/z32.ts'
+import type { ControlDeps } from '../control/deps.ts'
+
+/** A labelled share of the fleet. Shares and their 95 % margins of error are in ppm. */
+export interface LabelledShare {
+  readonly name: string
+  /** The full z-base-32 id, if this is an admitted release. */
+  readonly release?: string
+  readonly byCount: Share
+  readonly byWeight: Share
+}
+
+type LabelledKey = 'versions' | 'platforms' | 'protocols' | 'waits' | 'eras'
+
+export interface FleetView extends Omit<FleetSummary, LabelledKey> {
+  readonly versions: readonly LabelledShare[]
+  readonly platforms: readonly LabelledShare[]
+  readonly protocols: readonly LabelledShare[]
+  readonly waits: readonly LabelledShare[]
+  readonly eras: readonly LabelledShare[]
+}
+
+/** Reasons why a node is not upgrading, by census flag bit. */
+const waitNames: Readonly<Record<number, string>> = {
+  0: 'held',
+  1: 'pinned',
+  2: 'has a quarantined release',
+  3: 'cannot build',
+  4: 'needs operator approval',
+  8: 'state too old for the release'
+}
+
+/** Summarises the census records this node holds. */
+export function fleetView({
+  pool,
+  authority,
+  clock
+}: Pick<ControlDeps, 'pool' | 'authority' | 'clock'>): FleetView {
+  return labelFleet(pool.fleet(clock.wallMs()), authority.trustState)
+}
+
+/** Replaces the census codes of releases, platforms and eras with readable names. */
+export function labelFleet(fleet: FleetSummary, believed: TrustState): FleetView {
+  const eras = new Map(believed.eras.map(({ body }) => [`${body.bit}`, body.name]))
+  return {
+    ...fleet,
+    versions: fleet.versions.map((part) => ({ ...part, ...labelRelease(part, believed) })),
+    platforms: fleet.platforms.map((part) => ({
+      ...part,
+      name: censusPlatforms[Number(part.name) - 1] ?? 'other'
+    })),
+    protocols: fleet.protocols.map((part) => ({ ...part, name: `gossip up to ${part.name}` })),
+    waits: fleet.waits.map((part) => ({
+      ...part,
+      name: waitNames[Number(part.name)] ?? `flag ${part.name}`
+    })),
+    eras: fleet.eras.map((part) => ({ ...part, name: eras.get(part.name) ?? `bit ${part.name}` }))
+  }
+}
+
+function labelRelease({ name }: FleetGroup, believed: TrustState): Pick<LabelledShare, 'name' | 'release'> {
+  if (/^0*$/.test(name)) return { name: 'nothing installed' }
+  const known = believed.releases.find(({ id }) => toHex(id).startsWith(name))
+  if (known === undefined) return { name: `not admitted here (${name})` }
+  return { name: known.body.label, release: toZ32(known.id) }
+}

@@ -1,0 +1,41 @@
+import { isOtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { resolveParams } from '../../deploy/app/params.ts'
+import { makeRunSpec, readOtaJson, type HostFacts, type LocalApp } from '../../deploy/app/runspec.ts'
+import type { Home } from '../../deploy/home/home.ts'
+
+export interface IncompatibilityDeps {
+  readonly disk: Disk
+  readonly home: Home
+  readonly local: LocalApp
+  readonly facts: HostFacts
+}
+
+/**
+ * Explains why an unpacked release cannot run on this machine. Returns "" if its requirements,
+ * parameters and state schema give no reason.
+ */
+export async function explainIncompatibility(
+  release: string,
+  { disk, home, local, facts }: IncompatibilityDeps
+): Promise<string> {
+  try {
+    const ota = await readOtaJson(disk, home.tree(release))
+    makeRunSpec({ release, ota, deadlines: null }, local, facts)
+    const pointer = await home.pointer()
+    await resolveParams(disk, home, { release, ota, from: pointer?.release ?? null })
+    const { schema, from } = ota.state
+    const current = Number(pointer?.gen.split('-')[0])
+    if (Number.isSafeInteger(current) && current !== schema && !from.includes(current)) {
+      const sources = from.length === 0 ? 'none' : from.join(', ')
+      return `its state schema ${schema} migrates from ${sources}, but this node has ${current}`
+    }
+    if (current !== schema && local.migrations === 'refuse') {
+      return `it migrates from schema ${current} to ${schema}, but [policy] migrations is "refuse"`
+    }
+    return ''
+  } catch (error) {
+    if (isOtaError(error)) return error.message
+    throw error
+  }
+}

@@ -1,0 +1,39 @@
+import type { Pool } from '../../evidence/pool.ts'
+import { decodeMembership } from '../../records/authority/membership.ts'
+import type { Identity } from '../../replica/identity.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { verifyMembership } from '../../trust/membership.ts'
+import { toZ32 } from '../../trust/z32.ts'
+
+/** The invite slot named in this node's certificate. */
+export interface SlotView {
+  readonly slot: number
+  /** Key of the invite, z32. */
+  readonly invite: string
+  /** `waiting`: not yet known. `refused`: revoked, or signed by a retired enrol key. */
+  readonly state: 'held' | 'doubled' | 'refused' | 'waiting'
+  readonly reason: string
+}
+
+/**
+ * Reports whether this node is counted in its slot. Two nodes that claim one slot, such as clones
+ * of an image, are both excluded (S103), and neither can detect that locally.
+ */
+export function inviteSlotStatus(
+  { pair, membership }: Identity,
+  { trustState, pool }: { readonly trustState: TrustState; readonly pool: Pick<Pool, PoolMethods> },
+  nowMs: number
+): SlotView | null {
+  if (membership === null) return null
+  const decoded = decodeMembership(membership)
+  const { slot, invite } = decoded.certificate
+  const base = { slot, invite: toZ32(invite) }
+  if (trustState.trust === null) return { ...base, state: 'waiting', reason: 'no trust received yet' }
+  const seat = verifyMembership(trustState, decoded, nowMs)
+  if (seat.tag === 'refused') return { ...base, state: 'refused', reason: seat.message }
+  if (pool.seatOf(pair.key) !== null) return { ...base, state: 'held', reason: '' }
+  if (pool.doubledSlots() > 0) return { ...base, state: 'doubled', reason: 'two nodes claim it' }
+  return { ...base, state: 'waiting', reason: 'not yet announced to a peer' }
+}
+
+type PoolMethods = 'seatOf' | 'doubledSlots'

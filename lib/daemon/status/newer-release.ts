@@ -1,0 +1,25 @@
+import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { toZ32 } from '../../trust/z32.ts'
+import type { ControlDeps } from '../control/deps.ts'
+
+/** A newer release that, according to peers, the fleet has finished rolling out. */
+export interface BehindView {
+  readonly release: string
+  readonly label: string
+  /** When it was signed, unix ms. */
+  readonly sinceMs: number
+  /** Number of peers that report it. */
+  readonly by: number
+}
+
+/** Returns null unless the signed release is known: a peer's claim alone proves nothing. */
+export function findNewerFleetRelease({
+  wire,
+  authority
+}: Pick<ControlDeps, 'wire' | 'authority'>): BehindView | null {
+  const claim = wire.behind()
+  const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
+  if (claim === null || known === null) return null
+  const { label, head } = known.body
+  return { release: toZ32(known.id), label, sinceMs: head.issuedMs, by: claim.by }
+}

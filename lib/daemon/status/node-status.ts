@@ -1,0 +1,23 @@
+import type { MirrorView } from '../../feed/mirror/mirror-set.ts'
+import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
+import type { StatusView } from '../../node/status/views.ts'
+import type { BehindView } from './newer-release.ts'
+import type { DeploymentView } from './deployment.ts'
+import type { SelfUpdateView } from '../self-update/status.ts'
+import type { SlotView } from './invite-slot.ts'
+
+/** The response to `GET /status` on the control socket. */
+export interface NodeStatus extends StatusView {
+  /** Null in an open network or without an invite. */
+  readonly slot: SlotView | null
+  /** The configured mirrors, if any. */
+  readonly mirrors?: readonly MirrorView[]
+  /** Set if the fleet has completed a newer release than the running one. */
+  readonly behind?: BehindView | null
+  /** The app's isolation, limits and last shadow report. */
+  readonly machine?: DeploymentView
+  /** Older daemons omit it. */
+  readonly failures?: readonly Failure[]
+  /** Null if self-update is not configured. */
+  readonly self?: SelfUpdateView | null
+}

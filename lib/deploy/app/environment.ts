@@ -1,0 +1,74 @@
+/** Builds the command line and environment of an app process. */
+import { dirname } from 'node:path'
+import type { SpawnOrder } from '../../host/launcher/types.ts'
+import type { RunSpec } from './runspec.ts'
+
+/** The paths that placeholders in a start command can refer to. */
+export interface AppPaths {
+  readonly tree: string
+  readonly state: string
+  readonly config: string
+  readonly tmp: string
+  /** The file with the parameters in force. */
+  readonly params: string
+  /** Folder with a copy of the daemon's Node, if the app user cannot run the original. */
+  readonly nodeFolder?: string
+}
+
+/** The spawn request for the launcher. */
+export function spawnOrder(spec: RunSpec, gen: string, paths: AppPaths): SpawnOrder {
+  const fill = pathExpander(paths)
+  const versions = spec.listen.flatMap(({ name, proxyProtocol }) =>
+    proxyProtocol === undefined ? [] : [[name, proxyProtocol] as const]
+  )
+  return {
+    release: spec.release,
+    gen,
+    argv: spec.argv.map(fill),
+    env: { ...environment(paths, spec), ...expandEnv(spec.env, fill) },
+    cwd: paths.tree,
+    ports: spec.proxy ? spec.listen.map(({ name }) => name) : [],
+    ...(versions.length > 0 && { proxyProtocol: Object.fromEntries(versions) }),
+    signal: spec.signal
+  }
+}
+
+/** Only `LANG` and `TZ` are inherited from the daemon's environment. */
+export function environment(
+  paths: AppPaths,
+  { release, params }: Pick<RunSpec, 'release' | 'params'>
+): Readonly<Record<string, string>> {
+  const { LANG, TZ } = process.env
+  const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+  return {
+    // The daemon's Node comes first, so `node` is found however it was installed.
+    PATH: `${paths.nodeFolder ?? dirname(process.execPath)}:${path}`,
+    HOME: paths.state,
+    TMPDIR: paths.tmp,
+    // Root could write bytecode into the read-only release folder.
+    PYTHONDONTWRITEBYTECODE: '1',
+    OTA_PROTO: '1',
+    OTA_MODE: 'live',
+    OTA_RELEASE: release,
+    OTA_STATE_DIR: paths.state,
+    OTA_ERAS: `${dirname(paths.config)}/eras`,
+    ...(params ? { OTA_PARAMS_FILE: paths.params } : {}),
+    ...(LANG === undefined ? {} : { LANG }),
+    ...(TZ === undefined ? {} : { TZ })
+  }
+}
+
+export function pathExpander(paths: AppPaths): (text: string) => string {
+  const values = new Map<string, string>(Object.entries(paths))
+  return (text) =>
+    text.replace(/(\$?)\{([a-z]+)\}/g, (all, dollar: string, name: string) =>
+      dollar === '' ? (values.get(name) ?? all) : all
+    )
+}
+
+function expandEnv(
+  env: Readonly<Record<string, string>>,
+  fill: (text: string) => string
+): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(env).map(([key, value]) => [key, fill(value)]))
+}

@@ -1,0 +1,122 @@
+/** Runs a single health probe: HTTP, TCP, command or uptime. */
+import { connect, type Socket } from 'node:net'
+import { unreachable } from '../../base/assert.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { Probe, ProxyProtocol } from '../../records/ota-json/types.ts'
+import { runBounded, type CommandResult } from '../../host/system/run-bounded.ts'
+import { proxyHeader } from '../../host/launcher/proxy-protocol.ts'
+import type { AppCommandRunner } from '../../host/sandbox/privileges/app-command-runner.ts'
+
+/** How the process to be probed can be reached. */
+export interface ProbeTarget {
+  readonly cwd: string
+  readonly env: Readonly<Record<string, string>>
+  /** `host:port` of each listen entry, the app's own. */
+  readonly addresses: Readonly<Record<string, string>>
+  readonly startedMs: number
+  /** Runs command probes as the app user. Omitted in a jail, which is already unprivileged. */
+  readonly programs?: Pick<AppCommandRunner, 'run'>
+}
+
+const answerBytesMax = 4_096
+const excerptMax = 200
+/** How long to wait for the body of an unexpected HTTP response. */
+const bodyWaitMs = 100
+
+/** The status of an HTTP answer that has begun, or null. */
+function statusOf(answer: string): number | null {
+  const [, status] = /^HTTP\/1\.[01] (\d{3})[ \r]/.exec(answer) ?? []
+  return status === undefined ? null : Number(status)
+}
+
+/** Runs a probe once. Null if it passed within `timeoutMs`, else the answer it got. */
+export async function probeFailure(
+  clock: Clock,
+  probe: Probe,
+  at: ProbeTarget,
+  timeoutMs: number
+): Promise<string | null> {
+  switch (probe.tag) {
+    case 'alive': {
+      const isOldEnough = clock.steadyMs() - at.startedMs >= probe.aliveMs
+      return isOldEnough ? null : `running for less than ${probe.aliveMs} ms`
+    }
+    case 'tcp':
+    case 'http': {
+      const address = at.addresses[probe.listen] ?? probe.listen
+      const http = probe.tag === 'http' ? probe : null
+      const failure = await socketFailure(address, probe, timeoutMs)
+      const target = http === null ? `tcp ${address}` : `GET ${address}${http.path}`
+      return failure === null ? null : `${target}: ${failure}`
+    }
+    case 'command': {
+      const bounds = { cwd: at.cwd, env: at.env, timeMs: timeoutMs }
+      const running = at.programs?.run(probe.run, bounds) ?? runBounded(probe.run, bounds)
+      return commandFailure(await running)
+    }
+    default:
+      return unreachable(probe)
+  }
+}
+
+/** Only exit code 0 passes (S89). */
+export function commandFailure({ end, said }: CommandResult): string | null {
+  const output = said.trim() === '' ? '' : `: ${said.trim().slice(-excerptMax)}`
+  if (end.timedOut) return `command timed out${output}`
+  if (end.overflowed) return `command printed too much${output}`
+  if (end.exit === null) return `command was killed by ${end.signal}${output}`
+  return end.exit === 0 ? null : `command exited with code ${end.exit}${output}`
+}
+
+async function socketFailure(
+  address: string,
+  probe: Extract<Probe, { tag: 'http' | 'tcp' }>,
+  timeoutMs: number
+): Promise<string | null> {
+  const http = probe.tag === 'http' ? probe : null
+  const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? []
+  if (port === '') return 'unknown listen address'
+  return await new Promise((resolve) => {
+    const socket = connect({ host, port: Number(port) })
+    let answer = ''
+    let bodyTimer: NodeJS.Timeout | undefined
+    const end = (ifSilent: string | null): void => {
+      clearTimeout(timer)
+      clearTimeout(bodyTimer)
+      socket.destroy()
+      resolve(http === null || answer === '' ? ifSilent : responseFailure(answer, http.expect))
+    }
+    const timer = setTimeout(() => end(`no answer within ${timeoutMs} ms`), timeoutMs)
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      end(`${error.syscall ?? 'connect'} ${error.code ?? error.message}`)
+    })
+    socket.on('close', () => end('connection closed without an answer'))
+    socket.on('connect', () => {
+      if (probe.proxyProtocol !== undefined) sendProxyHeader(socket, probe.proxyProtocol)
+      if (http === null) end(null)
+      else socket.write(`GET ${http.path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)
+    })
+    socket.setEncoding('utf8').on('data', (text: string) => {
+      answer += text
+      if (statusOf(answer) === http?.expect || answer.length > answerBytesMax) end(null)
+      else if (answer.includes('\r\n')) bodyTimer ??= setTimeout(() => end(null), bodyWaitMs)
+    })
+  })
+}
+
+function sendProxyHeader(socket: Socket, version: ProxyProtocol): void {
+  const source = { address: socket.localAddress, port: socket.localPort }
+  const destination = { address: socket.remoteAddress, port: socket.remotePort }
+  const header = proxyHeader(version, source, destination)
+  if (header !== null) socket.write(header)
+}
+
+function responseFailure(answer: string, expected: number): string | null {
+  const status = statusOf(answer)
+  if (status === expected) return null
+  if (status === null) return `not an HTTP response: ${answer.trim().slice(0, excerptMax)}`
+  const [head = '', body = ''] = answer.split('\r\n\r\n')
+  const isChunked = /^transfer-encoding: *chunked/im.test(head)
+  const text = (isChunked ? (body.split('\r\n')[1] ?? '') : body).trim().slice(0, excerptMax)
+  return `HTTP ${status}, expected ${expected}${text === '' ? '' : `: ${text}`}`
+}

@@ -1,0 +1,106 @@
+import * as json from '../../records/json-format.ts'
+import type { Probe } from '../../records/ota-json/types.ts'
+import { stopSignals } from '../../host/launcher/types.ts'
+import type { Limits, RunSpec } from './runspec.ts'
+import { defaultDrainMaxMs, defaultStallMaxMs } from '../../records/ota-json/service-sections.ts'
+
+const strings = json.array(json.string)
+const proxyProtocol = json.optional(json.oneOf('v1', 'v2'))
+const policy = json.oneOf('off', 'prefer', 'require')
+const stateClass = json.oneOf('none', 'snapshot', 'append-only', 'external')
+const responsibility = json.either(json.either(json.number, json.oneOf('app')), strings)
+
+const probe = json.variant<Probe, 'tag'>('tag', {
+  http: json.object<Extract<Probe, { tag: 'http' }>>({
+    tag: ['tag', json.oneOf('http')],
+    listen: ['listen', json.string],
+    proxyProtocol: ['proxyProtocol', proxyProtocol],
+    path: ['path', json.string],
+    expect: ['expect', json.number]
+  }),
+  tcp: json.object<Extract<Probe, { tag: 'tcp' }>>({
+    tag: ['tag', json.oneOf('tcp')],
+    listen: ['listen', json.string],
+    proxyProtocol: ['proxyProtocol', proxyProtocol]
+  }),
+  command: json.object({
+    tag: ['tag', json.oneOf('command')],
+    run: ['run', strings]
+  }),
+  alive: json.object({
+    tag: ['tag', json.oneOf('alive')],
+    aliveMs: ['aliveMs', json.number]
+  })
+})
+
+const listen = json.object<RunSpec['listen'][number]>({
+  name: ['name', json.string],
+  address: ['address', json.string],
+  proxyProtocol: ['proxyProtocol', proxyProtocol],
+  spares: ['spares', json.withDefault(json.number, 0)]
+})
+
+const limits = json.object<Limits>({
+  memory: ['memory', json.nullable(json.number)],
+  pids: ['pids', json.nullable(json.number)],
+  nofile: ['nofile', json.nullable(json.number)],
+  disk: ['disk', json.nullable(json.number)]
+})
+
+const shadow = json.object<RunSpec['shadow']>({
+  policy: ['policy', policy],
+  windowMs: ['windowMs', json.number]
+})
+
+type Stored = Omit<RunSpec, 'stallMaxMs'> & Partial<Pick<RunSpec, 'stallMaxMs'>>
+
+const stored = json.object<Stored>({
+  v: ['v', json.oneOf(1)],
+  release: ['release', json.string],
+  name: ['name', json.string],
+  version: ['version', json.string],
+  level: ['level', json.withDefault(json.oneOf(0, 1, 2), 0)],
+  argv: ['argv', strings],
+  env: ['env', json.record(json.string)],
+  overridden: ['overridden', json.boolean],
+  startTimeoutMs: ['startTimeoutMs', json.number],
+  signal: ['signal', json.oneOf(...stopSignals)],
+  stopTimeoutMs: ['stopTimeoutMs', json.number],
+  listen: ['listen', json.array(listen)],
+  proxy: ['proxy', json.boolean],
+  hold: ['hold', json.withDefault(json.boolean, false)],
+  passes: ['passes', json.withDefault(json.boolean, false)],
+  probes: ['probes', json.array(probe)],
+  intervalMs: ['intervalMs', json.number],
+  badForMs: ['badForMs', json.number],
+  watchdogMs: ['watchdogMs', json.withDefault(json.number, 0)],
+  handover: ['handover', json.oneOf('overlap', 'exclusive')],
+  split: ['split', json.withDefault(json.boolean, false)],
+  warmMs: ['warmMs', json.number],
+  observeMs: ['observeMs', json.number],
+  lingerMs: ['lingerMs', json.number],
+  drainMaxMs: ['drainMaxMs', json.number],
+  stallMaxMs: ['stallMaxMs', json.optional(json.number)],
+  maxPauseMs: ['maxPauseMs', json.withDefault(json.nullable(json.number), null)],
+  schema: ['schema', json.number],
+  stateClass: ['stateClass', json.withDefault(stateClass, 'none')],
+  limits: [
+    'limits',
+    json.withDefault(limits, { memory: null, pids: null, nofile: null, disk: null })
+  ],
+  shadow: ['shadow', json.withDefault(shadow, { policy: 'prefer', windowMs: 60_000 })],
+  shadowProbe: ['shadowProbe', json.withDefault(json.nullable(strings), null)],
+  phoneHome: ['phoneHome', json.withDefault(policy, 'prefer')],
+  expect: ['expect', json.withDefault(strings, [])],
+  params: ['params', json.withDefault(json.boolean, false)],
+  responsibility: ['responsibility', json.withDefault(responsibility, 0)]
+})
+
+/** An older file does not record whether `drainMax` was set; any value but the default was. */
+function withStallLimit(spec: Stored): RunSpec {
+  const stallMaxMs = spec.drainMaxMs === defaultDrainMaxMs ? defaultStallMaxMs : spec.drainMaxMs
+  return { stallMaxMs, ...spec }
+}
+
+/** The file `versions/<release>.run`. */
+export const runSpecFormat = json.converted(stored, withStallLimit, (spec) => spec)

@@ -1,0 +1,385 @@
+import { join } from 'node:path'
+import { unreachable } from '../base/assert.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Clock, Disk, Log } from '../base/ports.ts'
+import { inBackground, Resource } from '../base/resource.ts'
+import type { Command } from '../cutover/commands.ts'
+import { compactLines } from '../cutover/journal-replay.ts'
+import { recover } from '../cutover/recover.ts'
+import type { Step } from '../cutover/step-builder.ts'
+import type { Event } from '../cutover/events.ts'
+import type { Reason } from '../cutover/failure-reasons.ts'
+import type { CutoverState } from '../cutover/state.ts'
+import type { JournalDraft } from '../records/journal-line.ts'
+import { LauncherClient } from './app/launcher-client.ts'
+import { BackgroundJobs, type BackgroundCommand } from './background-jobs.ts'
+import { FailureStore } from './diagnostics/failure-store.ts'
+import { CrashPoint } from './home/crash-point.ts'
+import { Home } from './home/home.ts'
+import { JournalFile, type Notes } from './home/journal-file.ts'
+import type { LauncherEvent, LauncherView } from '../host/launcher/types.ts'
+import { applyOwnership } from './home/ownership.ts'
+import { startedAt } from '../host/launcher/pid-files.ts'
+import { takeLock } from './home/lock.ts'
+import { restorePointer } from './home/restore-pointer.ts'
+import { Outbox } from './outbox.ts'
+import { FileExecutor, type ReleaseFacts } from './file-executor.ts'
+import { lacksMemory, residentBytes } from './app/memory-check.ts'
+import { ProcessExecutor, type MetricListener } from './app/process-executor.ts'
+import { recoveredSlot } from './app/app-process.ts'
+import type { HostFacts, LocalApp } from './app/runspec.ts'
+import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
+import { shadowCapabilities } from './shadow/capabilities.ts'
+import { Rehearsal, type RehearsalOptions } from './shadow/rehearsal.ts'
+import type { Freezer } from './snapshot/take-snapshot.ts'
+import { Migrator } from './state/migrator.ts'
+
+export interface DeployerOptions {
+  /** Absolute path. */
+  readonly home: string
+  /** Read at each `prepare`, so that config changes apply. */
+  readonly local: () => LocalApp
+  readonly facts: HostFacts
+  /** The artifact of a release for this platform, null if there is none or it is unknown. */
+  readonly release: (name: string) => ReleaseFacts | null
+  /** Additional tree validation; rejects with `BAD_TREE`. */
+  readonly check?: (tree: string) => Promise<void>
+  /** Edges after whose journal line this process is to die; for tests. */
+  readonly crashAfter?: string | undefined
+  /** Defaults to the daemon's user. */
+  readonly user?: AppUser | null
+  /** Overrides the detected sandbox capabilities. */
+  readonly means?: Pick<RehearsalOptions, 'jail' | 'watches'>
+  /** Receives every metric that the app reports. */
+  readonly onMetric?: MetricListener
+  /** Returns those of `releases` that an era forbids, according to the journal notes. */
+  readonly parked?: (
+    notes: ReadonlyMap<string, string>,
+    releases: readonly string[]
+  ) => Promise<readonly string[]>
+  /** Called when the launcher is gone. */
+  readonly onLost: () => void
+}
+
+/**
+ * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
+ * folders, and controls processes through the launcher. Opening it runs recovery. Events are
+ * emitted in order.
+ */
+export class Deployer extends Resource {
+  readonly home: Home
+  readonly failures: FailureStore
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #options: DeployerOptions
+  readonly #files: FileExecutor
+  readonly #crash: CrashPoint
+  #journal: JournalFile | null = null
+  #client: LauncherClient | null = null
+  #renews = false
+  #processes: ProcessExecutor | null = null
+  #jobs: BackgroundJobs | null = null
+  /** As of the last step. */
+  #state: CutoverState | null = null
+  #recovered: Step | null = null
+  readonly #events = new Outbox<Event>()
+  #configFault: string | null = null
+  /** Events received while opening; null afterwards. */
+  #earlyEvents: LauncherEvent[] | null = []
+  #queue: Promise<void> = Promise.resolve()
+
+  constructor(clock: Clock, disk: Disk, log: Log, options: DeployerOptions) {
+    super()
+    this.#clock = clock
+    this.#disk = disk
+    this.#log = log
+    this.#options = options
+    this.home = new Home(disk, options.home, options.user ?? null)
+    const failures = new FailureStore(clock, disk, options.home)
+    this.failures = failures
+    const renews = (): boolean => this.#renews
+    this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
+    this.#crash = new CrashPoint(this.home.run, options.crashAfter)
+  }
+
+  /** The recovery step that the caller must journal and perform. Valid once open. */
+  get recovered(): Step {
+    if (this.#recovered === null) throw new Error('the deployer is not open')
+    return this.#recovered
+  }
+
+  /** The app's current responsibility, 0 to 100. */
+  get responsibility(): number {
+    const { live } = this.#state ?? this.recovered.state
+    return this.#processes?.responsibilityOf(live) ?? 0
+  }
+
+  /** Why the current configuration could not be applied; null if it was. */
+  get configFault(): string | null {
+    return this.#configFault
+  }
+
+  /** The notes persisted by other modules. */
+  get notes(): ReadonlyMap<string, string> {
+    return this.#requireJournal().notes
+  }
+
+  /** Sets the single listener and replays earlier events. */
+  onEvent(listener: (event: Event) => void): void {
+    this.#events.listen(listener)
+  }
+
+  /**
+   * Persists a step's lines and notes in one write, before its commands may run. On `NO_SPACE` or
+   * `NO_PERMISSION` the step must not be taken.
+   */
+  async append(lines: readonly JournalDraft[], state: CutoverState, notes: Notes = []): Promise<void> {
+    const journal = this.#requireJournal()
+    await journal.append(lines, notes)
+    this.#state = state
+    this.#crash.passed(lines)
+    if (journal.isLong && state.op === null) await journal.compact(compactLines(state))
+  }
+
+  /** Durably stores a note in the journal. */
+  async note(key: string, text: string): Promise<void> {
+    await this.#requireJournal().note(key, text)
+  }
+
+  /**
+   * Queues a command; its result arrives as an event. Returns false for commands handled elsewhere:
+   * `fetch`, `confirm`, `report` and `alarm`.
+   */
+  perform(command: Command): boolean {
+    const work = this.#workOf(command)
+    if (work === null) return false
+    this.#enqueue(work)
+    return true
+  }
+
+  /** Sends a line to every app that has a control stream. */
+  async tellApps(line: string): Promise<void> {
+    for (const slot of ['a', 'b'] as const) await this.#processes?.control.tell(slot, line)
+  }
+
+  /** Resolves when the commands given so far are performed. */
+  async idle(): Promise<void> {
+    await this.#queue
+  }
+
+  /** Hashes an installed tree again; a reason if it is not what was signed. */
+  async verify(release: string): Promise<Reason | null> {
+    const { live } = this.#state ?? this.recovered.state
+    return await this.#files.verifyInstalled(release, startedAt(join(this.home.run, 'pids'), live))
+  }
+
+  /** Describes the disk space missing for a release; empty if none or unknown. */
+  async roomText(release: string): Promise<string> {
+    return await this.#files.roomText(release)
+  }
+
+  /** Whether two versions of the app at once would need more memory than there is. */
+  async lacksRoom(): Promise<boolean> {
+    const { live } = this.#state ?? this.recovered.state
+    const pid = await this.#launcher().pidOf(live)
+    return pid !== null && (await lacksMemory(await residentBytes(pid)))
+  }
+
+  /**
+   * Stops the launcher and the daemon. With `keep` the app keeps running and its PID is returned;
+   * throws `HELD` if that is impossible.
+   */
+  async quit({ keep }: { readonly keep: boolean }): Promise<number | null> {
+    const app = keep ? 'keep' : 'stop'
+    const { pid, refused } = await this.#launcher().request('quit', { app })
+    if (typeof refused === 'string') throw new OtaError('HELD', refused)
+    return typeof pid === 'number' ? pid : null
+  }
+
+  /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
+  async view(): Promise<LauncherView> {
+    return await this.#launcher().view()
+  }
+
+  protected async start(): Promise<void> {
+    await this.home.prepare()
+    this.own(await takeLock(join(this.home.path, 'lock')))
+    await this.own(this.failures).load()
+    const nowMs = (): number => this.#clock.wallMs()
+    const journal = await JournalFile.open(this.#disk, this.home.path, nowMs)
+    this.#journal = journal
+    const { client, view } = await LauncherClient.open(
+      this.home.run,
+      (event) => this.#onLauncherEvent(event),
+      this.#options.onLost
+    )
+    this.#client = this.own(client)
+    if (
+      !Object.values(view.slots).some((slot) => slot?.status === 'up' || slot?.status === 'ending')
+    ) {
+      await applyOwnership(this.home.path, this.#options.user ?? null, this.#log)
+    }
+    // An older launcher lacks `renew`.
+    this.#renews = view.renews === true
+    const processes = new ProcessExecutor(this.#clock, this.#disk, this.#log, {
+      home: this.home,
+      client,
+      failures: this.failures,
+      emit: (event) => this.#emit(event),
+      verify: async (release) => await this.#files.verifyInstalled(release),
+      meet: async (release) => {
+        this.#configFault = await this.#files.reapplyConfig(release)
+      },
+      read: this.#options.onMetric,
+      user: this.#options.user ?? null
+    })
+    this.#processes = this.own(processes)
+    this.#jobs = this.own(this.#createJobs())
+    await processes.adopt(view)
+    const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
+    const found = restored.pointer
+    const named = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
+    this.#recovered = recover(
+      {
+        lines: journal.lines,
+        ...restored,
+        slots: { a: recoveredSlot(view.slots.a), b: recoveredSlot(view.slots.b) },
+        routed: view.routed,
+        alive: view.daemonStarts > 1,
+        parked: (await this.#options.parked?.(journal.notes, named)) ?? []
+      },
+      nowMs()
+    )
+    await this.home.sweep(this.#recovered.state.op?.op ?? null)
+    // A rehearsal does not survive its daemon.
+    await this.#disk.remove(join(this.home.path, 'snapshots'))
+    const early = this.#earlyEvents ?? []
+    this.#earlyEvents = null
+    for (const event of early) this.#onLauncherEvent(event)
+  }
+
+  #enqueue(work: () => Promise<void>): void {
+    const before = this.#queue
+    const run = async (): Promise<void> => {
+      await before
+      await work()
+    }
+    this.#queue = run().catch((error: unknown) => {
+      if (this.closing !== null) return
+      // An internal error: crash, and let the next start recover.
+      throw error
+    })
+  }
+
+  #workOf(command: Command): (() => Promise<void>) | null {
+    switch (command.tag) {
+      case 'preflight':
+      case 'verify':
+      case 'place':
+      case 'prepare':
+      case 'flip':
+      case 'gc':
+        return async () => {
+          const event = await this.#files.perform(command)
+          if (event !== null) this.#emit(event)
+        }
+      case 'start':
+      case 'keep':
+      case 'route':
+      case 'arm':
+      case 'disarm':
+      case 'end':
+      case 'release':
+      case 'takeover':
+      case 'resume':
+      case 'tell':
+        return async () => await this.#processes?.perform(command)
+      case 'snapshot':
+      case 'rehearse':
+      case 'shadow':
+      case 'end-shadow':
+      case 'migrate':
+      case 'down':
+      case 'discard':
+        return async () => await Promise.resolve(this.#startJob(command))
+      case 'fetch':
+      case 'confirm':
+      case 'report':
+      case 'alarm':
+        return null
+      default:
+        return unreachable(command)
+    }
+  }
+
+  /** Starts in queue order without blocking later commands. */
+  #startJob(command: BackgroundCommand): void {
+    this.#jobs?.perform(command).catch((error: unknown) => {
+      if (this.closing === null) inBackground(error)
+    })
+  }
+
+  #createJobs(): BackgroundJobs {
+    const [clock, disk, log] = [this.#clock, this.#disk, this.#log]
+    const { means: sandbox = shadowCapabilities(), local } = this.#options
+    const { home, failures } = this
+    const verify = async (release: string) => await this.#files.verifyInstalled(release)
+    const emit = (event: Event): void => this.#emit(event)
+    const state = new Migrator(clock, disk, log, { ...sandbox, home, local, verify, failures })
+    const rehearsal = new Rehearsal(clock, disk, log, {
+      ...sandbox,
+      home,
+      state,
+      failures,
+      verify,
+      app: () => this.#freezer(),
+      onEvent: emit
+    })
+    const discard = async (op: number): Promise<void> => {
+      await this.#files.perform({ tag: 'discard', op })
+    }
+    return new BackgroundJobs({ rehearsal, state, discard, emit })
+  }
+
+  /** Pauses the writes of the live process; null if none runs. */
+  #freezer(): Freezer | null {
+    const { live, slots } = this.#state ?? this.recovered.state
+    const control = this.#processes?.control
+    const status = slots[live]?.status
+    if (control === undefined || status === undefined || status === 'down') return null
+    return {
+      freeze: async () => await control.freeze(live),
+      thaw: async () => await control.thaw(live)
+    }
+  }
+
+  #onLauncherEvent(event: LauncherEvent): void {
+    if (this.#earlyEvents !== null || this.#processes === null) {
+      this.#earlyEvents?.push(event)
+      return
+    }
+    this.#processes.onLauncherEvent(event)
+    if (isLoaded(event)) this.#emit({ tag: 'loaded', slot: event.slot })
+  }
+
+  #emit(event: Event): void {
+    this.#events.emit(event)
+  }
+
+  #launcher(): LauncherClient {
+    if (this.#client === null) throw new Error('the deployer is not open')
+    return this.#client
+  }
+
+  #requireJournal(): JournalFile {
+    if (this.#journal === null) throw new Error('the deployer is not open')
+    return this.#journal
+  }
+}
+
+/** Whether a waiting process reports that it is ready to take over. */
+function isLoaded(event: LauncherEvent): boolean {
+  if (event.what !== 'said' || event.said.tag !== 'state') return false
+  return event.said.state === 'idle' || event.said.state === 'synced'
+}

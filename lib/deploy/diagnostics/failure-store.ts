@@ -1,0 +1,97 @@
+import { dirname, join } from 'node:path'
+import * as v from 'valibot'
+import { fromText, toText } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { inBackground } from '../../base/resource.ts'
+import type { Clock, Disk } from '../../base/ports.ts'
+
+const failuresMax = 32
+const outputMax = 4_096
+
+const failureSchema = v.object({
+  release: v.string(),
+  atMs: v.number(),
+  source: v.picklist(['app', 'shadow', 'hook', 'install']),
+  message: v.string(),
+  exitCode: v.nullish(v.number(), null),
+  signal: v.nullish(v.string(), null),
+  errno: v.nullish(v.string(), null),
+  /** The answer to the last health probe, if that probe failed. */
+  probe: v.nullish(v.string(), null),
+  /** The end of stdout and stderr. */
+  output: v.optional(v.string(), '')
+})
+const fileSchema = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.object({ v: v.literal(1), failures: v.array(failureSchema) })
+)
+
+export type Failure = v.InferOutput<typeof failureSchema>
+export type FailureInput = Omit<v.InferInput<typeof failureSchema>, 'atMs'>
+export type FailureRecorder = Pick<FailureStore, 'record' | 'clear'>
+
+/**
+ * The last failure per release and source, in `daemon/failures.json`. App output may contain
+ * secrets, so only the control socket reads this; it never reaches the journal or a peer.
+ */
+export class FailureStore {
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #path: string
+  #failures: readonly Failure[] = []
+  #saving: Promise<void> = Promise.resolve()
+
+  constructor(clock: Clock, disk: Disk, home: string) {
+    this.#clock = clock
+    this.#disk = disk
+    this.#path = join(home, 'daemon', 'failures.json')
+  }
+
+  /** Oldest first. */
+  get all(): readonly Failure[] {
+    return this.#failures
+  }
+
+  /** A missing or damaged file counts as empty. */
+  async load(): Promise<void> {
+    const bytes = await this.#disk.read(this.#path).catch(ignoreDiskError)
+    const parsed = v.safeParse(fileSchema, bytes === null ? '' : toText(bytes))
+    if (parsed.success) this.#failures = parsed.output.failures
+  }
+
+  record(input: FailureInput): void {
+    const output = input.output?.slice(-outputMax)
+    const failure = v.parse(failureSchema, { ...input, output, atMs: this.#clock.wallMs() })
+    const others = this.#failures.filter(
+      ({ release, source }) => release !== failure.release || source !== failure.source
+    )
+    this.#save([...others, failure].slice(-failuresMax))
+  }
+
+  clear(release: string): void {
+    const others = this.#failures.filter((failure) => failure.release !== release)
+    if (others.length < this.#failures.length) this.#save(others)
+  }
+
+  /** Waits for pending writes. */
+  async close(): Promise<void> {
+    await this.#saving
+  }
+
+  #save(failures: readonly Failure[]): void {
+    this.#failures = failures
+    const write = async (): Promise<void> => {
+      const bytes = fromText(`${JSON.stringify({ v: 1, failures })}\n`)
+      await this.#disk.makeFolder(dirname(this.#path), 0o700).catch(ignoreDiskError)
+      await this.#disk.writeDurable(this.#path, bytes).catch(ignoreDiskError)
+    }
+    this.#saving = this.#saving.then(write).catch(inBackground)
+  }
+}
+
+/** Diagnostics must not stop a node; on a full disk they stay in memory. */
+function ignoreDiskError(error: unknown): null {
+  if (isOtaError(error)) return null
+  throw error
+}

@@ -1,0 +1,219 @@
+import { statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import { OtaError } from '../../base/errors.ts'
+import { diskMarginBytes } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
+import { formatSize } from '../../base/units.ts'
+import { tryDecodePointer, type Pointer, type ReleaseName } from '../../records/current-pointer.ts'
+import type { AppPaths } from '../app/environment.ts'
+import { provideNode } from '../app/node-runtime.ts'
+import { onDisk } from '../../host/system/system-errors.ts'
+import { chownFolder } from '../../host/sandbox/privileges/safe-folders.ts'
+import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
+import { Generations } from '../state/generations.ts'
+import { measureState } from '../state/walk.ts'
+
+/** The disk space that an upgrade needs. */
+export interface SpaceNeeded {
+  /** The signed size of the new tree. */
+  readonly bytes: number
+  readonly entries?: number
+  /** The size of the state to copy. */
+  readonly state?: { readonly bytes: number; readonly entries: number }
+}
+
+/** Inodes reserved for the node's own files. */
+const spareInodes = 64
+
+/** Folder modes when the app runs as another user; the rest stay private. */
+const sharedModes = new Map([
+  ['', 0o711],
+  ['versions', 0o711],
+  ['state', 0o711],
+  ['config', 0o755],
+  ['tmp', 0o711]
+])
+
+/** The folder layout of a node's home, with installation and clean-up of versions. */
+export class Home {
+  readonly path: string
+  readonly gens: Generations
+  readonly #disk: Disk
+  readonly #user: AppUser | null
+  #nodeFolder: string | null = null
+
+  /** `user` is the app user, or null for the daemon's own. */
+  constructor(disk: Disk, path: string, user: AppUser | null = null) {
+    this.#disk = disk
+    this.path = path
+    this.#user = user
+    this.gens = new Generations(disk, join(path, 'state'), user)
+  }
+
+  get run(): string {
+    return join(this.path, 'run')
+  }
+
+  tree(release: ReleaseName): string {
+    return join(this.path, 'versions', release)
+  }
+
+  runSpec(release: ReleaseName): string {
+    return join(this.path, 'versions', `${release}.run`)
+  }
+
+  /** The parameters in force under a release that takes any. */
+  params(release: ReleaseName): string {
+    return join(this.path, 'versions', `${release}.params`)
+  }
+
+  /** Where an op assembles its tree. */
+  work(op: number): string {
+    return join(this.path, 'tmp', String(op), 'tree')
+  }
+
+  /** Scratch folder for an op's state hooks. */
+  stateWork(op: number): string {
+    return join(this.path, 'tmp', `${op}-state`)
+  }
+
+  /** Copies of an upgrade that is being rehearsed. */
+  snapshots(op: number): string {
+    return join(this.path, 'snapshots', String(op))
+  }
+
+  /** The state that a rehearsal made. */
+  rehearsed(op: number): string {
+    return join(this.snapshots(op), 'made')
+  }
+
+  places(release: ReleaseName, gen: string): AppPaths {
+    const { path } = this
+    return {
+      tree: this.tree(release),
+      state: join(path, 'state', gen),
+      config: join(path, 'config'),
+      tmp: join(path, 'tmp', 'app'),
+      params: this.params(release),
+      ...(this.#nodeFolder === null ? {} : { nodeFolder: this.#nodeFolder })
+    }
+  }
+
+  /** Makes what is missing; refuses a home that others could write (`NO_PERMISSION`). */
+  async prepare(): Promise<void> {
+    const found = await this.#disk.stat(this.path)
+    if (found !== null && found.type !== 'folder') {
+      throw new OtaError('NO_PERMISSION', `the home "${this.path}" is a ${found.type}, not a folder`)
+    }
+    if (found !== null && (found.mode & 0o022) !== 0) {
+      throw new OtaError('NO_PERMISSION', `the home "${this.path}" is writable by others`, {
+        hint: `run: chmod go-w ${this.path}`
+      })
+    }
+    const user = this.#user
+    for (const name of ['', 'versions', 'state', 'config', 'tmp', 'tmp/app', 'run']) {
+      const path = join(this.path, name)
+      await this.#disk.makeFolder(path, 0o700)
+      // The app user must be able to traverse these folders.
+      if (user !== null && sharedModes.has(name)) await this.#disk.chmod(path, sharedModes.get(name) ?? 0o711)
+    }
+    if (user !== null) await chownFolder(join(this.path, 'tmp/app'), user)
+    await this.gens.check()
+    if (user !== null) this.#nodeFolder = await provideNode(this.path, user)
+  }
+
+  /**
+   * Twice the artifact (tree and tree core), 1.2 times the state that is copied, and 64 MiB; files
+   * likewise (S75). Throws `NO_SPACE`.
+   */
+  async preflight({ bytes, entries = 0, state = { bytes: 0, entries: 0 } }: SpaceNeeded): Promise<void> {
+    const need = 2 * bytes + Math.ceil(1.2 * state.bytes) + diskMarginBytes
+    const have = await this.#disk.freeBytes(this.path)
+    if (have < need) {
+      throw new OtaError(
+        'NO_SPACE',
+        `the install needs ${formatSize(need)} of free disk, "${this.path}" has ${formatSize(have)}`
+      )
+    }
+    const files = entries + Math.ceil(1.2 * state.entries) + spareInodes
+    const { ffree, files: all } = await onDisk('measure', this.path, () => statfs(this.path))
+    // Some file systems allocate inodes on demand and report no total.
+    if (all > 0 && ffree < files) {
+      throw new OtaError('NO_SPACE', `the install needs ${files} files, the disk has ${ffree} left`)
+    }
+  }
+
+  async stateSize(gen: string): Promise<NonNullable<SpaceNeeded['state']>> {
+    return await measureState(this.gens.path(gen))
+  }
+
+  /** The content of `current`; null if missing or unreadable. */
+  async pointer(): Promise<Pointer | null> {
+    return tryDecodePointer(await this.#disk.read(join(this.path, 'current')))
+  }
+
+  /** Frees space so that a rollback can be written on a full disk (S75). */
+  async spendReserve(): Promise<void> {
+    await this.#disk.remove(join(this.path, 'reserve'))
+  }
+
+  /** Turns `tmp/<op>` into the read-only, durable version folder. Idempotent. */
+  async place(op: number, release: ReleaseName): Promise<void> {
+    const tree = this.tree(release)
+    const work = this.work(op)
+    if ((await this.#disk.stat(work)) !== null) {
+      await this.#disk.remove(tree)
+      await this.#seal(work)
+      await this.#disk.rename(work, tree)
+    }
+    // Done last, because a read-only folder cannot be moved.
+    await this.#disk.chmod(tree, 0o555)
+    await this.#disk.syncFolder(tree)
+    await this.#disk.syncFolder(join(this.path, 'versions'))
+    await this.discard(op)
+  }
+
+  async discard(op: number): Promise<void> {
+    await this.#disk.remove(join(this.path, 'tmp', String(op)))
+    await this.discardGens(op)
+  }
+
+  /** Removes the unreferenced generations that an op created. */
+  async discardGens(op: number): Promise<void> {
+    await this.gens.discard(op, await this.pointer())
+  }
+
+  /** Removes the leftovers of finished ops. */
+  async sweep(op: number | null): Promise<void> {
+    for (const name of await this.#disk.list(join(this.path, 'tmp'))) {
+      const stays = name === 'app' || name === String(op)
+      if (!stays) await this.#disk.remove(join(this.path, 'tmp', name))
+    }
+    await this.#disk.remove(join(this.path, 'current.tmp'))
+    await this.gens.sweep(await this.pointer())
+  }
+
+  /** Removes every version but those named, and the state that only those had. */
+  async gc(keep: readonly ReleaseName[]): Promise<void> {
+    const folder = join(this.path, 'versions')
+    for (const name of await this.#disk.list(folder)) {
+      if (!keep.includes(name.replace(/\.(run|params|tmp|run\.tmp|params\.tmp)$/, ''))) {
+        await this.#disk.remove(join(folder, name))
+      }
+    }
+    const pointer = await this.pointer()
+    if (pointer?.phase !== 'committed') return
+    const { gen, prev } = pointer
+    const isKept = prev !== null && keep.includes(prev.release)
+    await this.gens.gc(isKept ? [gen, prev.gen] : [gen])
+  }
+
+  async #seal(folder: string, isTop = true): Promise<void> {
+    for (const name of await this.#disk.list(folder)) {
+      const path = join(folder, name)
+      if ((await this.#disk.stat(path))?.type === 'folder') await this.#seal(path, false)
+    }
+    await this.#disk.syncFolder(folder)
+    if (!isTop) await this.#disk.chmod(folder, 0o555)
+  }
+}

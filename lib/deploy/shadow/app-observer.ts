@@ -1,0 +1,337 @@
+import type { ChildProcess } from 'node:child_process'
+import { accessSync, constants } from 'node:fs'
+import type { Socket } from 'node:net'
+import { resolve as resolvePath } from 'node:path'
+import { commandFailure, probeFailure, type ProbeTarget } from '../app/health-probe.ts'
+import { runBounded, type ProcessExit } from '../../host/system/run-bounded.ts'
+import { realClock } from '../../host/system/clock.ts'
+import { AppChannel } from '../../host/launcher/app-channel.ts'
+import { portExpander, freePort } from '../../host/launcher/ports.ts'
+import { addressOf, bindRaw, isRaw, type RawSocket } from '../../host/launcher/raw-socket.ts'
+import { startProcess } from '../../host/launcher/start-process.ts'
+import { EgressMonitor } from '../../host/sandbox/egress/monitor.ts'
+import { interpretHookExit } from '../state/hook-verdict.ts'
+import { ResourceMeter, overLimit } from './resource-meter.ts'
+import {
+  probeTimeoutMs,
+  selfCheckMs,
+  shadowProbeMs,
+  type ObserverResult,
+  type ObserverReason,
+  type ShadowJob,
+  type ObserverMessage
+} from './messages.ts'
+import { failedConnections } from './failed-connections.ts'
+import { signalGroup } from '../../host/system/signal-group.ts'
+
+const pollMs = 100
+const meterMs = 500
+const backlog = 128
+/** Lower than the incarnation number of any live process. */
+const shadowIncarnation = 0
+
+type Outcome = Pick<ObserverResult, 'answer' | 'reason' | 'why' | 'exitCode' | 'signal' | 'errno'>
+const passed: Outcome = { answer: 'pass', reason: null, why: '' }
+const failed = (reason: ObserverReason, why: string): Outcome => ({ answer: 'fail', reason, why })
+const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
+
+/** Runs inside the jail: starts the app, observes it for the window and reports the result. */
+export class AppObserver {
+  readonly #order: ShadowJob
+  readonly #send: (message: ObserverMessage) => void
+  readonly #clock = realClock()
+  readonly #meter = new ResourceMeter([1, process.pid])
+  #ports: Readonly<Record<string, number>> = {}
+  /** Bound addresses, with port 0 resolved. */
+  readonly #bound = new Map<string, string>()
+  #readyMs: number | null = null
+  #selfCheck: ObserverResult['selfCheck'] = 'silent'
+  #probe: string | null = null
+  /** Failed connections that were health probes, not the app's. */
+  #refusedProbes = 0
+  /** The first outcome that ended the shadow early. */
+  #early: Outcome | null = null
+  #wake: () => void = () => undefined
+
+  constructor(order: ShadowJob, send: (message: ObserverMessage) => void) {
+    this.#order = order
+    this.#send = send
+  }
+
+  /** Never rejects: an error that is not the app's fault gives `unavailable`. */
+  async run(): Promise<ObserverResult> {
+    const { watch: egress } = this.#order
+    let watch: EgressMonitor | null = null
+    let outcome: Outcome
+    let seen: ObserverResult['seen'] = null
+    try {
+      watch =
+        egress === null
+          ? null
+          : await EgressMonitor.start(egress, (destination) => {
+              this.#send({ tag: 'tried', destination })
+            })
+      outcome = await this.#runApp()
+      seen = watch === null ? null : await watch.seen()
+    } catch (error) {
+      outcome = unavailable(error instanceof Error ? error.message : 'internal error in the shadow')
+    }
+    watch?.close()
+    const [meters, readyMs, selfCheck] = [this.#meter.meters, this.#readyMs, this.#selfCheck]
+    const refused = failedConnections() - this.#refusedProbes
+    return { ...outcome, meters, seen, readyMs, selfCheck, refused, probe: this.#probe }
+  }
+
+  async #runApp(): Promise<Outcome> {
+    const missing = this.#missingProgram()
+    if (missing !== null) {
+      return { ...unavailable(`the jail has no program "${missing}"`), errno: 'ENOENT' }
+    }
+    const sockets = this.#bind()
+    await this.#choosePorts()
+    const { child, channel } = this.#start(sockets)
+    const startedMs = this.#clock.steadyMs()
+    const stop = this.#measure()
+    try {
+      const outcome = await this.#observe(startedMs, channel)
+      return outcome.answer === 'pass' ? await this.#checkStop(child, channel) : outcome
+    } finally {
+      stop()
+      channel?.close()
+      this.#early ??= passed
+      if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
+    }
+  }
+
+  /** The program's name if it is missing, as an operator's command may be; otherwise null. */
+  #missingProgram(): string | null {
+    const { argv, cwd, env } = this.#order
+    const [program = ''] = argv
+    const folders = program.includes('/') ? [cwd] : (env['PATH'] ?? '').split(':')
+    return folders.some((folder) => isProgram(resolvePath(folder, program))) ? null : program
+  }
+
+  #bind(): ReadonlyMap<string, RawSocket> {
+    const sockets = new Map<string, RawSocket>()
+    for (const { name, address, how } of this.#order.listen) {
+      if (how !== 'passed') continue
+      const { host, port } = splitAddress(address)
+      const socket = bindRaw(host, port)
+      if (!isRaw(socket)) throw new Error(`cannot bind ${address}: errno ${-socket}`)
+      sockets.set(name, socket)
+      this.#bound.set(name, addressOf(socket) ?? address)
+    }
+    return sockets
+  }
+
+  async #choosePorts(): Promise<void> {
+    const ports: Record<string, number> = {}
+    for (const { name, how } of this.#order.listen) {
+      if (how === 'port') ports[name] = await freePort()
+    }
+    this.#ports = ports
+  }
+
+  #start(sockets: ReadonlyMap<string, RawSocket>): {
+    readonly child: ChildProcess
+    readonly channel: AppChannel | null
+  } {
+    const { release, gen, argv, env, cwd, pass, listen } = this.#order
+    const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
+    // Listen, pass on and close within one tick, so that this process accepts nothing.
+    for (const socket of sockets.values()) socket.listen(backlog)
+    const { child, stream } = startProcess({
+      order: { release, gen, argv, env, cwd, ports, signal: 'SIGTERM', pass },
+      ports: this.#ports,
+      incarnation: shadowIncarnation,
+      socket: (name) => sockets.get(name)?.fd,
+      output: (bytes) => void process.stderr.write(bytes),
+      confine: (command) => ({ argv: this.#confine(command) })
+    })
+    for (const socket of sockets.values()) socket.close()
+    child.once('error', (error) => this.#end(unavailable(`the app could not be started: ${error.message}`)))
+    child.once('exit', (code, signal) => {
+      const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`
+      const when = this.#readyMs === null ? 'before it was ready' : 'during observation'
+      this.#end({ ...failed('exit', `the app ${how} ${when}`), exitCode: code, signal })
+    })
+    return { child, channel: stream === null ? null : this.#listen(stream) }
+  }
+
+  #listen(stream: Socket): AppChannel {
+    return new AppChannel(stream, {
+      watchdogMs: this.#order.pass.watchdogMs,
+      onMessage: (message) => {
+        if (message.tag !== 'health') return
+        this.#selfCheck = message.reason === null ? 'ok' : 'bad'
+        if (message.reason !== null) this.#end(failed('health', `the app reports: ${message.reason}`))
+      },
+      onWatchdog: () => this.#end(failed('watchdog', 'the app missed its watchdog deadline')),
+      onClosed: () => undefined
+    })
+  }
+
+  async #observe(startedMs: number, channel: AppChannel | null): Promise<Outcome> {
+    const { startTimeoutMs, intervalMs, windowMs, badForMs, pass } = this.#order
+    const target = this.#probeTarget(startedMs)
+    let isActivated = false
+    for (;;) {
+      const isReady = pass.level < 2 || channel?.report.ready === true
+      // A level 2 app accepts only after `takeover`, which is safe on the jail's sockets.
+      if (isReady && !isActivated) isActivated = channel?.send(`OTA=takeover:${shadowIncarnation}`) === true
+      if (isReady && (await this.#probesPass(target))) break
+      if (this.#early !== null) return this.#early
+      if (this.#clock.steadyMs() - startedMs >= startTimeoutMs) {
+        return failed('start-timeout', `the app was not ready after ${startTimeoutMs} ms`)
+      }
+      await this.#pause(pollMs)
+    }
+    this.#readyMs = Math.round(this.#clock.steadyMs() - startedMs)
+    this.#send({ tag: 'ready' })
+    const end = this.#clock.steadyMs() + windowMs
+    let healthyMs = this.#clock.steadyMs()
+    while (this.#early === null && this.#clock.steadyMs() < end) {
+      await this.#pause(Math.min(intervalMs, end - this.#clock.steadyMs()))
+      if (await this.#probesPass(target)) healthyMs = this.#clock.steadyMs()
+      else if (this.#clock.steadyMs() - healthyMs >= badForMs) {
+        return failed('health', `health probes failed for ${badForMs} ms`)
+      }
+    }
+    return this.#early ?? (await this.#finalChecks(target, channel))
+  }
+
+  /** Runs the app's self-check, then the release's shadow probe. */
+  async #finalChecks(target: ProbeTarget, channel: AppChannel | null): Promise<Outcome> {
+    if (channel !== null) {
+      this.#selfCheck = 'silent'
+      channel.send('OTA=shadow-check')
+      const until = this.#clock.steadyMs() + Math.min(selfCheckMs, this.#order.windowMs)
+      while (this.#isSilent() && this.#clock.steadyMs() < until) await this.#pause(pollMs)
+    }
+    if (this.#early !== null) return this.#early
+    const { shadowProbe } = this.#order
+    if (shadowProbe !== null) {
+      const verdict = interpretHookExit(await this.#hook(shadowProbe, target))
+      if (verdict.tag === 'retry') return unavailable('the shadow probe cannot answer now (exit 75)')
+      if (verdict.tag === 'failed') return failed('health', `the shadow probe failed: ${verdict.text}`)
+    }
+    return this.#early ?? passed
+  }
+
+  /** Fails a version that would have to be killed at every upgrade. */
+  async #checkStop(child: ChildProcess, channel: AppChannel | null): Promise<Outcome> {
+    const { signal, graceMs } = this.#order.stop
+    const { pid } = child
+    // From here on, an exit is expected.
+    this.#early ??= passed
+    if (this.#early !== passed || pid === undefined) return this.#early
+    const isGone = new Promise<boolean>((resolve) => {
+      child.once('exit', () => resolve(true))
+      setTimeout(() => resolve(false), graceMs).unref()
+    })
+    channel?.send('OTA=drain')
+    if (!signalGroup(pid, signal) || (await isGone)) return passed
+    return failed('stop-timeout', `the app did not exit within ${graceMs} ms of ${signal}`)
+  }
+
+  #isSilent(): boolean {
+    return this.#selfCheck === 'silent' && this.#early === null
+  }
+
+  async #hook(run: readonly string[], { cwd, env }: ProbeTarget): Promise<ProcessExit> {
+    const ran = await runBounded(this.#probeArgv(run), { cwd, env, timeMs: shadowProbeMs })
+    this.#probe = commandFailure(ran)
+    return ran.end
+  }
+
+  #probeArgv(run: readonly string[]): readonly string[] {
+    return this.#confine(run.map(portExpander(Object.keys(this.#ports), this.#ports)))
+  }
+
+  async #probesPass(target: ProbeTarget): Promise<boolean> {
+    const { intervalMs, probes } = this.#order
+    const timeoutMs = probeTimeoutMs(intervalMs)
+    const refusedBefore = failedConnections()
+    const failures = await Promise.all(
+      probes.map(async (probe) => {
+        const confined =
+          probe.tag === 'command' ? { ...probe, run: this.#probeArgv(probe.run) } : probe
+        return await probeFailure(this.#clock, confined, target, timeoutMs)
+      })
+    )
+    // A command may connect any number of times, so all failures while it ran count as its own.
+    this.#refusedProbes += probes.some(({ tag }) => tag === 'command')
+      ? failedConnections() - refusedBefore
+      : failures.filter((failure) => failure?.endsWith(': connect ECONNREFUSED') === true).length
+    this.#probe = failures.find((failure) => failure !== null) ?? null
+    return this.#probe === null
+  }
+
+  #probeTarget(startedMs: number): ProbeTarget {
+    const { cwd, env, listen } = this.#order
+    const addresses = listen.map(({ name, address, how }) => {
+      const port = this.#ports[name]
+      const bound = this.#bound.get(name) ?? address
+      return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : bound]
+    })
+    const firstPort = this.#ports[listen[0]?.name ?? '']
+    const probeEnv = firstPort === undefined ? env : { ...env, PORT: String(firstPort) }
+    return { cwd, env: probeEnv, addresses: Object.fromEntries(addresses), startedMs }
+  }
+
+  /** Drops this process's capabilities, so that the app cannot use or inspect them. */
+  #confine(command: readonly string[]): readonly string[] {
+    const { nofile } = this.#order.limits
+    const limits = ['prlimit', '--core=0', ...(nofile === null ? [] : [`--nofile=${nofile}`])]
+    const drop =
+      process.getuid?.() === 0
+        ? ['unshare', '--user', '--map-user=65534', '--map-group=65534']
+        : ['setpriv', '--inh-caps=-all', '--ambient-caps=-all']
+    const last = drop[0] === 'unshare' ? ['setpriv'] : []
+    return [...drop, ...last, '--no-new-privs', ...limits, ...command]
+  }
+
+  #measure(): () => void {
+    const sample = (): void => {
+      this.#meter.sample()
+      const exceeded = overLimit(this.#meter.meters, this.#order.limits)
+      if (exceeded !== null) this.#end(failed('over-limit', exceeded))
+    }
+    const timer = setInterval(sample, meterMs)
+    return () => {
+      clearInterval(timer)
+      sample()
+    }
+  }
+
+  #end(outcome: Outcome): void {
+    this.#early ??= outcome
+    this.#wake()
+  }
+
+  /** Sleeps, waking early if the shadow ends. */
+  async #pause(ms: number): Promise<void> {
+    if (this.#early !== null) return
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, Math.max(0, ms))
+      this.#wake = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+}
+
+function isProgram(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
+function splitAddress(address: string): { readonly host: string; readonly port: number } {
+  const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
+  return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
+}

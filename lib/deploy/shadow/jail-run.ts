@@ -1,0 +1,94 @@
+import { isOtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import type { Jail } from '../../host/sandbox/jail/jail.ts'
+import { runJailSession } from '../../host/sandbox/jail/session.ts'
+import { formatDestination } from '../../host/sandbox/egress/destination.ts'
+import { changedPaths, fingerprintEntries, type EntryFingerprints } from './decoy-state.ts'
+import { maxShadowMs, noMeters, type ObserverResult, type ObserverMessage } from './messages.ts'
+import { stageShadow, type Staging } from './jail-layout.ts'
+
+/** The observer's result, plus what the daemon saw from outside the jail. */
+export interface JailRunResult extends ObserverResult {
+  /** Paths of the live state that it tried to write. */
+  readonly written: readonly string[]
+  /** The end of the app's output. */
+  readonly output: string
+}
+
+export interface ShadowRunOptions {
+  readonly log: Log
+  readonly signal: AbortSignal
+  readonly onReady: () => void
+  /** Time allowed beyond the shadow's own timeouts; two minutes by default. */
+  readonly slackMs?: number | undefined
+}
+
+/** For a busy machine. */
+const defaultSlackMs = 120_000
+
+/**
+ * Runs a release in a jail until its window ends. Host limitations and an aborted `signal` give
+ * `unavailable`. An app that keeps the observer from finishing in time fails.
+ */
+export async function runShadow(
+  jail: Jail,
+  staging: Staging,
+  options: ShadowRunOptions
+): Promise<JailRunResult> {
+  const { job, order } = await stageShadow(staging, jail.system)
+  const { decoy } = staging
+  let [isUp, before, end]: [boolean, EntryFingerprints, ObserverResult | null] = [false, new Map(), null]
+  const onMessage = (message: ObserverMessage): void => {
+    if (message.tag === 'up') isUp = true
+    else if (message.tag === 'ready') options.onReady()
+    else if (message.tag === 'end') end ??= message.end
+    else options.log('shadow-tried', { destination: formatDestination(message.destination) })
+  }
+  const begin = async (send: (line: string) => void): Promise<void> => {
+    // Fingerprint after the chown and before the app starts.
+    if (decoy !== null) before = await fingerprintEntries(decoy.path)
+    send(JSON.stringify(order))
+  }
+  const timeout = AbortSignal.timeout(maxShadowMs(order) + (options.slackMs ?? defaultSlackMs))
+  try {
+    const session = await runJailSession(
+      jail,
+      { ...job, signal: AbortSignal.any([options.signal, timeout]) },
+      {
+        onBegin: (send) => void begin(send).catch(() => undefined),
+        onLine: (line) => read(line, onMessage)
+      }
+    )
+    const result = end ?? missingResult(isUp && !options.signal.aborted, session.output)
+    const after = decoy === null || before.size === 0 ? before : await fingerprintEntries(decoy.path)
+    return { ...result, written: changedPaths(before, after), output: session.output }
+  } catch (error) {
+    if (options.signal.aborted) return skippedShadow('the shadow was cancelled')
+    if (!isOtaError(error)) throw error
+    return skippedShadow(error.message)
+  }
+}
+
+/** The result of a shadow that did not run. */
+export function skippedShadow(why: string): JailRunResult {
+  return { ...unavailable(why), written: [], output: '' }
+}
+
+function read(line: string, onMessage: (message: ObserverMessage) => void): void {
+  // The line comes from our own observer process.
+  onMessage(JSON.parse(line) as ObserverMessage)
+}
+
+/** If a started jail exits without a result, blame the release, not the host. */
+function missingResult(isUp: boolean, output: string): ObserverResult {
+  const lines = output.trim().split('\n')
+  // Node ends its report of an error with its own version.
+  const last = lines.find((line) => /\berror\b/i.test(line)) ?? lines.at(-1) ?? ''
+  if (!isUp) return unavailable(`the first process of the jail did not start: ${last.slice(0, 200)}`)
+  return { ...unavailable('the jail exited prematurely'), answer: 'fail', reason: 'exit' }
+}
+
+function unavailable(why: string): ObserverResult {
+  const facts = { meters: noMeters, seen: null, readyMs: null, selfCheck: 'silent' } as const
+  return { answer: 'unavailable', reason: null, why, ...facts }
+}

@@ -1,0 +1,107 @@
+import type { CheckRequirement } from '../../cutover/state.ts'
+import type { Destination } from '../../host/sandbox/egress/destination.ts'
+import { destinationMatcher } from '../../host/sandbox/egress/declared-destinations.ts'
+import { evaluateEgress } from '../../host/sandbox/egress/verdict.ts'
+import type { ObserverReason } from './messages.ts'
+import type { ShadowAnswer } from './report.ts'
+import type { JailRunResult } from './jail-run.ts'
+
+export type ShadowReason = ObserverReason | 'phone-home' | 'shadow-write'
+
+export interface ShadowVerdict {
+  readonly shadow: ShadowAnswer
+  readonly phoneHome: ShadowAnswer
+  /** The release ran, but the result says nothing about it. */
+  readonly inconclusive: boolean
+  readonly reason: ShadowReason | null
+  readonly why: readonly string[]
+  readonly unexpected: readonly Destination[]
+}
+
+export interface ShadowRules {
+  readonly shadow: CheckRequirement
+  readonly phoneHome: CheckRequirement
+  readonly expect: readonly string[]
+  /** Destinations that the previous version used in its own shadow. */
+  readonly before: readonly Destination[]
+  /** Declared destinations that the operator struck; the baseline does not excuse them. */
+  readonly struck?: readonly string[]
+  /** The release had no writable state. */
+  readonly readOnly?: boolean
+  /** The running version in the same jail, if it was tried. */
+  readonly baseline?: JailRunResult
+}
+
+/**
+ * Derives the shadow and phone-home verdicts. A write to the live state outranks undeclared
+ * traffic, which outranks the app's own failure. An incomplete observation never passes.
+ */
+export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVerdict {
+  const network = evaluateNetwork(end, rules)
+  const isWritten = end.written.length > 0
+  const hasFailed = isWritten || end.answer === 'fail'
+  const doubt = hasFailed ? whyInconclusive(end, rules) : null
+  const outcome = doubt === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
+  const shadow: ShadowAnswer = rules.shadow === 'off' ? 'off' : outcome
+  const why = [
+    ...(isWritten ? [`the app wrote to the live state: ${end.written.join(', ')}`] : []),
+    ...(end.why === '' ? [] : [end.why]),
+    ...(doubt === null ? [] : [doubt]),
+    ...(network.why === '' ? [] : [network.why])
+  ]
+  const reasons: readonly (ShadowReason | null)[] = [
+    isWritten && doubt === null ? 'shadow-write' : null,
+    network.answer === 'fail' ? 'phone-home' : null,
+    shadow === 'fail' ? end.reason : null
+  ]
+  const reason = reasons.find((one) => one !== null) ?? null
+  const inconclusive = shadow === 'unavailable' && (hasFailed || end.readyMs !== null)
+  const { answer: phoneHome, unexpected } = network
+  return { shadow, phoneHome, inconclusive, reason, why, unexpected }
+}
+
+/** Why the jail, not the release, may have caused a failure; null if the release is to blame. */
+function whyInconclusive(end: JailRunResult, { baseline, readOnly }: ShadowRules): string | null {
+  if (end.written.length > 0) {
+    const isUsual = baseline !== undefined && baseline.written.length > 0
+    return isUsual ? 'the running version writes to the live state path too' : null
+  }
+  if (baseline?.answer === 'fail') {
+    return `the running version fails in the same jail too: ${baseline.why}`
+  }
+  if (baseline?.answer === 'unavailable') {
+    return `the running version could not be tried for comparison: ${baseline.why}`
+  }
+  if (end.reason === 'over-limit') return null
+  if (triedToConnect(end)) return 'the app tried to reach a service outside the jail'
+  return readOnly === true ? 'the state was read-only and could not be copied' : null
+}
+
+function triedToConnect({ refused = 0, seen }: JailRunResult): boolean {
+  if (refused > 0 || (seen?.how === 'count' && seen.packets > 0)) return true
+  // libc looks up the host's own name and asks local daemons without the app needing either.
+  return seen?.destinations.some(({ proto }) => proto === 'tcp' || proto === 'udp') ?? false
+}
+
+function evaluateNetwork(
+  end: JailRunResult,
+  rules: ShadowRules
+): { readonly answer: ShadowAnswer; readonly why: string; readonly unexpected: readonly Destination[] } {
+  if (rules.phoneHome === 'off') return { answer: 'off', why: '', unexpected: [] }
+  if (end.seen === null) {
+    return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }
+  }
+  const usual = rules.baseline?.seen
+  const isStruck = destinationMatcher(rules.struck ?? [])
+  const known = usual?.destinations.filter((one) => !isStruck(one)) ?? []
+  const verdict = evaluateEgress(end.seen, rules.expect, [...rules.before, ...known])
+  const isOnlyCounted = verdict.answer === 'fail' && verdict.unexpected.length === 0
+  if (isOnlyCounted && usual?.how === 'count' && usual.packets > 0) {
+    return { ...verdict, answer: 'unavailable' }
+  }
+  // An app that exited early may not have reached its network code.
+  const isIncomplete = verdict.answer === 'pass' && end.answer !== 'pass'
+  return isIncomplete
+    ? { ...verdict, answer: 'unavailable', why: 'the network check is incomplete' }
+    : verdict
+}

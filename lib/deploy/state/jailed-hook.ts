@@ -1,0 +1,142 @@
+import * as fs from 'node:fs/promises'
+import { join } from 'node:path'
+import { toText, type Bytes } from '../../base/bytes.ts'
+import type { Clock } from '../../base/ports.ts'
+import { GIB, MIB } from '../../base/units.ts'
+import type { Hook } from '../../records/ota-json/types.ts'
+import type { Limits } from '../app/runspec.ts'
+import { onDisk } from '../../host/system/system-errors.ts'
+import { runJailed, type Jail } from '../../host/sandbox/jail/jail.ts'
+import type { JailExit, JailLimits, Mount } from '../../host/sandbox/jail/job.ts'
+import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
+import { interpretHookExit, type HookVerdict } from './hook-verdict.ts'
+import { DiskGuard } from './disk-guard.ts'
+
+/** One run of a release's migration or check hook. */
+export interface HookJob {
+  readonly hook: Hook
+  readonly tree: string
+  /** Read-only and writable folders, keyed by the variable that holds their path. */
+  readonly reads: Readonly<Record<string, string>>
+  readonly writes: Readonly<Record<string, string>>
+  /** More variables. */
+  readonly env: Readonly<Record<string, string>>
+  /** Whether the hook must write a file at `OTA_RESULT`. */
+  readonly owesResult: boolean
+  readonly limits: Limits
+  /** A temporary folder for this run. */
+  readonly scratch: string
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface HookOutcome {
+  readonly verdict: HookVerdict
+  readonly result: Bytes | null
+  readonly exitCode?: number | null
+  /** The end of its output. */
+  readonly output: string
+  /** The disk space status; see `DiskGuard`. */
+  readonly room: 'enough' | 'over' | 'none'
+}
+
+const RESULT_BYTES = MIB
+const OUTPUT_BYTES = MIB
+
+/**
+ * Runs a hook in the jail, without network and with the tree and old state read-only. Mount points
+ * are the same on every host, so the output cannot depend on them.
+ */
+export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<HookOutcome> {
+  const result = join(job.scratch, 'result')
+  await onDisk('make folder', result, async () => {
+    await fs.rm(result, { recursive: true, force: true })
+    await fs.mkdir(result, { mode: 0o700 })
+  })
+  const names = { ...pathVariables(job.reads), ...pathVariables(job.writes) }
+  const node = await nodeMounts()
+  const guard = new DiskGuard(clock, Object.values(job.writes)[0] ?? result, job.limits.disk)
+  try {
+    const end = await guard.during(
+      async (signal) =>
+        await runJailed(jail, {
+          argv: job.hook.run,
+          cwd: '/app',
+          readOnly: [{ path: job.tree, at: '/app' }, ...toMounts(job.reads), ...node.places],
+          writable: [...toMounts(job.writes), { path: result, at: '/result' }],
+          env: new Map(
+            Object.entries({
+              PATH: node.path,
+              HOME: '/tmp',
+              TMPDIR: '/tmp',
+              LANG: 'C.UTF-8',
+              TZ: 'UTC',
+              OTA_PROTO: '1',
+              OTA_RESULT: '/result/result.json',
+              ...job.env,
+              ...names
+            })
+          ),
+          limits: limitsOf(job),
+          signal
+        }),
+      job.signal
+    )
+    if (end === null) return { verdict: outOfSpace, result: null, output: '', room: guard.room }
+    return await outcomeOf(job, end, { file: join(result, 'result.json'), room: guard.room })
+  } finally {
+    await fs.rm(result, { recursive: true, force: true })
+  }
+}
+
+const outOfSpace: HookVerdict = { tag: 'failed', number: null, text: 'killed for lack of disk space' }
+
+async function outcomeOf(
+  job: HookJob,
+  end: JailExit,
+  at: { readonly file: string; readonly room: HookOutcome['room'] }
+): Promise<HookOutcome> {
+  const result = job.owesResult ? await readResult(at.file) : null
+  const hasResult = job.owesResult ? result !== null : null
+  return {
+    verdict: interpretHookExit({ ...end, hasResult }),
+    result,
+    exitCode: end.exit,
+    output: toText(end.output).split('\n').slice(-20).join('\n').slice(-2_048),
+    room: at.room
+  }
+}
+
+/** Null unless it is a regular file within the size limit. */
+async function readResult(path: string): Promise<Bytes | null> {
+  const found = await fs.lstat(path).catch(() => null)
+  if (found === null || !found.isFile() || found.size > RESULT_BYTES) return null
+  return await onDisk('read', path, async () => new Uint8Array(await fs.readFile(path)))
+}
+
+function pathVariables(folders: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.keys(folders).map((name) => [name, mountPoint(name)]))
+}
+
+function toMounts(folders: Readonly<Record<string, string>>): readonly Mount[] {
+  return Object.entries(folders).map(([name, path]) => ({ path, at: mountPoint(name) }))
+}
+
+/** `OTA_STATE_OLD` is mounted at `/state/old`. */
+function mountPoint(name: string): string {
+  return `/${name.toLowerCase().replace(/^ota_/, '').replaceAll('_', '/')}`
+}
+
+/** Even an idle Node needs hundreds of MB of address space. */
+const MIN_MEMORY = GIB
+const PROCESSES = 256
+
+function limitsOf({ hook, limits }: HookJob): JailLimits {
+  return {
+    timeMs: hook.timeoutMs,
+    memoryBytes: Math.max(limits.memory ?? 2 * GIB, MIN_MEMORY),
+    tmpBytes: 64 * MIB,
+    fileBytes: limits.disk ?? 1_024 * GIB,
+    outputBytes: OUTPUT_BYTES,
+    processes: limits.pids ?? PROCESSES
+  }
+}

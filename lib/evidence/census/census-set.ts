@@ -1,0 +1,149 @@
+/** A census samples the nodes with the smallest tickets, and estimates the fleet size from them. */
+import { fromChars, fromHex, toChars, toHex, type Bytes } from '../../base/bytes.ts'
+import { HOUR, MINUTE } from '../../base/units.ts'
+import type { Census, Evidence } from '../../records/evidence/types.ts'
+import { log2q } from '../fixed-point.ts'
+import type { SetRef, SetView } from '../gossip-interface.ts'
+import { maxRankBytes, rankBytes } from '../reports/stage-set.ts'
+
+/** Sample size of a census. */
+export const censusMax = 1_000
+
+/** How often a census is taken: hourly, and also every ten minutes while an era is pending. */
+export interface CensusSchedule {
+  readonly everyMs: number
+  /** Identifies the schedule: the `seq` of its records and the `c` of its set references. */
+  readonly mark: 0 | 1
+}
+
+export const hourly: CensusSchedule = { everyMs: HOUR, mark: 0 }
+export const tenMinutes: CensusSchedule = { everyMs: 10 * MINUTE, mark: 1 }
+
+/** A record is valid for three intervals. */
+export function censusTtlMs({ everyMs }: CensusSchedule): number {
+  return 3 * everyMs
+}
+
+/** A node as described by its newest census record. */
+export interface CensusMember {
+  readonly hex: string
+  readonly key: Bytes
+  /** First eight bytes of the running release's id, or zeros for none. */
+  readonly running: string
+  /** First eight bytes of the census anchor: the newest release it knew, or the network. */
+  readonly about: string
+  /** The node reported that it is held, pinned or waiting for its operator. */
+  readonly heldBack: boolean
+  /** Bit mask of the eras its release supports. */
+  readonly eraBits: number
+  readonly saidMs: number
+}
+
+/** A census record, stored compactly because there are thousands. */
+interface Entry {
+  readonly hex: string
+  readonly key: Bytes
+  readonly ticket: bigint
+  readonly saidMs: number
+  readonly census: Census
+  readonly idHex: string
+  /** The wire form, one character per byte. */
+  readonly chars: string
+}
+
+/** The number of the interval that contains `nowMs`. */
+export function censusInterval(nowMs: number, { everyMs }: CensusSchedule = hourly): number {
+  return Math.floor(nowMs / everyMs)
+}
+
+/** One census: the k smallest tickets of one anchor and interval. */
+export class CensusSet {
+  readonly ref: SetRef
+  readonly entries = new Map<string, Entry>()
+  readonly #order: Entry[] = []
+  /** Nodes that signed two records in this census. They are not listed as members. */
+  readonly #equivocations = new Map<string, readonly Entry[]>()
+  version = 0
+  #view: { readonly version: number; readonly view: SetView } | null = null
+
+  constructor(ref: SetRef) {
+    this.ref = ref
+  }
+
+  hasRoom(ticket: bigint, hex: string): boolean {
+    const worst = this.#order[censusMax - 1]
+    return worst === undefined || ticket < worst.ticket || worst.hex === hex
+  }
+
+  holds(idHex: string, hex: string): boolean {
+    const same = (entry: Entry | undefined) => entry?.idHex === idHex
+    return same(this.entries.get(hex)) || (this.#equivocations.get(hex) ?? []).some(same)
+  }
+
+  add(evidence: Evidence, id: Bytes, ticket: bigint): boolean {
+    const { body, signer: key, tsS, wire } = evidence
+    const hex = toHex(key)
+    if (body.tag !== 'census' || this.#equivocations.has(hex)) return false
+    const { census } = body
+    const idHex = toHex(id)
+    const entry = { hex, key, ticket, saidMs: tsS * 1_000, census, idHex, chars: toChars(wire) }
+    this.version++
+    const existing = this.entries.get(hex)
+    if (existing !== undefined) {
+      this.#equivocations.set(hex, [existing, entry])
+      return true
+    }
+    this.entries.set(hex, entry)
+    const index = this.#order.findIndex((other) => ticket < other.ticket)
+    this.#order.splice(index < 0 ? this.#order.length : index, 0, entry)
+    const dropped = this.#order.length > censusMax ? this.#order.pop() : undefined
+    if (dropped !== undefined) this.entries.delete(dropped.hex)
+    return dropped !== entry
+  }
+
+  /** Members that have not equivocated. */
+  *members(): Iterable<Entry> {
+    for (const entry of this.#order) if (!this.#equivocations.has(entry.hex)) yield entry
+  }
+
+  /** Size of the fleet: exact up to k, else ⌊(k − 1) · 2¹²⁸ / t₍k₎⌋. */
+  estimate(): number {
+    return estimateSize(this.#order.map(({ ticket }) => ticket))
+  }
+
+  view(): SetView {
+    if (this.#view?.version === this.version) return this.#view.view
+    const members = this.#order.flatMap((entry) =>
+      (this.#equivocations.get(entry.hex) ?? [entry]).map(({ idHex, chars }) => ({
+        id: fromHex(idHex),
+        wire: fromChars(chars)
+      }))
+    )
+    const worst = this.#order[censusMax - 1]
+    const kthRank = worst === undefined ? maxRankBytes() : rankBytes((censusRank(worst.ticket) << 16n) | 1n)
+    const view = { ref: this.ref, count: members.length, kthRank, members }
+    this.#view = { version: this.version, view }
+    return view
+  }
+}
+
+/** A ticket's rank: 128 · 2³² − log2q(2¹²⁸ − t, 1). With weight 1 it sorts as the ticket does. */
+export function censusRank(ticket: bigint): bigint {
+  return (128n << 32n) - log2q((1n << 128n) - ticket, 1n)
+}
+
+/**
+ * Estimates the fleet size from the smallest tickets, ascending. Exact if there are fewer than k.
+ */
+export function estimateSize(tickets: readonly bigint[], k = censusMax): number {
+  if (tickets.length < k) return tickets.length
+  const worst = tickets[k - 1] ?? 1n
+  return Number((BigInt(k - 1) << 128n) / (worst === 0n ? 1n : worst))
+}
+
+export function toCensusMember({ ref }: CensusSet, { hex, key, saidMs, census }: Entry): CensusMember {
+  const { running, flags, eraBits } = census
+  const heldBack = (flags & 19) !== 0
+  const about = toHex(ref.subject)
+  return { hex, key, running: toHex(running), about, heldBack, eraBits, saidMs }
+}

@@ -1,0 +1,218 @@
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Evidence } from '../../records/evidence/types.ts'
+import {
+  censusInterval,
+  CensusSet,
+  hourly,
+  toCensusMember,
+  censusTtlMs,
+  type CensusMember,
+  type CensusSchedule
+} from './census-set.ts'
+import { evidenceId } from '../../trust/ids.ts'
+import { duplicate, ignored, rejected } from '../offer-results.ts'
+import { censusSalt, censusTicket } from '../draws.ts'
+import type { CensusRecord } from './fleet-summary.ts'
+import { OVERHEAD_BYTES, type Evictable } from '../evidence-budget.ts'
+import type { OfferResult, SetView } from '../gossip-interface.ts'
+
+/** Estimated fleet size, now and in the preceding intervals. */
+export interface CensusEstimate {
+  readonly nodes: number
+  readonly before: number
+}
+
+/** A census, and a node's ticket in it. */
+export interface CensusPlacement {
+  readonly set: CensusSet
+  readonly ticket: bigint
+}
+
+interface OfferContext {
+  readonly nowMs: number
+  readonly verify: (evidence: Evidence) => boolean
+}
+
+/** Enough sets for three intervals of the anchors in use. Unknown anchors create none. */
+const setsMax = 24
+/** Evicted set keys to remember. The oldest has long expired when this limit is reached. */
+const droppedMax = 256
+
+/** The unexpired censuses, by anchor (a release or network id) and interval. */
+export class CensusStore {
+  readonly #network: Bytes
+  readonly #schedule: CensusSchedule
+  readonly #sets = new Map<string, CensusSet>()
+  readonly #dropped = new Set<string>()
+  #members: {
+    readonly until: number
+    readonly version: number
+    readonly list: readonly CensusMember[]
+  } | null = null
+  version = 0
+
+  constructor(network: Bytes, schedule: CensusSchedule = hourly) {
+    this.#network = network
+    this.#schedule = schedule
+  }
+
+  /** Finds the census and ticket of a node. Returns null if the census is not current. */
+  place(anchor: Bytes, interval: number, nodeKey: Bytes, nowMs: number): CensusPlacement | null {
+    const now = censusInterval(nowMs, this.#schedule)
+    if (interval > now + 1 || interval < now - 3) return null
+    const key = `${toHex(anchor)} ${interval}`
+    if (this.#dropped.has(key)) return null
+    const ref = { type: 34, subject: anchor.slice(0, 8), a: interval, b: 0, c: this.#schedule.mark }
+    const set = this.#sets.get(key) ?? new CensusSet(ref)
+    const ticket = censusTicket(censusSalt(this.#network, anchor, interval), nodeKey)
+    return { set, ticket }
+  }
+
+  /** Validates and adds a member's census record, verifying the signature last. */
+  offer(evidence: Evidence, anchor: Bytes, { nowMs, verify }: OfferContext): OfferResult {
+    const { interval, signer } = evidence
+    const placement = this.place(anchor, interval, signer, nowMs)
+    const hex = toHex(signer)
+    if (placement === null || !placement.set.hasRoom(placement.ticket, hex)) return ignored
+    const id = evidenceId(evidence)
+    const { ref } = placement.set
+    if (placement.set.holds(toHex(id), hex)) return { ...duplicate, id, ref }
+    if (!verify(evidence)) return { ...rejected, id }
+    this.expire(nowMs)
+    const isNew = this.add(evidence, id, placement, anchor)
+    return { answer: isNew ? 'accepted' : 'ignored', id, spread: isNew ? 'lazy' : 'none', ref }
+  }
+
+  /** Adds a verified record. */
+  add(evidence: Evidence, id: Bytes, { set, ticket }: CensusPlacement, anchor: Bytes): boolean {
+    this.#sets.set(`${toHex(anchor)} ${evidence.interval}`, set)
+    if (this.#sets.size > setsMax) this.#dropOldest()
+    const changed = set.add(evidence, id, ticket)
+    if (changed) this.version++
+    return changed
+  }
+
+  /** The newest record of each node, if it is at most three intervals old. */
+  members(nowMs: number): readonly CensusMember[] {
+    const cached = this.#members
+    if (cached !== null && cached.version === this.version && nowMs < cached.until) return cached.list
+    const newest = new Map<string, CensusMember>()
+    let until = Infinity
+    for (const set of this.#sets.values()) {
+      for (const entry of set.members()) {
+        const endMs = entry.saidMs + censusTtlMs(this.#schedule)
+        if (endMs <= nowMs) continue
+        until = Math.min(until, endMs)
+        const previous = newest.get(entry.hex)
+        if (previous === undefined || previous.saidMs <= entry.saidMs) {
+          newest.set(entry.hex, toCensusMember(set, entry))
+        }
+      }
+    }
+    const list = [...newest.values()].toSorted((a, b) => (a.hex < b.hex ? -1 : 1))
+    this.#members = { until, version: this.version, list }
+    return list
+  }
+
+  /** The members of each of the last three complete intervals, newest interval first. */
+  past(nowMs: number): readonly (readonly CensusMember[])[] {
+    const now = censusInterval(nowMs, this.#schedule)
+    return [now - 1, now - 2, now - 3].map((interval) => {
+      const newest = new Map<string, CensusMember>()
+      for (const set of this.#sets.values()) {
+        if (set.ref.a !== interval) continue
+        for (const entry of set.members()) {
+          const previous = newest.get(entry.hex)
+          if (previous === undefined || previous.saidMs <= entry.saidMs) {
+            newest.set(entry.hex, toCensusMember(set, entry))
+          }
+        }
+      }
+      return [...newest.values()]
+    })
+  }
+
+  /** Uses the larger of this interval and the last, so a new interval does not look like a drop. */
+  estimate(nowMs: number): CensusEstimate {
+    const now = censusInterval(nowMs, this.#schedule)
+    let nodes = 0
+    let before = 0
+    for (const set of this.#sets.values()) {
+      const age = now - set.ref.a
+      if (age <= 1) nodes = Math.max(nodes, set.estimate())
+      else before = Math.max(before, set.estimate())
+    }
+    return { nodes, before }
+  }
+
+  /** The records of the largest census of this hour or the last. */
+  newest(nowMs: number): readonly CensusRecord[] {
+    const now = censusInterval(nowMs)
+    const [best] = [...this.#sets.values()]
+      .filter(({ ref }) => now - ref.a <= 1)
+      .toSorted((x, y) => y.estimate() - x.estimate() || y.ref.a - x.ref.a)
+    return best === undefined ? [] : Array.from(best.members())
+  }
+
+  /** Removes expired censuses. */
+  expire(nowMs: number): void {
+    for (const [key, set] of this.#sets) {
+      if ((set.ref.a + 1) * this.#schedule.everyMs + censusTtlMs(this.#schedule) <= nowMs)
+        this.#sets.delete(key)
+    }
+  }
+
+  /** Finished censuses, oldest first. An evicted census accepts no more records. */
+  evictable(): readonly Evictable[] {
+    const newest = Math.max(...[...this.#sets.values()].map(({ ref }) => ref.a))
+    return [...this.#sets]
+      .filter(([, { ref }]) => ref.a < newest - 1)
+      .toSorted(([, a], [, b]) => a.ref.a - b.ref.a)
+      .map(([key, set]) => ({ bytes: sizeOf(set), drop: () => this.#drop(key) }))
+  }
+
+  /** Estimated memory use. */
+  get bytes(): number {
+    return [...this.#sets.values()].reduce((sum, set) => sum + sizeOf(set), 0)
+  }
+
+  views(): readonly SetView[] {
+    return [...this.#sets.values()].map((set) => set.view())
+  }
+
+  #dropOldest(): void {
+    const oldest = [...this.#sets].toSorted(([, a], [, b]) => a.ref.a - b.ref.a)[0]
+    if (oldest !== undefined) this.#drop(oldest[0])
+  }
+
+  #drop(key: string): void {
+    this.#sets.delete(key)
+    this.#dropped.add(key)
+    const [first] = this.#dropped
+    if (this.#dropped.size > droppedMax && first !== undefined) this.#dropped.delete(first)
+    this.version++
+  }
+}
+
+function sizeOf({ entries }: CensusSet): number {
+  return entries.size * OVERHEAD_BYTES.census
+}
+
+/** Census data on the eras that nodes support. */
+export interface EraCensus {
+  /** The newest record of each node, at most three hours old. */
+  readonly now: readonly CensusMember[]
+  /** The completed hourly censuses, newest first. */
+  readonly hours: readonly (readonly CensusMember[])[]
+  /** Estimated size of the fleet. */
+  readonly nodes: number
+}
+
+/** Merges the hourly and ten-minute censuses, keeping the newest record of each node. */
+export function mergeEraCensus(hourlyStore: CensusStore, frequentStore: CensusStore, nowMs: number): EraCensus {
+  const newest = new Map(hourlyStore.members(nowMs).map((member) => [member.hex, member]))
+  for (const member of frequentStore.members(nowMs)) {
+    if ((newest.get(member.hex)?.saidMs ?? 0) <= member.saidMs) newest.set(member.hex, member)
+  }
+  return { now: [...newest.values()], hours: hourlyStore.past(nowMs), nodes: hourlyStore.estimate(nowMs).nodes }
+}

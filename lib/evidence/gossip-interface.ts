@@ -1,0 +1,44 @@
+/** The interface between the evidence pool and gossip. */
+import type { Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/error-codes.ts'
+import type { SetRef } from '../records/frames/set-ref.ts'
+
+export type { SetRef }
+
+/** A snapshot of one evidence set, for advertising and anti-entropy. */
+export interface SetView {
+  readonly ref: SetRef
+  readonly count: number
+  /** Rank of the worst member of a full set, 8 bytes big-endian; all ones while it is not full. */
+  readonly kthRank: Bytes
+  readonly members: readonly { readonly id: Bytes; readonly wire: Bytes }[]
+}
+
+/**
+ * The result of offering a record to the pool:
+ * - `accepted`: verified and stored; relay it as `spread` says.
+ * - `duplicate`: already stored.
+ * - `ignored`: irrelevant or outranked, through no fault of the sender.
+ * - `rejected`: invalid; the sender should not have relayed it.
+ */
+export interface OfferResult {
+  readonly answer: 'accepted' | 'duplicate' | 'ignored' | 'rejected'
+  readonly id: Bytes | null
+  readonly spread: 'eager' | 'lazy' | 'none'
+  readonly ref: SetRef | null
+  /** A condition to log: `CLOCK_SKEW` for a future-dated beacon (S48). */
+  readonly code?: Code
+}
+
+/** The operations that gossip needs: add a record, list the sets, fetch a record. */
+export interface EvidencePool {
+  /** `item` is evidence in its wire form, or a membership (first byte 0x75). */
+  offer(item: Bytes, nowMs: number): OfferResult
+  sets(): readonly SetView[]
+  get(id: Bytes): Bytes | null
+  /**
+   * The membership of the signer of `item`, to be sent first because the peer may lack it. Returns
+   * null if it is not needed. Pools that never need one omit this method.
+   */
+  vouch?(item: Bytes): Bytes | null
+}

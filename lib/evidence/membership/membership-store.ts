@@ -1,0 +1,183 @@
+import { alloc, fromHex, toHex, type Bytes } from '../../base/bytes.ts'
+import { decodeMembership } from '../../records/authority/membership.ts'
+import { signerIn } from '../../records/evidence/envelope.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { certificateId, type Seat } from '../../trust/membership.ts'
+import { SlotRegistry } from '../../trust/slot-registry.ts'
+import { CommonSlots } from './common-slots.ts'
+import { toPoolSeat, type PoolSeat } from './pool-seat.ts'
+import type { Tiers } from '../stage-bands.ts'
+import type { SeatedNode } from '../weight-delays.ts'
+import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
+import { maxRankBytes } from '../reports/stage-set.ts'
+
+/** The gossip set that holds the memberships of the common slots. */
+const membershipRef: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
+
+/** Limits on the number of stored memberships. */
+export interface MembershipLimits {
+  /** For the common slots, which every node stores whether or not they report. */
+  readonly common: number
+  /** For other nodes that have reported. An 18-stage rollout has 14,400 of them. */
+  readonly others: number
+}
+
+const defaults: MembershipLimits = { common: 4_096, others: 16_384 }
+
+interface StoredMembership {
+  readonly wire: Bytes
+  readonly node: string
+  readonly slotId: string
+}
+
+/**
+ * Stores memberships and resolves node keys to seats. Memberships outside the common slots are sent
+ * along with their nodes' evidence (see `vouch`) and retained while in use.
+ */
+export class MembershipStore {
+  readonly #slots: SlotRegistry
+  readonly #limits: MembershipLimits
+  /** This node's hex key. Its membership is never evicted. */
+  readonly #ownKey: string
+  readonly #common: CommonSlots
+  readonly #wires = new Map<string, StoredMembership>()
+  readonly #seats = new Map<string, PoolSeat>()
+  /** Nodes whose seat was looked up since the last eviction. */
+  readonly #recentlyUsed = new Set<string>()
+  #view: SetView | null = null
+  #tiers: Tiers | null = null
+  #seated: readonly SeatedNode[] | null = null
+
+  constructor(trustState: TrustState, ownKey?: Bytes, limits = defaults) {
+    this.#slots = new SlotRegistry(trustState)
+    this.#limits = limits
+    this.#ownKey = ownKey === undefined ? '' : toHex(ownKey)
+    this.#common = new CommonSlots(limits.common)
+  }
+
+  /** Whether adding a membership requires an eviction. */
+  get isFull(): boolean {
+    return this.#wires.size >= this.#limits.common + this.#limits.others
+  }
+
+  /**
+   * Adds a membership, to be relayed if its slot is common. If two keys claim one slot, neither
+   * counts, and both memberships are kept as proof (S103).
+   */
+  offer(wire: Bytes, network: Bytes, nowMs: number): OfferResult {
+    const membership = decodeMembership(wire, network)
+    const { certificate } = membership
+    const id = certificateId(certificate)
+    const hex = toHex(id)
+    const base = { id, ref: membershipRef }
+    if (this.#wires.has(hex)) return { ...base, answer: 'duplicate', spread: 'none' }
+    if (this.isFull && !this.#evictUnused()) return { ...base, answer: 'ignored', spread: 'none' }
+    const result = this.#slots.addMembership(membership, nowMs)
+    if (result.tag === 'refused') {
+      const answer = result.code === 'BAD_SIGNATURE' ? 'rejected' : 'ignored'
+      return { ...base, answer, spread: 'none' }
+    }
+    const isClash = result.tag === 'clash'
+    const isSurplusClaim =
+      isClash && result.proof.every((claim) => toHex(certificateId(claim.certificate)) !== hex)
+    if (isSurplusClaim) return { ...base, answer: 'ignored', spread: 'none' }
+    const slotId = isClash ? result.slotId : result.seat.slotId
+    const node = toHex(certificate.node)
+    this.#wires.set(hex, { wire: membership.wire, node, slotId })
+    const shouldRelay = this.#common.add(slotId) || isClash
+    if (shouldRelay) this.#clearCaches()
+    else this.#seats.delete(node)
+    return { ...base, answer: 'accepted', spread: shouldRelay ? 'eager' : 'none' }
+  }
+
+  /** The membership that peers need to accept this evidence, or null if they already have it. */
+  vouch(evidence: Bytes): Bytes | null {
+    if (!this.#common.isPartial) return null
+    const seat = this.#slots.slotOf(signerIn(evidence))
+    if (seat === null || this.#common.has(seat.slotId)) return null
+    return this.get(toHex(certificateId(seat.certificate)))
+  }
+
+  /** The seat of a node key, or null if it is unknown, revoked or in a contested slot. */
+  seatOf(hex: string, nodeKey: Bytes): PoolSeat | null {
+    const seat = this.#seats.get(hex) ?? this.#lookUpSeat(hex, nodeKey)
+    if (seat !== null && this.#common.isPartial) this.#recentlyUsed.add(hex)
+    return seat
+  }
+
+  setTrustState(trustState: TrustState): void {
+    this.#slots.setTrustState(trustState)
+    this.#common.reset(this.#slots.claimed())
+    this.#clearCaches()
+  }
+
+  /** Number of common seats in each tier. */
+  tiers(): Tiers {
+    this.#tiers ??= this.seated().reduce<[number, number, number]>(
+      (counts, { seat }) => {
+        counts[seat.lag]++
+        return counts
+      },
+      [0, 0, 0]
+    )
+    return this.#tiers
+  }
+
+  /** The common seats and this node's. Returns the same array until they change. */
+  seated(): readonly SeatedNode[] {
+    this.#seated ??= this.#slots
+      .seats()
+      .filter((seat) => this.#isCounted(seat))
+      .map((seat) => ({ key: seat.certificate.node, seat: toPoolSeat(seat) }))
+    return this.#seated
+  }
+
+  /** Number of slots claimed by two keys. */
+  contestedCount(): number {
+    return this.#slots.clashes().length
+  }
+
+  get(hex: string): Bytes | null {
+    return this.#wires.get(hex)?.wire ?? null
+  }
+
+  view(): SetView {
+    if (this.#view !== null) return this.#view
+    const members = [...this.#wires]
+      .filter(([, { slotId }]) => this.#common.has(slotId))
+      .map(([hex, stored]) => ({ id: fromHex(hex), wire: stored.wire }))
+    this.#view = { ref: membershipRef, count: members.length, kthRank: maxRankBytes(), members }
+    return this.#view
+  }
+
+  #isCounted({ slotId, certificate }: Seat): boolean {
+    return this.#common.has(slotId) || toHex(certificate.node) === this.#ownKey
+  }
+
+  #lookUpSeat(hex: string, nodeKey: Bytes): PoolSeat | null {
+    const seat = this.#slots.slotOf(nodeKey)
+    if (seat === null) return null
+    const found = toPoolSeat(seat)
+    this.#seats.set(hex, found)
+    return found
+  }
+
+  /** Evicts memberships that are neither common nor recently used. Returns false if still full. */
+  #evictUnused(): boolean {
+    for (const [hex, { node, slotId }] of this.#wires) {
+      if (node === this.#ownKey || this.#recentlyUsed.has(node) || this.#common.has(slotId)) continue
+      this.#wires.delete(hex)
+      this.#slots.forget(fromHex(node))
+      this.#seats.delete(node)
+    }
+    this.#recentlyUsed.clear()
+    return !this.isFull
+  }
+
+  #clearCaches(): void {
+    this.#seats.clear()
+    this.#view = null
+    this.#tiers = null
+    this.#seated = null
+  }
+}

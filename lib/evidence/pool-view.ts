@@ -1,0 +1,74 @@
+import type { Bytes } from '../base/bytes.ts'
+import type { Evidence } from '../records/evidence/types.ts'
+import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness } from './roles/types.ts'
+import type { CensusEstimate } from './census/census-store.ts'
+import type { CensusMember } from './census/census-set.ts'
+import type { U64 } from './draws.ts'
+import type { Tiers } from './stage-bands.ts'
+import type { Aggregate } from './reports/aggregator.ts'
+import type { ShadowSummary } from './preflight/shadow-results.ts'
+import type { VoteTally } from './preflight/votes.ts'
+import type { Reporter } from './reports/reporter.ts'
+import type { ReportPosition } from './reports/rollout-evidence.ts'
+import type { Rollout } from './rollouts.ts'
+import type { PoolSeat } from './membership/pool-seat.ts'
+import type { MajorityVerdict, VerdictKind } from './reports/verdict-set.ts'
+import type { MembershipLimits } from './membership/membership-store.ts'
+import type { SeatedNode } from './weight-delays.ts'
+
+/** The read-only queries that `decide` makes on the evidence. `hex` is a release id in hex. */
+export interface PoolView {
+  /** Returns null for an unknown release. */
+  rollout(hex: string): Rollout | null
+  fold(hex: string): Aggregate
+  reporters(hex: string): readonly Reporter[]
+  verdicts(hex: string): MajorityVerdict
+  members(nowMs: number): readonly CensusMember[]
+  census(nowMs: number): CensusEstimate
+  /** With open membership every key has a seat, and evidence never halts a rollout. */
+  readonly isOpen: boolean
+  seatOf(nodeKey: Bytes): PoolSeat | null
+  /** Node counts by tier, from the certificates held. */
+  tiers(): Tiers
+  /** Nodes delayed because of their weight: hex key to the stage they wait for. */
+  heldByWeight(hex: string): ReadonlyMap<string, number>
+  /** Whether a node's weight is above the mean of the known members. */
+  isHeavy(nodeKey: Bytes): boolean
+  /** Whether a report of this rank would be among the k that count. */
+  lacksReport(hex: string, position: ReportPosition): boolean
+  lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean
+  /** Results of the shadow runs that precede the first cutover (S115). */
+  shadows(hex: string): ShadowSummary
+  /** Whether a shadow run by the node at this position is still needed. */
+  lacksShadow(hex: string, position: U64): boolean
+  /** The operators' votes, or null for an unknown release. */
+  votes(hex: string): VoteTally | null
+  /** The effect of brakes on a release, timed from their receipt (S104). */
+  brakes(hex: string, nowMs: number): Brakes
+  /** The builders' results for one artifact (S54, S55, S56). */
+  attestations(hex: string, artifactIndex: number, nowMs: number): Attestations
+  /** The decision of the endorser named in the release's policy. */
+  endorsement(hex: string, nowMs: number): Endorsement
+  /** The age of the newest beacons (S37, S38). */
+  freshness(nowMs: number): Freshness
+  /** A state that fresh beacons report and this node has never had (S39, S40). */
+  claim(nowMs: number): WithholdingClaim | null
+}
+
+export interface PoolOptions {
+  /** Replaces signature verification, for simulations. */
+  readonly verify?: (evidence: Evidence) => boolean
+  /** Replaces the membership lookup by hex key, for simulations. */
+  readonly seatOf?: (hex: string) => PoolSeat | null
+  readonly tiers?: Tiers
+  /** Replaces the list of members, for simulations that use weights. */
+  readonly seated?: () => readonly SeatedNode[]
+  /** The channel this node follows. Reports on other channels may be evicted. */
+  readonly channel?: string
+  /** Memory limit for evidence. Default: 32 MiB. */
+  readonly bytesMax?: number
+  /** This node's key, whose membership is never evicted. */
+  readonly own?: Bytes
+  /** Membership limits. Default: 4,096 common and 16,384 others. */
+  readonly places?: MembershipLimits
+}

@@ -1,0 +1,337 @@
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { decodeEvidence } from '../records/evidence/envelope.ts'
+import type { Evidence } from '../records/evidence/types.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { verifyEvidence } from '../trust/sign.ts'
+import { RoleEvidence } from './roles/role-evidence.ts'
+import type { HadDigest } from './roles/withholding.ts'
+import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness, PersistedRecord } from './roles/types.ts'
+import { ignored, rejected, maxClockSkewMs } from './offer-results.ts'
+import { measureEvidence } from './eviction-order.ts'
+import { EvidenceBudget, type EvidenceUsage } from './evidence-budget.ts'
+import { CensusStore, mergeEraCensus, type CensusEstimate, type EraCensus } from './census/census-store.ts'
+import { hourly, tenMinutes, censusTtlMs, type CensusMember } from './census/census-set.ts'
+import { verdictRank, type U64 } from './draws.ts'
+import { summariseFleet, type FleetSummary } from './census/fleet-summary.ts'
+import { indexSetView } from './set-view-index.ts'
+import { noTiers, type Tiers } from './stage-bands.ts'
+import { emptyAggregate, type Aggregate } from './reports/aggregator.ts'
+import { MembershipStore } from './membership/membership-store.ts'
+import type { PoolOptions, PoolView } from './pool-view.ts'
+import { PreflightStore } from './preflight/preflight-store.ts'
+import type { ShadowSummary } from './preflight/shadow-results.ts'
+import type { VoteTally } from './preflight/votes.ts'
+import type { EvidencePool, OfferResult, SetView } from './gossip-interface.ts'
+import type { Reporter } from './reports/reporter.ts'
+import type { ReporterKey, ReportPosition } from './reports/rollout-evidence.ts'
+import { ReportStore } from './reports/report-store.ts'
+import type { Rollout } from './rollouts.ts'
+import { openSeat, type PoolSeat } from './membership/pool-seat.ts'
+import type { MajorityVerdict, VerdictKind } from './reports/verdict-set.ts'
+import { heldByWeight, isHeavy, totalWeight, type SeatedNode } from './weight-delays.ts'
+
+const noMembers: readonly SeatedNode[] = []
+
+/** Maximum records buffered while their signers' certificates have not arrived. */
+const maxDeferred = 256
+
+/**
+ * All evidence a node holds. It merges by set union, so the same records give the same pool
+ * regardless of order, repetition or route. Cheap checks run first and signatures last.
+ */
+export class Pool implements EvidencePool, PoolView {
+  readonly #options: PoolOptions
+  #trustState: TrustState
+  readonly #memberships: MembershipStore
+  readonly #census: CensusStore
+  /** Taken every ten minutes while an era is pending. Not used for rollouts. */
+  readonly #eraCensus: CensusStore
+  readonly #roles: RoleEvidence
+  readonly #rollouts: ReportStore
+  readonly #preflight: PreflightStore
+  #deferred: Evidence[] = []
+  readonly #budget: EvidenceBudget
+
+  constructor(trustState: TrustState, options: PoolOptions = {}) {
+    this.#budget = new EvidenceBudget(() => this.#measure(), options.bytesMax)
+    this.#trustState = trustState
+    this.#options = options
+    this.#memberships = new MembershipStore(trustState, options.own, options.places)
+    this.#census = new CensusStore(trustState.network)
+    this.#eraCensus = new CensusStore(trustState.network, tenMinutes)
+    this.#roles = new RoleEvidence({ trustState, verify: (evidence) => this.#verify(evidence) })
+    const checks = {
+      verify: (evidence: Evidence) => this.#verify(evidence),
+      isSeated: (node: ReporterKey) => this.#isSeated(node)
+    }
+    this.#preflight = new PreflightStore(trustState, checks)
+    this.#rollouts = new ReportStore(trustState, checks)
+  }
+
+  /**
+   * Call on every change of the trust state. Opens and closes rollouts, and drops the evidence of
+   * revoked slots and removed keys. `hadDigest` recognises earlier states, across restarts; if it
+   * is omitted, the previous function stays in use.
+   */
+  setContext(context: { readonly trustState: TrustState; readonly hadDigest?: HadDigest }): void {
+    const { trustState, hadDigest } = context
+    this.#roles.setContext(trustState, hadDigest)
+    if (trustState === this.#trustState) return
+    this.#trustState = trustState
+    this.#memberships.setTrustState(trustState)
+    this.#rollouts.setTrustState(trustState)
+    this.#preflight.setTrustState(trustState)
+    this.#dropUnseated()
+  }
+
+  offer(item: Bytes, nowMs: number): OfferResult {
+    try {
+      if (item[0] === 0x75) return this.#offerMembership(item, nowMs)
+      return this.add(decodeEvidence(item, this.#trustState.network), nowMs)
+    } catch (error) {
+      // Undecodable input is the peer's fault, unless it comes from a newer version.
+      if (!isOtaError(error)) throw error
+      return isOtaError(error, 'UNSUPPORTED') ? ignored : rejected
+    }
+  }
+
+  /** Adds evidence that is already decoded: this node's own, or a simulated node's. */
+  add(evidence: Evidence, nowMs: number): OfferResult {
+    const { tag } = evidence.body
+    if (tag === 'brake' || tag === 'beacon' || tag === 'attest' || tag === 'endorse') {
+      return this.#roles.add(evidence, nowMs)
+    }
+    if (evidence.tsS * 1_000 > nowMs + maxClockSkewMs) return ignored
+    const hex = toHex(evidence.signer)
+    const seat = this.#seat(hex, evidence.signer)
+    if (seat === null) {
+      this.#defer(evidence)
+      return ignored
+    }
+    if (tag !== 'verdict' && this.#budget.isFull()) return ignored
+    const isShadow = tag === 'outcome' && evidence.stage === 0
+    if (isShadow || tag === 'vote') return this.#preflight.add(evidence, seat)
+    if (tag === 'enrol' || tag === 'outcome') {
+      return this.#rollouts.addReport(evidence, hex, seat, nowMs)
+    }
+    if (tag === 'census') return this.#addCensus(evidence, seat, nowMs)
+    // Open membership has no slots to limit the number of voters, so ignore verdicts (S60).
+    return this.isOpen ? ignored : this.#rollouts.addVerdict(evidence, hex, seat)
+  }
+
+  sets(): readonly SetView[] {
+    const censuses = [...this.#census.views(), ...this.#eraCensus.views()]
+    const others = [...this.#preflight.views(), ...censuses, ...this.#roles.views()]
+    const views = [this.#memberships.view(), ...this.#rollouts.views(), ...others]
+    return views.filter((view) => view.count > 0)
+  }
+
+  get(id: Bytes): Bytes | null {
+    const membership = this.#memberships.get(toHex(id))
+    if (membership !== null) return membership
+    const hex = toHex(id)
+    for (const view of this.sets()) {
+      const wire = indexSetView(view).get(hex)
+      if (wire !== undefined) return wire
+    }
+    return null
+  }
+
+  vouch(item: Bytes): Bytes | null {
+    return item[0] === 0x75 ? null : this.#memberships.vouch(item)
+  }
+
+  rollout(hex: string): Rollout | null {
+    return this.#rollouts.get(hex)?.rollout ?? null
+  }
+
+  fold(hex: string): Aggregate {
+    // The trust state may briefly list a release that the pool has not opened yet.
+    return this.#rollouts.get(hex)?.fold() ?? emptyAggregate
+  }
+
+  reporters(hex: string): readonly Reporter[] {
+    return this.#rollouts.get(hex)?.reporters() ?? []
+  }
+
+  verdicts(hex: string): MajorityVerdict {
+    const evidence = this.#rollouts.get(hex)
+    if (evidence === undefined || this.isOpen) return { tag: 'none', voters: 0 }
+    return evidence.reading()
+  }
+
+  members(nowMs: number): readonly CensusMember[] {
+    return this.#census.members(nowMs)
+  }
+
+  census(nowMs: number): CensusEstimate {
+    return this.#census.estimate(nowMs)
+  }
+
+  /** The census data used to decide on eras. */
+  eraHeard(nowMs: number): EraCensus {
+    return mergeEraCensus(this.#census, this.#eraCensus, nowMs)
+  }
+
+  /** The fleet broken down by release, platform and era (`ota-node versions`). */
+  fleet(nowMs: number): FleetSummary {
+    return summariseFleet(this.#census.newest(nowMs), this.census(nowMs), (key) => this.seatOf(key))
+  }
+
+  get isOpen(): boolean {
+    return this.#trustState.trust?.body.membership !== 'enrolled'
+  }
+
+  seatOf(nodeKey: Bytes): PoolSeat | null {
+    return this.#seat(toHex(nodeKey), nodeKey)
+  }
+
+  tiers(): Tiers {
+    const { tiers, seatOf } = this.#options
+    if (this.isOpen || seatOf !== undefined) return tiers ?? noTiers
+    return this.#memberships.tiers()
+  }
+
+  heldByWeight(hex: string): ReadonlyMap<string, number> {
+    const rollout = this.rollout(hex)
+    return rollout === null ? new Map() : heldByWeight(rollout, this.#seated())
+  }
+
+  isHeavy(nodeKey: Bytes): boolean {
+    return isHeavy(this.seatOf(nodeKey)?.weight ?? 1, totalWeight(this.#seated()))
+  }
+
+  #seated(): readonly SeatedNode[] {
+    const { seated, seatOf } = this.#options
+    if (seated !== undefined) return seated()
+    return this.isOpen || seatOf !== undefined ? noMembers : this.#memberships.seated()
+  }
+
+  /** Number of slots claimed by two keys. Neither key counts (S103). */
+  doubledSlots(): number {
+    return this.#memberships.contestedCount()
+  }
+
+  lacksReport(hex: string, position: ReportPosition): boolean {
+    return this.#rollouts.get(hex)?.needsReport(position) ?? false
+  }
+
+  lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean {
+    const evidence = this.#rollouts.get(hex)
+    if (evidence === undefined) return false
+    return evidence.verdicts.hasRoom(kind, verdictRank(evidence.rollout.lottery, nodeKey), toHex(nodeKey))
+  }
+
+  shadows(hex: string): ShadowSummary {
+    return this.#preflight.shadows(hex)
+  }
+
+  lacksShadow(hex: string, position: U64): boolean {
+    return this.#preflight.lacksShadow(hex, position)
+  }
+
+  votes(hex: string): VoteTally | null {
+    return this.#preflight.votes(hex)
+  }
+
+  brakes(hex: string, nowMs: number): Brakes {
+    return this.#roles.brakes(hex, nowMs)
+  }
+
+  attestations(hex: string, artifactIndex: number, nowMs: number): Attestations {
+    return this.#roles.attestations({ hex, index: artifactIndex }, nowMs)
+  }
+
+  endorsement(hex: string, nowMs: number): Endorsement {
+    return this.#roles.endorsement(hex, nowMs)
+  }
+
+  freshness(nowMs: number): Freshness {
+    return this.#roles.freshness(nowMs)
+  }
+
+  claim(nowMs: number): WithholdingClaim | null {
+    return this.#roles.claim(nowMs)
+  }
+
+  /**
+   * The records to store durably and pass to `restore`, which preserve brake receipt times and
+   * beacon sequence numbers. Returns the same array until something changes.
+   */
+  kept(): readonly PersistedRecord[] {
+    return this.#roles.kept()
+  }
+
+  /** Loads persisted records. Call before offering any evidence. */
+  restore(records: readonly PersistedRecord[], nowMs: number): void {
+    this.#roles.restore(records, nowMs)
+  }
+
+  #addCensus(evidence: Evidence, seat: PoolSeat, nowMs: number): OfferResult {
+    const { seq, ttlS, tsS } = evidence
+    const [store, schedule] = seq === 0 ? [this.#census, hourly] : [this.#eraCensus, tenMinutes]
+    const staleMs = Math.min(ttlS * 1_000, censusTtlMs(schedule)) + maxClockSkewMs
+    if (ttlS === 0 || tsS * 1_000 + staleMs < nowMs) return ignored
+    const anchor = this.#anchor(evidence.subject)
+    if (anchor === null || seat.issuedMs >= anchor.beforeMs) return ignored
+    return store.offer(evidence, anchor.id, { nowMs, verify: (record) => this.#verify(record) })
+  }
+
+  #offerMembership(item: Bytes, nowMs: number): OfferResult {
+    if (this.#memberships.isFull) this.#markActiveSeats(nowMs)
+    const offer = this.#memberships.offer(item, this.#trustState.network, nowMs)
+    if (offer.answer !== 'accepted') return offer
+    if (offer.spread !== 'none') this.#dropUnseated()
+    const deferred = this.#deferred
+    this.#deferred = []
+    for (const evidence of deferred) this.add(evidence, nowMs)
+    return offer
+  }
+
+  /** Looks up the seat of every signer with stored evidence, which protects it from eviction. */
+  #markActiveSeats(nowMs: number): void {
+    this.#dropUnseated()
+    for (const evidence of this.#rollouts.all) evidence.reading()
+    for (const { key } of this.members(nowMs)) this.seatOf(key)
+  }
+
+  #measure(): EvidenceUsage {
+    const rollouts = this.#rollouts.all
+    const permanent = [...rollouts.flatMap((evidence) => evidence.verdictViews()), ...this.#roles.views()]
+    const censuses = [this.#census, this.#eraCensus]
+    const { channel = null } = this.#options
+    return measureEvidence({ rollouts, preflight: this.#preflight, censuses, permanent, channel })
+  }
+
+  #anchor(subject: Bytes): { readonly id: Bytes; readonly beforeMs: number } | null {
+    const { network } = this.#trustState
+    if (equal(subject, network.subarray(0, 16))) return { id: network, beforeMs: Infinity }
+    const rollout = this.#rollouts.findBySubject(subject)
+    return rollout === undefined ? null : { id: rollout.id, beforeMs: rollout.votersBeforeMs }
+  }
+
+  #seat(hex: string, nodeKey: Bytes): PoolSeat | null {
+    if (this.#options.seatOf !== undefined) return this.#options.seatOf(hex)
+    if (this.isOpen) return openSeat
+    return this.#memberships.seatOf(hex, nodeKey)
+  }
+
+  #verify(evidence: Evidence): boolean {
+    return (this.#options.verify ?? verifyEvidence)(evidence)
+  }
+
+  #defer(evidence: Evidence): void {
+    this.#deferred.push(evidence)
+    if (this.#deferred.length > maxDeferred) this.#deferred.shift()
+  }
+
+  #isSeated({ hex, key }: ReporterKey): boolean {
+    return this.#seat(hex, key) !== null
+  }
+
+  #dropUnseated(): void {
+    this.#rollouts.dropUnseated()
+    this.#preflight.dropUnseated()
+  }
+}

@@ -1,0 +1,338 @@
+/** Aggregates a rollout's reports into the counts that the gate tests. */
+import { operatorCaps, operatorsMin, type OperatorCount } from './operator-caps.ts'
+import { collectReadings, type MetricReadings } from './metric-readings.ts'
+import type { Reporter } from './reporter.ts'
+import type { Rollout } from '../rollouts.ts'
+import type { ReportDeadlines, TallyExclusions, StageSet, StageTally } from './stage-set.ts'
+
+/** Integer counts of one block: failed and enrolled, treated (x, nT) and control (y, nC). */
+export interface AggregateBlock {
+  readonly stage: number
+  readonly checkpoint: number
+  readonly stratum: number
+  readonly x: number
+  readonly y: number
+  readonly nT: number
+  readonly nC: number
+}
+
+/** The counts of one stage, over all strata. */
+export interface StageCount {
+  readonly stage: number
+  readonly treated: number
+  readonly controls: number
+  readonly treatedFailed: number
+  /** Treated nodes that failed, or passed the last checkpoint of the bake. */
+  readonly treatedDone: number
+}
+
+/** Treated nodes of one stratum: `x` failed (after the operator cap) out of `n` enrolled. */
+export interface StratumCount {
+  readonly stratum: number
+  readonly x: number
+  readonly n: number
+}
+
+/** Number of nodes with overdue reports, per arm. */
+export interface OverdueCounts {
+  readonly treated: number
+  readonly controls: number
+}
+
+/**
+ * A rollout's evidence as integer counts. They do not depend on arrival order, reporters' clocks or
+ * local state, so the same records give identical counts on every node.
+ */
+export interface Aggregate {
+  /** Only the blocks that contain a failure; the others do not affect the test. */
+  readonly blocks: readonly AggregateBlock[]
+  /** Treated nodes: `x` failed (after the operator cap) out of `n` enrolled. */
+  readonly x: number
+  readonly n: number
+  /**
+   * Treated nodes that failed, uncapped; `done` counts those that finished the bake's checkpoints.
+   */
+  readonly failed: number
+  readonly done: number
+  readonly controlsEnrolled: number
+  /** Treated nodes by previous version and platform. */
+  readonly strata: readonly StratumCount[]
+  readonly stages: readonly StageCount[]
+  /** One metric's buckets, for each stage and stratum in which nearly all nodes reported. */
+  readings(metric: number): readonly MetricReadings[]
+  /** Control counts, with each node counted once across all stages. */
+  distinctControls(): { readonly failed: number; readonly enrolled: number }
+  silence(nowMs: number): OverdueCounts
+}
+
+export const emptyAggregate: Aggregate = buildAggregate(new Map(), new Map(), new Set())
+
+/** Aggregates one rollout, recounting only the sets that changed. */
+export class Aggregator {
+  readonly #rollout: Rollout
+  readonly #tallies = new Map<StageSet, { version: number; exclusions: TallyExclusions; tally: StageTally }>()
+  #conflicts: ReadonlySet<string> = new Set()
+
+  constructor(rollout: Rollout) {
+    this.#rollout = rollout
+  }
+
+  aggregate(sets: readonly StageSet[]): Aggregate {
+    this.#updateConflicts(sets)
+    const opened = this.#lastOpenStage(sets)
+    const exclusions: TallyExclusions = { nodes: this.#conflicts, failures: none, opened }
+    const uncapped = new Map(sets.map((set) => [set, this.#tally(set, exclusions)]))
+    const excess = this.#overCap(uncapped)
+    const tallies =
+      excess.size === 0
+        ? uncapped
+        : new Map(
+            sets.map((set) => [set, set.tally({ ...exclusions, failures: excess }, this.#deadlines(set))])
+          )
+    return buildAggregate(tallies, uncapped, this.#conflicts)
+  }
+
+  /** A node that equivocates in one stage is excluded from all stages of the release. */
+  #updateConflicts(sets: readonly StageSet[]): void {
+    const found = new Set(sets.flatMap((set) => set.conflicts()))
+    for (const hex of inMultipleStrata(sets)) found.add(hex)
+    const cached = this.#conflicts
+    const same = found.size === cached.size && [...found].every((hex) => cached.has(hex))
+    if (!same) this.#conflicts = found
+  }
+
+  #tally(set: StageSet, exclusions: TallyExclusions): StageTally {
+    const cached = this.#tallies.get(set)
+    const isSame = cached?.exclusions.nodes === exclusions.nodes && cached.exclusions.opened === exclusions.opened
+    if (isSame && cached.version === set.version) return cached.tally
+    const tally = set.tally(exclusions, this.#deadlines(set))
+    this.#tallies.set(set, { version: set.version, exclusions, tally })
+    return tally
+  }
+
+  /** The last stage with a quarter of its treated quota, so that one key alone cannot open it. */
+  #lastOpenStage(sets: readonly StageSet[]): number {
+    const treated = new Map<number, number>()
+    for (const { options, reporters } of sets) {
+      if (options.arm === 'control') continue
+      treated.set(options.stage, (treated.get(options.stage) ?? 0) + reporters.size)
+    }
+    let opened = 0
+    for (const { stage, qT } of this.#rollout.bands.list) {
+      if ((treated.get(stage) ?? 0) >= Math.max(1, Math.floor(qT / 4))) opened = stage
+    }
+    return opened
+  }
+
+  #deadlines(set: StageSet): ReportDeadlines {
+    const { gate, how, time } = this.#rollout.policy
+    // A node that starts a process also gets the plan's time to migrate, start and shadow.
+    const startsProcess = set.options.arm === 'treated' || how.control === 'sham-restart'
+    const startupMs = startsProcess ? time.migrateMs + time.startMs + time.shadowMs : 0
+    return { checkpointsMs: gate.checkpointsMs, graceMs: time.reportMs + startupMs }
+  }
+
+  /** Failed reporters above their operator's cap: the smallest ranks are kept. */
+  #overCap(tallies: ReadonlyMap<StageSet, StageTally>): ReadonlySet<Reporter> {
+    const counts = countOperators(tallies)
+    if (counts.length < operatorsMin) return none
+    const caps = operatorCaps(counts, this.#rollout.policy.gate.operatorCapPpm)
+    const excess = new Set<Reporter>()
+    for (const count of counts) {
+      const cap = caps.get(count.label)
+      if (cap === undefined) continue
+      for (const arm of ['treated', 'control'] as const) {
+        const max = arm === 'treated' ? cap.treated : cap.controls
+        const have = arm === 'treated' ? count.treatedFailed : count.controlsFailed
+        if (have <= max) continue
+        const failed = failedReporters([...tallies.keys()], arm, count.label)
+        for (const reporter of failed.filter(({ hex }) => !this.#conflicts.has(hex)).slice(max)) {
+          excess.add(reporter)
+        }
+      }
+    }
+    return excess
+  }
+}
+
+const none: ReadonlySet<Reporter> = new Set()
+
+/** Nodes that reported in two different strata of one stage. */
+function inMultipleStrata(sets: readonly StageSet[]): readonly string[] {
+  const out: string[] = []
+  sets.forEach((a, i) => {
+    for (const b of sets.slice(i + 1)) {
+      if (a.options.stage !== b.options.stage || a.options.stratum === b.options.stratum) continue
+      for (const hex of a.reporters.keys()) if (b.reporters.has(hex)) out.push(hex)
+    }
+  })
+  return out
+}
+
+function failedReporters(
+  sets: readonly StageSet[],
+  arm: 'treated' | 'control',
+  operator: string
+): readonly Reporter[] {
+  return sets
+    .filter((set) => set.options.arm === arm)
+    .flatMap((set) => set.counted().filter((reporter) => reporter.operator === operator))
+    .filter(({ live }) => live.result === 'fail')
+    .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
+}
+
+function countOperators(tallies: ReadonlyMap<StageSet, StageTally>): readonly OperatorCount[] {
+  const counts = new Map<
+    string,
+    Record<'treated' | 'treatedFailed' | 'controls' | 'controlsFailed', number>
+  >()
+  for (const [{ options }, { operators }] of tallies) {
+    for (const [label, { n, failed }] of operators) {
+      const count = counts.get(label) ?? {
+        treated: 0,
+        treatedFailed: 0,
+        controls: 0,
+        controlsFailed: 0
+      }
+      if (options.arm === 'treated') {
+        count.treated += n
+        count.treatedFailed += failed
+      } else {
+        count.controls += n
+        count.controlsFailed += failed
+      }
+      counts.set(label, count)
+    }
+  }
+  return [...counts].map(([label, count]) => ({ label, ...count }))
+}
+
+function buildAggregate(
+  tallies: ReadonlyMap<StageSet, StageTally>,
+  uncapped: ReadonlyMap<StageSet, StageTally>,
+  conflicts: ReadonlySet<string>
+): Aggregate {
+  const sum = (arm: 'treated' | 'control', pick: (tally: StageTally) => number, from = tallies) => {
+    let total = 0
+    for (const [{ options }, tally] of from) if (options.arm === arm) total += pick(tally)
+    return total
+  }
+  let controls: ReturnType<typeof countDistinctControls> | null = null
+  const readings = new Map<number, readonly MetricReadings[]>()
+  return {
+    blocks: buildBlocks(tallies),
+    x: sum('treated', (tally) => tally.failed),
+    n: sum('treated', (tally) => tally.enrolled),
+    failed: sum('treated', (tally) => tally.failed, uncapped),
+    done: sum('treated', (tally) => tally.done),
+    controlsEnrolled: sum('control', (tally) => tally.enrolled),
+    strata: countStrata(tallies),
+    stages: countStages(uncapped),
+    readings: (metric) => {
+      const cached = readings.get(metric) ?? collectReadings([...tallies.keys()], metric, conflicts)
+      readings.set(metric, cached)
+      return cached
+    },
+    distinctControls: () => (controls ??= countDistinctControls([...tallies.keys()], conflicts)),
+    silence: (nowMs) => ({
+      treated: sum('treated', ({ silentFrom }) => countBelow(silentFrom, nowMs)),
+      controls: sum('control', ({ silentFrom }) => countBelow(silentFrom, nowMs))
+    })
+  }
+}
+
+/** Pairs the arms of each (stage, stratum) into blocks, one per checkpoint with a failure. */
+function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly AggregateBlock[] {
+  const pairs = new Map<string, { set: StageSet; treated?: StageTally; control?: StageTally }>()
+  for (const [set, tally] of tallies) {
+    const key = `${set.options.stage} ${set.options.stratum}`
+    const pair = pairs.get(key) ?? { set }
+    pair[set.options.arm] = tally
+    pairs.set(key, pair)
+  }
+  const blocks: AggregateBlock[] = []
+  for (const { set, treated, control } of pairs.values()) {
+    const { stage, stratum, inBake } = set.options
+    for (let checkpoint = 0; checkpoint < 5; checkpoint++) {
+      const x = treated?.failedAt[checkpoint] ?? 0
+      const y = control?.failedAt[checkpoint] ?? 0
+      if (x + y === 0) continue
+      // During the bake every enrolled node is observed. Afterwards, a control that may have
+      // upgraded counts only for the checkpoints it reported, which errs in favour of the release.
+      const count = checkpoint < inBake ? survivorCount : atRiskCount
+      const nT = survivorCount(treated, checkpoint)
+      blocks.push({ stage, checkpoint, stratum, x, y, nT, nC: count(control, checkpoint) })
+    }
+  }
+  return blocks.toSorted(
+    (a, b) => a.stage - b.stage || a.stratum - b.stratum || a.checkpoint - b.checkpoint
+  )
+}
+
+/** Enrolled nodes that had not failed before the checkpoint, including silent ones. */
+function survivorCount(tally: StageTally | undefined, checkpoint: number): number {
+  if (tally === undefined) return 0
+  return tally.failedAt.slice(0, checkpoint).reduce((left, failed) => left - failed, tally.enrolled)
+}
+
+function atRiskCount(tally: StageTally | undefined, checkpoint: number): number {
+  return tally?.atRisk[checkpoint] ?? 0
+}
+
+function countStrata(tallies: ReadonlyMap<StageSet, StageTally>): readonly StratumCount[] {
+  const out = new Map<number, { stratum: number; x: number; n: number }>()
+  for (const [{ options }, tally] of tallies) {
+    if (options.arm === 'control') continue
+    const { stratum } = options
+    const count = out.get(stratum) ?? { stratum, x: 0, n: 0 }
+    count.x += tally.failed
+    count.n += tally.enrolled
+    out.set(stratum, count)
+  }
+  return [...out.values()].toSorted((a, b) => a.stratum - b.stratum)
+}
+
+function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly StageCount[] {
+  const out: { -readonly [K in keyof StageCount]: StageCount[K] }[] = []
+  for (const [{ options }, tally] of tallies) {
+    const { stage } = options
+    const count = (out[stage] ??= { stage, treated: 0, controls: 0, treatedFailed: 0, treatedDone: 0 })
+    if (options.arm === 'control') {
+      count.controls += tally.enrolled
+      continue
+    }
+    count.treated += tally.enrolled
+    count.treatedFailed += tally.failed
+    count.treatedDone += tally.done
+  }
+  return out
+}
+
+function countDistinctControls(
+  sets: readonly StageSet[],
+  conflicts: ReadonlySet<string>
+): { readonly failed: number; readonly enrolled: number } {
+  const enrolled = new Set<string>()
+  const failed = new Set<string>()
+  for (const set of sets) {
+    if (set.options.arm !== 'control') continue
+    for (const { hex, live } of set.counted()) {
+      if (conflicts.has(hex)) continue
+      enrolled.add(hex)
+      if (live.result === 'fail') failed.add(hex)
+    }
+  }
+  return { failed: failed.size, enrolled: enrolled.size }
+}
+
+/** Number of elements of an ascending list that are below `value`. */
+function countBelow(sorted: readonly number[], value: number): number {
+  let low = 0
+  let high = sorted.length
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if ((sorted[middle] ?? Infinity) < value) low = middle + 1
+    else high = middle
+  }
+  return low
+}

@@ -1,0 +1,229 @@
+import { alloc, type Bytes } from '../../base/bytes.ts'
+import type { Arm } from '../stage-bands.ts'
+import type { U64 } from '../draws.ts'
+import type { SetRef, SetView } from '../gossip-interface.ts'
+import { OVERHEAD_BYTES } from '../evidence-budget.ts'
+import { advertisedReports, type Reporter } from './reporter.ts'
+
+/** The identity and size limits of a stage set. */
+export interface StageSetOptions {
+  readonly ref: SetRef
+  readonly stage: number
+  readonly arm: Arm
+  readonly stratum: number
+  readonly k: number
+  /** Reporters to store, including those a hold may request beyond the signed `k`. */
+  readonly more: number
+  /** Nodes at or above this rank report only when a hold requests more reporters. */
+  readonly line: U64
+  /** Number of checkpoints evaluated during the bake. */
+  readonly inBake: number
+}
+
+/** The counts of one set. `failedAt` and `atRisk` are indexed by checkpoint. */
+export interface StageTally {
+  readonly enrolled: number
+  readonly failedAt: readonly number[]
+  /** Nodes that failed at the checkpoint, passed it, or may still report on it. */
+  readonly atRisk: readonly number[]
+  /** Failed, or past the last in-bake checkpoint. */
+  readonly done: number
+  readonly failed: number
+  /** Deadlines of the outstanding reports, ascending, in ms. */
+  readonly silentFrom: readonly number[]
+  readonly operators: ReadonlyMap<string, { n: number; failed: number }>
+}
+
+/** Left out of a tally: nodes that equivocated, and failures above an operator's cap. */
+export interface TallyExclusions {
+  readonly nodes: ReadonlySet<string>
+  readonly failures: ReadonlySet<Reporter>
+  /** The last stage that has opened, according to the evidence. */
+  readonly opened: number
+}
+
+/** A report is due at its checkpoint's age plus the grace period. */
+export interface ReportDeadlines {
+  readonly checkpointsMs: readonly number[]
+  readonly graceMs: number
+}
+
+const checkpoints = 5
+
+/** The reports of one arm of one stage: the k smallest ranks. */
+export class StageSet {
+  readonly options: StageSetOptions
+  readonly reporters = new Map<string, Reporter>()
+  /** Incremented on every change, to invalidate caches. */
+  version = 0
+  readonly #order: Reporter[] = []
+  #conflicts: { readonly version: number; readonly hexes: readonly string[] } | null = null
+  #view: { readonly version: number; readonly view: SetView } | null = null
+
+  constructor(options: StageSetOptions) {
+    this.options = options
+  }
+
+  /** Whether a rank would be among those that are kept. */
+  hasRoom(rank: bigint, hex: string): boolean {
+    return this.isAmong(this.options.more, { rank, hex })
+  }
+
+  /** Whether a rank would be among the k smallest. */
+  isAmong(k: number, candidate: { readonly rank: U64; readonly hex: string }): boolean {
+    const worst = this.#order[k - 1]
+    return worst === undefined || ranksBefore(candidate, worst) || worst.hex === candidate.hex
+  }
+
+  /** Adds a reporter. Returns false if the set is full of lower ranks. */
+  insert(reporter: Reporter): boolean {
+    this.reporters.set(reporter.hex, reporter)
+    this.#order.splice(this.#insertionIndex(reporter), 0, reporter)
+    const dropped = this.#order.length > this.options.more ? this.#order.pop() : undefined
+    if (dropped !== undefined) this.reporters.delete(dropped.hex)
+    return dropped !== reporter
+  }
+
+  /** Hex keys of the reporters that equivocated. */
+  conflicts(): readonly string[] {
+    if (this.#conflicts?.version !== this.version) {
+      const hexes = this.#order.filter(({ conflict }) => conflict).map(({ hex }) => hex)
+      this.#conflicts = { version: this.version, hexes }
+    }
+    return this.#conflicts.hexes
+  }
+
+  /** Removes reporters whose slot is no longer valid. */
+  retain(isSeated: (reporter: Reporter) => boolean): void {
+    const removed = this.#order.filter((reporter) => !isSeated(reporter))
+    for (const reporter of removed) {
+      this.reporters.delete(reporter.hex)
+      this.#order.splice(this.#order.indexOf(reporter), 1)
+      this.version++
+    }
+  }
+
+  /** Estimated memory use; `earlier` is the part taken by replaced reports. */
+  size(): { readonly bytes: number; readonly earlier: number } {
+    let [bytes, earlier] = [0, 0]
+    for (const { reports, live, conflict } of this.#order) {
+      bytes += OVERHEAD_BYTES.reporter
+      for (const report of reports) {
+        const size = OVERHEAD_BYTES.statement + report.chars.length
+        bytes += size
+        if (!conflict && report !== live) earlier += size
+      }
+    }
+    return { bytes, earlier }
+  }
+
+  /**
+   * Drops replaced reports. This node can then no longer detect a contradiction with them itself,
+   * but still accepts a peer's proof of one.
+   */
+  dropReplaced(): void {
+    for (const reporter of this.#order) if (!reporter.conflict) reporter.reports = [reporter.live]
+  }
+
+  /** Reporters by rank, best first. */
+  byRank(): readonly Reporter[] {
+    return this.#order
+  }
+
+  /**
+   * The reporters that count: the k lowest ranks, or all stored ones once an extra reporter has
+   * appeared. Ranks are random, so the sample can be enlarged at any time without bias.
+   */
+  counted(): readonly Reporter[] {
+    const { k, line } = this.options
+    const last = this.#order[this.#order.length - 1]
+    const isEnlarged = last !== undefined && last.rank >= line
+    return isEnlarged || this.#order.length <= k ? this.#order : this.#order.slice(0, k)
+  }
+
+  view(): SetView {
+    if (this.#view?.version === this.version) return this.#view.view
+    const members = this.#order.flatMap(advertisedReports)
+    const worst = this.#order[this.options.more - 1]
+    const kthRank = worst === undefined ? maxRankBytes() : rankBytes(worst.rank)
+    const view = { ref: this.options.ref, count: members.length, kthRank, members }
+    this.#view = { version: this.version, view }
+    return view
+  }
+
+  tally(exclusions: TallyExclusions, deadlines: ReportDeadlines): StageTally {
+    const failedAt = [0, 0, 0, 0, 0]
+    const atRisk = [0, 0, 0, 0, 0]
+    const silentFrom: number[] = []
+    const operators = new Map<string, { n: number; failed: number }>()
+    let enrolled = 0
+    let done = 0
+    let failed = 0
+    for (const reporter of this.counted()) {
+      if (exclusions.nodes.has(reporter.hex)) continue
+      enrolled++
+      const { live } = reporter
+      const fails = live.result === 'fail' && !exclusions.failures.has(reporter)
+      const operator = operators.get(reporter.operator) ?? { n: 0, failed: 0 }
+      operator.n++
+      operators.set(reporter.operator, operator)
+      for (let c = 0; c < checkpoints; c++) {
+        if (isAtRisk(reporter, c, exclusions.opened)) atRisk[c] = (atRisk[c] ?? 0) + 1
+      }
+      if (live.result === 'fail') done++
+      else if (live.seq >= this.options.inBake) done++
+      else silentFrom.push(nextDeadline(reporter, deadlines))
+      if (!fails) continue
+      failed++
+      operator.failed++
+      const index = Math.min(live.seq, checkpoints) - 1
+      failedAt[index] = (failedAt[index] ?? 0) + 1
+    }
+    silentFrom.sort((a, b) => a - b)
+    return { enrolled, failedAt, atRisk, done, failed, silentFrom, operators }
+  }
+
+  #insertionIndex(reporter: Reporter): number {
+    let low = 0
+    let high = this.#order.length
+    while (low < high) {
+      const middle = (low + high) >> 1
+      const other = this.#order[middle]
+      if (other !== undefined && ranksBefore(other, reporter)) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+}
+
+/** Orders by rank, then by key. */
+function ranksBefore(
+  a: { readonly rank: bigint; readonly hex: string },
+  b: { readonly rank: bigint; readonly hex: string }
+): boolean {
+  return a.rank < b.rank || (a.rank === b.rank && a.hex < b.hex)
+}
+
+/**
+ * Whether a node passed checkpoint `c`, failed at it, or may still report on it. A control whose
+ * own stage has opened may have upgraded, so it counts only for what it has reported.
+ */
+function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number): boolean {
+  if (live.seq > c) return true
+  return live.result !== 'fail' && (arm === 'treated' || ownStage > opened)
+}
+
+function nextDeadline({ heardMs, live }: Reporter, { checkpointsMs, graceMs }: ReportDeadlines): number {
+  return heardMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
+}
+
+/** Encodes a rank as eight big-endian bytes, which preserves order. */
+export function rankBytes(rank: bigint): Bytes {
+  const bytes = alloc(8)
+  new DataView(bytes.buffer, bytes.byteOffset, 8).setBigUint64(0, rank, false)
+  return bytes
+}
+
+export function maxRankBytes(): Bytes {
+  return alloc(8).fill(0xff)
+}

@@ -1,0 +1,174 @@
+/** Verdicts are signed by a drawn sample of nodes, so that others can catch up on a rollout. */
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Evidence } from '../../records/evidence/types.ts'
+import type { SetRef, SetView } from '../gossip-interface.ts'
+import { maxRankBytes, rankBytes } from './stage-set.ts'
+
+export type VerdictKind = 'widen-to' | 'halted' | 'completed'
+
+const verdictKinds: readonly VerdictKind[] = ['widen-to', 'halted', 'completed']
+
+/** Voters stored per kind, and the minimum whose majority a returning node follows (S105). */
+const verdictsMax = 64
+const votersMin = 16
+
+/** The majority verdict, and the number of voters counted. */
+export type MajorityVerdict =
+  | { readonly tag: 'none'; readonly voters: number }
+  | { readonly tag: 'stage'; readonly stage: number; readonly voters: number }
+  | { readonly tag: 'halted'; readonly stage: number; readonly voters: number }
+  | { readonly tag: 'completed'; readonly voters: number }
+
+interface Ballot {
+  readonly id: Bytes
+  readonly idHex: string
+  readonly wire: Bytes
+  readonly stage: number
+}
+
+interface Voter {
+  readonly hex: string
+  readonly key: Bytes
+  readonly rank: bigint
+  /** By kind. Two ballots of the same kind and stage are both kept as proof of equivocation. */
+  readonly ballots: Record<VerdictKind, readonly Ballot[]>
+}
+
+/** The verdicts on one rollout: the 64 lowest ranks of each kind. */
+export class VerdictSet {
+  readonly #voters = new Map<string, Voter>()
+  readonly #order: Record<VerdictKind, Voter[]> = { 'widen-to': [], halted: [], completed: [] }
+  version = 0
+  #views: { readonly version: number; readonly views: readonly SetView[] } | null = null
+
+  hasRoom(kind: VerdictKind, rank: bigint, hex: string): boolean {
+    const worst = this.#order[kind][verdictsMax - 1]
+    return worst === undefined || rank < worst.rank || worst.hex === hex
+  }
+
+  /** Whether the node's verdict of this kind is stored, for this stage or a later one. */
+  has(kind: VerdictKind, hex: string, stage: number): boolean {
+    const ballots = this.#voters.get(hex)?.ballots[kind] ?? []
+    return ballots.some((ballot) => ballot.stage >= stage)
+  }
+
+  holds(idHex: string, hex: string): boolean {
+    const voter = this.#voters.get(hex)
+    return (
+      voter !== undefined &&
+      verdictKinds.some((kind) => voter.ballots[kind].some((b) => b.idHex === idHex))
+    )
+  }
+
+  /** Adds a verified verdict. Returns whether it should be relayed. */
+  add(evidence: Evidence, id: Bytes, rank: bigint): boolean {
+    if (evidence.body.tag !== 'verdict') return false
+    const { word: kind } = evidence.body.verdict
+    const hex = toHex(evidence.signer)
+    const voter: Voter = this.#voters.get(hex) ?? {
+      hex,
+      key: evidence.signer,
+      rank,
+      ballots: emptyBallots()
+    }
+    const added = { id, idHex: toHex(id), wire: evidence.wire, stage: evidence.stage }
+    const retained = strongest([...voter.ballots[kind], added])
+    if (!retained.includes(added)) return false
+    voter.ballots[kind] = retained
+    this.#voters.set(hex, voter)
+    const order = this.#order[kind]
+    if (!order.includes(voter)) {
+      order.push(voter)
+      order.sort((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
+      const dropped = order.length > verdictsMax ? order.pop() : undefined
+      if (dropped !== undefined) dropped.ballots[kind] = []
+    }
+    this.version++
+    return voter.ballots[kind].includes(added)
+  }
+
+  /**
+   * Finds the majority among the 64 lowest-ranked voters, using each one's strongest verdict. At
+   * least 16 voters are required. A smaller fleet needs a majority of all its nodes instead.
+   */
+  read(
+    nodes: number,
+    isSeated: (voter: { readonly hex: string; readonly key: Bytes }) => boolean
+  ): MajorityVerdict {
+    const voters = [...this.#voters.values()]
+      .filter((voter) => effectiveKind(voter) !== null && isSeated(voter))
+      .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
+      .slice(0, verdictsMax)
+    const electorate = nodes < votersMin ? nodes : voters.length
+    const enough = nodes < votersMin || voters.length >= votersMin
+    const n = voters.length
+    if (!enough) return { tag: 'none', voters: n }
+    const halted = voters.filter((voter) => effectiveKind(voter) === 'halted')
+    if (halted.length * 2 > electorate) {
+      const stages = halted.map((voter) => stageOf(voter, 'halted')).toSorted((a, b) => a - b)
+      const stage = stages[Math.floor((stages.length - 1) / 2)] ?? 1
+      return { tag: 'halted', stage, voters: n }
+    }
+    const completed = voters.filter((voter) => effectiveKind(voter) === 'completed').length
+    if (completed * 2 > electorate) return { tag: 'completed', voters: n }
+    const stages = voters.map(reachedStage).toSorted((a, b) => b - a)
+    const stage = stages[Math.floor(electorate / 2)]
+    return stage === undefined || stage < 1
+      ? { tag: 'none', voters: n }
+      : { tag: 'stage', stage, voters: n }
+  }
+
+  views(base: Pick<SetRef, 'type' | 'subject' | 'a'>): readonly SetView[] {
+    if (this.#views?.version === this.version) return this.#views.views
+    const views = verdictKinds.flatMap((kind, b): readonly SetView[] => {
+      const order = this.#order[kind]
+      const members = order.flatMap((voter) => voter.ballots[kind])
+      if (members.length === 0) return []
+      const worst = order[verdictsMax - 1]
+      const kthRank = worst === undefined ? maxRankBytes() : rankBytes(worst.rank)
+      return [{ ref: { ...base, b, c: 0 }, count: members.length, kthRank, members }]
+    })
+    this.#views = { version: this.version, views }
+    return views
+  }
+}
+
+/** The number of a verdict kind in a set reference. */
+export function verdictKindIndex(kind: VerdictKind): number {
+  return verdictKinds.indexOf(kind)
+}
+
+/** A voter's strongest verdict. Null if it has none, equivocated, or both halted and completed. */
+function effectiveKind({ ballots }: Voter): VerdictKind | null {
+  if (verdictKinds.some((kind) => ballots[kind].length > 1)) return null
+  const halted = ballots.halted.length > 0
+  const completed = ballots.completed.length > 0
+  if (halted && completed) return null
+  if (halted) return 'halted'
+  if (completed) return 'completed'
+  return ballots['widen-to'].length > 0 ? 'widen-to' : null
+}
+
+function stageOf({ ballots }: Voter, kind: VerdictKind): number {
+  return ballots[kind][0]?.stage ?? 0
+}
+
+/** The stage that the rollout has reached according to a voter. */
+function reachedStage(voter: Voter): number {
+  const kind = effectiveKind(voter)
+  if (kind === 'completed') return stageOf(voter, 'completed')
+  return kind === null ? 0 : stageOf(voter, kind)
+}
+
+/** Keeps the ballot with the highest stage, or two of them as proof of equivocation. */
+function strongest(ballots: readonly Ballot[]): readonly Ballot[] {
+  const highest = ballots.reduce((stage, ballot) => Math.max(stage, ballot.stage), 0)
+  const unique = new Map(
+    ballots.filter(({ stage }) => stage === highest).map((ballot) => [ballot.idHex, ballot])
+  )
+  return [...unique.values()].toSorted((a, b) => (a.idHex < b.idHex ? -1 : 1)).slice(0, 2)
+}
+
+function emptyBallots(): Record<VerdictKind, readonly Ballot[]> {
+  return { 'widen-to': [], halted: [], completed: [] }
+}

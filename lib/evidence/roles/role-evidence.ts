@@ -1,0 +1,254 @@
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { decodeEvidence } from '../../records/evidence/envelope.ts'
+import type { Evidence } from '../../records/evidence/types.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { authorityDigest } from '../../trust/queries/state-digest.ts'
+import { duplicate, ignored, rejected, maxClockSkewMs } from '../offer-results.ts'
+import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
+import { maxRankBytes } from '../reports/stage-set.ts'
+import type { RoleRecord, RoleStore } from './role-record.ts'
+import { AttestationStore } from './attestation-store.ts'
+import { summariseAttestations, type ArtifactRef } from './attestations.ts'
+import { BeaconStore } from './beacon-store.ts'
+import { BrakeStore } from './brake-store.ts'
+import { evaluateBrakes } from './brakes.ts'
+import { detectWithholding, type HadDigest } from './withholding.ts'
+import { EndorsementStore } from './endorsement-store.ts'
+import { evaluateFreshness } from './freshness.ts'
+import { buildRoleContext, type RoleContext } from './role-context.ts'
+import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness, PersistedRecord } from './types.ts'
+
+export interface RoleEvidenceOptions {
+  readonly trustState: TrustState
+  readonly verify: (evidence: Evidence) => boolean
+}
+
+/** Digests remembered in memory, in addition to those that `Authority` stores on disk. */
+const maxDigests = 64
+/** Marks the persisted start of the wait for beacons. No real record is one byte long. */
+const waitingMark = 0x77
+
+/**
+ * Evidence signed by role keys: brakes, beacons, attestations and endorsements. Results do not
+ * depend on order, repetition or route; only a brake's time of receipt is local to this node.
+ */
+export class RoleEvidence {
+  #context: RoleContext
+  readonly #verify: (evidence: Evidence) => boolean
+  readonly #brakes: BrakeStore
+  readonly #attestations: AttestationStore
+  readonly #beacons: BeaconStore
+  readonly #endorsements: EndorsementStore
+  #hadDigest: HadDigest = () => false
+  #digests: readonly string[] = []
+  /** When this node first observed that its trust lists beacons. */
+  #waitingSinceMs: number | null = null
+  #nowMs = 0
+  #version = 0
+  #persistCache: { readonly version: number; readonly list: readonly PersistedRecord[] } | null = null
+  #views: ViewCache | null = null
+  /** The last future-dated beacon id of each key, so that it is reported once (S48). */
+  readonly #futureBeacons = new Map<string, string>()
+
+  constructor({ trustState, verify }: RoleEvidenceOptions) {
+    this.#context = buildRoleContext(trustState)
+    this.#verify = verify
+    this.#brakes = new BrakeStore(this.#context)
+    this.#attestations = new AttestationStore(this.#context)
+    this.#beacons = new BeaconStore(this.#context)
+    this.#endorsements = new EndorsementStore(this.#context)
+    this.#recordDigest()
+  }
+
+  /** Applies a new trust state, dropping the records of removed keys and releases. */
+  setContext(trustState: TrustState, hadDigest?: HadDigest): void {
+    if (hadDigest !== undefined) this.#hadDigest = hadDigest
+    if (trustState === this.#context.trustState) return
+    const previous = this.#context.beacons
+    this.#context = buildRoleContext(trustState)
+    for (const store of this.#stores) store.setContext(this.#context)
+    const { beacons, beaconsNeeded } = this.#context
+    const retainedKeys = [...beacons.keys()].filter((key) => previous.has(key))
+    // The new keys have had no chance to be heard, so restart the wait.
+    if (retainedKeys.length < beaconsNeeded) this.#waitingSinceMs = null
+    this.#futureBeacons.clear()
+    this.#recordDigest()
+    this.#version++
+  }
+
+  /** Adds a record, checking its role first, then its dates, and its signature last. */
+  add(evidence: Evidence, nowMs: number): OfferResult {
+    this.#observeTime(nowMs)
+    const { tag } = evidence.body
+    if (tag === 'brake') return this.#addTo(this.#brakes, evidence, nowMs)
+    if (tag === 'attest') return this.#addTo(this.#attestations, evidence, nowMs)
+    if (tag === 'endorse') return this.#addTo(this.#endorsements, evidence, nowMs)
+    return tag === 'beacon' ? this.#addTo(this.#beacons, evidence, nowMs) : ignored
+  }
+
+  brakes(hex: string, nowMs: number): Brakes {
+    this.#observeTime(nowMs)
+    return evaluateBrakes(this.#brakes, this.#context, hex, nowMs)
+  }
+
+  attestations(artifact: ArtifactRef, nowMs: number): Attestations {
+    this.#observeTime(nowMs)
+    return summariseAttestations(this.#attestations, this.#context, artifact, nowMs)
+  }
+
+  endorsement(hex: string, nowMs: number): Endorsement {
+    this.#observeTime(nowMs)
+    return this.#endorsements.endorsement(hex, nowMs)
+  }
+
+  freshness(nowMs: number): Freshness {
+    this.#observeTime(nowMs)
+    return evaluateFreshness(this.#beacons, this.#context, this.#waitingSinceMs ?? nowMs, nowMs)
+  }
+
+  claim(nowMs: number): WithholdingClaim | null {
+    this.#observeTime(nowMs)
+    const had = (digest: Bytes) => this.#digests.includes(toHex(digest)) || this.#hadDigest(digest)
+    return detectWithholding(this.#beacons, this.#context, had, nowMs)
+  }
+
+  /** The records to persist. Returns the same array until something changes. */
+  kept(): readonly PersistedRecord[] {
+    if (this.#persistCache?.version !== this.#version) {
+      const records = this.#stores.flatMap((store) => store.persistent())
+      const list = records.map(({ wire, receivedMs }) => ({ wire, receivedMs }))
+      const mark = { wire: Uint8Array.of(waitingMark), receivedMs: this.#waitingSinceMs ?? 0 }
+      const all = this.#waitingSinceMs === null ? list : [...list, mark]
+      this.#persistCache = { version: this.#version, list: all }
+    }
+    return this.#persistCache.list
+  }
+
+  /** Loads persisted records. Roles and signatures are checked again; dates are not. */
+  restore(persisted: readonly PersistedRecord[], nowMs: number): void {
+    for (const { wire, receivedMs } of persisted) {
+      const clampedMs = Math.min(receivedMs, nowMs)
+      if (wire.byteLength === 1 && wire[0] === waitingMark) this.#startWaiting(clampedMs)
+      else this.#restoreOne(wire, clampedMs)
+    }
+    // Do not start the beacon wait here: it must register later as a change to persist.
+    this.#nowMs = nowMs
+  }
+
+  views(): readonly SetView[] {
+    const cached = this.#views
+    if (cached?.version === this.#version && this.#nowMs <= cached.untilMs) return cached.list
+    this.#views = this.#makeViews()
+    return this.#views.list
+  }
+
+  get #stores(): readonly RoleStore<unknown>[] {
+    return [this.#brakes, this.#attestations, this.#beacons, this.#endorsements]
+  }
+
+  #addTo(store: RoleStore<unknown>, evidence: Evidence, nowMs: number): OfferResult {
+    const record = store.read(evidence, nowMs)
+    if (record === null) return ignored
+    const base = { id: record.id, ref: store.refOf(record) }
+    if (store.has(record)) return { ...duplicate, ...base }
+    if (record.tsMs > nowMs + maxClockSkewMs) return this.#handleFutureDated(record, evidence)
+    // Include the id so that gossip does not request the record again.
+    if (record.endMs < nowMs || !store.hasRoom(record)) return { ...ignored, ...base }
+    if (!this.#verify(evidence)) return { ...rejected, id: record.id }
+    this.#version++
+    if (store.add(record) === 'quiet') return { ...ignored, ...base }
+    return { ...base, answer: 'accepted', spread: 'eager' }
+  }
+
+  /** Ignores a future-dated record. A validly signed beacon reports clock skew, once (S48). */
+  #handleFutureDated(record: RoleRecord<unknown>, evidence: Evidence): OfferResult {
+    if (evidence.body.tag !== 'beacon') return ignored
+    if (this.#futureBeacons.get(record.signer) === record.idHex) return { ...ignored, id: record.id }
+    if (!this.#verify(evidence)) return { ...rejected, id: record.id }
+    this.#futureBeacons.set(record.signer, record.idHex)
+    return { ...ignored, id: record.id, code: 'CLOCK_SKEW' }
+  }
+
+  #restoreOne(wire: Bytes, receivedMs: number): void {
+    const evidence = readEvidence(wire, this.#context.trustState.network)
+    if (evidence === null) return
+    for (const store of this.#stores) this.#restoreInto(store, evidence, receivedMs)
+  }
+
+  #restoreInto(store: RoleStore<unknown>, evidence: Evidence, receivedMs: number): void {
+    const record = store.read(evidence, receivedMs)
+    if (record === null || !store.hasRoom(record) || !this.#verify(evidence)) return
+    store.add(record)
+    this.#version++
+  }
+
+  #observeTime(nowMs: number): void {
+    this.#nowMs = nowMs
+    if (this.#context.beacons.size > 0 && this.#waitingSinceMs === null) this.#startWaiting(nowMs)
+  }
+
+  #startWaiting(sinceMs: number): void {
+    if (this.#context.beacons.size === 0) return
+    this.#waitingSinceMs = Math.min(this.#waitingSinceMs ?? Infinity, sinceMs)
+    this.#version++
+  }
+
+  #recordDigest(): void {
+    // Only beacons refer to digests.
+    if (this.#context.beacons.size === 0) return
+    const hex = toHex(authorityDigest(this.#context.trustState))
+    const others = this.#digests.filter((digest) => digest !== hex)
+    this.#digests = [...others, hex].slice(-maxDigests)
+  }
+
+  #makeViews(): ViewCache {
+    const advertised = this.#stores.flatMap((store) =>
+      store.advertised(this.#nowMs).map((record) => ({ act: record, ref: store.refOf(record) }))
+    )
+    const sets = new Map<string, RecordSet>()
+    for (const { act: record, ref } of advertised) {
+      const name = `${ref.type} ${toHex(ref.subject)}`
+      const set = sets.get(name) ?? { ref, members: [] }
+      set.members.push(record)
+      sets.set(name, set)
+    }
+    const previous = this.#views?.byName
+    const byName = new Map([...sets].map(([name, set]) => [name, buildView(set, previous?.get(name))]))
+    const list = [...byName.values()]
+    const untilMs = Math.min(Infinity, ...advertised.map(({ act: record }) => record.endMs))
+    return { version: this.#version, untilMs, list, byName }
+  }
+}
+
+interface ViewCache {
+  readonly version: number
+  /** When the first of these records expires. */
+  readonly untilMs: number
+  readonly list: readonly SetView[]
+  readonly byName: ReadonlyMap<string, SetView>
+}
+
+interface RecordSet {
+  readonly ref: SetRef
+  readonly members: RoleRecord<unknown>[]
+}
+
+/** Reuses the previous view if unchanged, since checksums and indexes are cached per view. */
+function buildView({ ref, members }: RecordSet, previous: SetView | undefined): SetView {
+  const isSame =
+    previous?.count === members.length && members.every(({ id }, i) => previous.members[i]?.id === id)
+  if (previous !== undefined && isSame) return previous
+  const items = members.map(({ id, wire }) => ({ id, wire }))
+  return { ref, count: items.length, kthRank: maxRankBytes(), members: items }
+}
+
+/** Returns null for a record that is damaged or from another network. */
+function readEvidence(wire: Bytes, network: Bytes): Evidence | null {
+  try {
+    return decodeEvidence(wire, network)
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
+}

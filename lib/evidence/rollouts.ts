@@ -1,0 +1,110 @@
+/** Derives the parameters of each rollout from the trust state. */
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { DAY, HOUR } from '../base/units.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import { strataOf } from '../records/authority/strata-extension.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { releaseSeed } from '../trust/state/release-draw.ts'
+import type { KnownRelease } from '../trust/state/known-statement.ts'
+import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
+import { excludedKeys, resumeNumber } from '../trust/queries/release-permission.ts'
+import { computeBands, type Bands } from './stage-bands.ts'
+import type { Lottery } from './draws.ts'
+import type { PoolSeat } from './membership/pool-seat.ts'
+
+/** The parameters for interpreting evidence on a release: its draw, plan and eligibility rules. */
+export interface Rollout {
+  readonly known: KnownRelease
+  readonly id: Bytes
+  readonly hex: string
+  /** Subject of its evidence: the first 16 bytes of the id, in hex. */
+  readonly subject: string
+  readonly lottery: Lottery
+  readonly policy: Policy
+  readonly bands: Bands
+  readonly resume: number
+  /** The release's platforms, sorted. Nodes are compared only within a platform. */
+  readonly platforms: readonly string[]
+  /** Label selectors that subdivide each platform. Empty if there would be too many groups. */
+  readonly strata: readonly string[]
+  /** Reporting keys that a resume excluded, in hex. */
+  readonly excluded: ReadonlySet<string>
+  /**
+   * To report, a certificate must predate this (S62); `votersBeforeMs` is for verdicts and census.
+   */
+  readonly reportersBeforeMs: number
+  readonly votersBeforeMs: number
+}
+
+/** The rollouts of all admitted releases, by hex id. Memoised per trust state. */
+export function rolloutsOf(trustState: TrustState): ReadonlyMap<string, Rollout> {
+  const cached = memo.get(trustState)
+  if (cached !== undefined) return cached
+  const rollouts = new Map<string, Rollout>()
+  for (const known of trustState.releases) {
+    const rollout = buildRollout(trustState, known)
+    rollouts.set(rollout.hex, rollout)
+  }
+  memo.set(trustState, rollouts)
+  return rollouts
+}
+
+const memo = new WeakMap<TrustState, ReadonlyMap<string, Rollout>>()
+
+/** Certificate age requirements are waived in networks younger than this. */
+const youngNetworkMs = 7 * DAY
+
+function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
+  const { body, id } = known
+  const hex = toHex(id)
+  const resume = resumeNumber(trustState, id)
+  const issuedMs = body.head.issuedMs
+  const waived = body.policy.plan.small || issuedMs - foundedMs(trustState) < youngNetworkMs
+  const previous = admittedReleases(trustState, body.channel).find(
+    (other) => compareOrder(other.body, body) < 0
+  )
+  const reporterCutoffMs = Math.max(previous?.body.head.issuedMs ?? 0, issuedMs - youngNetworkMs + 1)
+  const platforms = [...new Set(body.artifacts.map(({ platform }) => platform))].toSorted()
+  return {
+    known,
+    id,
+    hex,
+    subject: hex.slice(0, 32),
+    lottery: { seed: releaseSeed(known), resume },
+    policy: body.policy,
+    bands: computeBands(body.policy),
+    resume,
+    platforms,
+    strata: labelSelectors(body.policy, platforms.length),
+    excluded: new Set(excludedKeys(trustState, id).map(toHex)),
+    reportersBeforeMs: waived ? Infinity : reporterCutoffMs,
+    votersBeforeMs: waived ? Infinity : issuedMs - HOUR + 1
+  }
+}
+
+/**
+ * A stratum has four bits for platform and label together. Labels are dropped if they do not fit.
+ */
+function labelSelectors({ ext }: Policy, platforms: number): readonly string[] {
+  const selectors = strataOf(ext)
+  if (typeof selectors === 'string') return []
+  return (selectors.length + 1) * Math.max(1, platforms) <= groupsMax ? selectors : []
+}
+
+const groupsMax = 16
+
+/** Number of comparison groups: platforms times labels, including one for unmatched nodes. */
+export function groupCount({ platforms, strata }: Pick<Rollout, 'platforms' | 'strata'>): number {
+  return Math.min(groupsMax, Math.max(1, platforms.length) * (strata.length + 1))
+}
+
+/** Stages by which a node is delayed: its tier, or 0 if the plan's order is purely random. */
+export function stageLag({ policy }: Rollout, { lag }: Pick<PoolSeat, 'lag'>): 0 | 1 | 2 {
+  return policy.how.order === 'random' ? 0 : lag
+}
+
+/** The date of trust 1, or 0 if it is not held. */
+function foundedMs({ trusts }: TrustState): number {
+  const first = trusts.find(({ body }) => body.version === 1)
+  return first?.body.issuedMs ?? 0
+}

@@ -1,0 +1,91 @@
+/** Delays heavily weighted nodes so that a stage does not expose too much of the fleet's weight. */
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { PPM } from '../base/units.ts'
+import { stageOf } from './stage-bands.ts'
+import { drawPosition, type U64 } from './draws.ts'
+import { stageLag, type Rollout } from './rollouts.ts'
+import type { PoolSeat } from './membership/pool-seat.ts'
+
+/** A node key and its seat. */
+export interface SeatedNode {
+  readonly key: Bytes
+  readonly seat: PoolSeat
+}
+
+interface HeavyNode {
+  readonly hex: string
+  readonly weight: number
+  readonly u: U64
+  /** The stage drawn for it, or 0 if it upgrades only on completion. */
+  readonly stage: number
+}
+
+/** Whether a weight is above the fleet's mean. Only such nodes are ever delayed. */
+export function isHeavy(weight: number, total: Totals): boolean {
+  return weight * total.nodes > total.weight
+}
+
+/** The total weight and node count, cached per list. */
+export function totalWeight(seated: readonly SeatedNode[]): Totals {
+  const cached = totalsCache.get(seated)
+  if (cached !== undefined) return cached
+  const weight = seated.reduce((total, { seat }) => total + (seat.weight ?? 1), 0)
+  const sum = { weight, nodes: seated.length }
+  totalsCache.set(seated, sum)
+  return sum
+}
+
+interface Totals {
+  readonly weight: number
+  readonly nodes: number
+}
+
+const totalsCache = new WeakMap<readonly SeatedNode[], Totals>()
+
+/**
+ * Maps the hex key of each delayed node to the stage it waits for (Infinity: completion). Heavy
+ * nodes, in rollout order, fill the part of a stage's weight share that light nodes leave, so a
+ * tenth of the nodes never carries half of the weight. With equal weights no node is delayed.
+ */
+export function heldByWeight(
+  rollout: Rollout,
+  seated: readonly SeatedNode[]
+): ReadonlyMap<string, number> {
+  const byRollout = delayCache.get(seated) ?? new Map<string, ReadonlyMap<string, number>>()
+  delayCache.set(seated, byRollout)
+  const cached = byRollout.get(rollout.hex) ?? computeDelays(rollout, seated)
+  byRollout.set(rollout.hex, cached)
+  return cached
+}
+
+const delayCache = new WeakMap<readonly SeatedNode[], Map<string, ReadonlyMap<string, number>>>()
+
+function computeDelays(rollout: Rollout, seated: readonly SeatedNode[]): ReadonlyMap<string, number> {
+  const total = totalWeight(seated)
+  const delays = new Map<string, number>()
+  const heavyNodes: HeavyNode[] = []
+  const lightWeightByStage = new Map<number, number>()
+  for (const { key, seat } of seated) {
+    const { weight = 1 } = seat
+    const u = drawPosition(rollout.lottery.seed, key)
+    const stage = stageOf(rollout.bands, { u, who: 0, lag: stageLag(rollout, seat) }) ?? 0
+    if (isHeavy(weight, total)) heavyNodes.push({ hex: toHex(key), weight, u, stage })
+    else lightWeightByStage.set(stage, (lightWeightByStage.get(stage) ?? 0) + weight)
+  }
+  heavyNodes.sort((a, b) => (a.u < b.u ? -1 : a.u > b.u ? 1 : a.hex < b.hex ? -1 : 1))
+  let load = 0
+  let waiting: readonly HeavyNode[] = []
+  for (const { stage, who, reachPpm } of rollout.bands.list) {
+    if (who === 1) continue
+    load += lightWeightByStage.get(stage) ?? 0
+    const candidates = [...waiting, ...heavyNodes.filter((node) => node.stage === stage)]
+    waiting = candidates.filter((node) => {
+      if ((load + node.weight) * PPM > total.weight * reachPpm) return true
+      load += node.weight
+      if (node.stage !== stage) delays.set(node.hex, stage)
+      return false
+    })
+  }
+  for (const { hex } of waiting) delays.set(hex, Infinity)
+  return delays
+}

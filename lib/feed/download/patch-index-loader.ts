@@ -1,0 +1,81 @@
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
+import { decodePatchIndex, type PatchIndexItem } from '../../artifact/patch/core-index.ts'
+import { maxChainLength, type ChainStep } from '../../artifact/download-routes.ts'
+import type { Artifact, CoreRef } from '../../records/authority/release.ts'
+import type { CoreDownload } from './core-download.ts'
+
+/** After this time the download proceeds without the index, which chunks do not need. */
+const timeoutMs = 10 * SECOND
+
+/** An invalid or unavailable index does not fail the download. */
+const ignoredCodes = ['PATCH_FAILED', 'BAD_TREE', 'LENGTH_EXCEEDED', 'NO_PEERS', 'TIMEOUT'] as const
+
+interface LoaderDeps {
+  readonly log: Log
+  readonly open: (ref: CoreRef) => Promise<CoreDownload>
+}
+
+interface LoaderOptions {
+  readonly bases: readonly { readonly treeDigest: Bytes }[]
+  readonly others: readonly Artifact[]
+  readonly signal: AbortSignal | undefined
+}
+
+/** Downloads the index blocks of patch cores, which list the available routes. */
+export class PatchIndexLoader {
+  readonly #deps: LoaderDeps
+  readonly #options: LoaderOptions
+
+  constructor(deps: LoaderDeps, options: LoaderOptions) {
+    this.#deps = deps
+    this.#options = options
+  }
+
+  /** Returns an empty list if there is no patch core or its index is unavailable. */
+  async load({ patch }: Artifact): Promise<readonly PatchIndexItem[]> {
+    if (patch === null) return []
+    try {
+      const download = await this.#deps.open(patch)
+      return decodePatchIndex(await download.block(0, timeoutMs), patch.blocks)
+    } catch (error) {
+      this.#options.signal?.throwIfAborted()
+      if (!isOtaError(error) || !ignoredCodes.some((code) => isOtaError(error, code))) throw error
+      this.#deps.log('index-failed', { code: error.code, message: error.message })
+      return []
+    }
+  }
+
+  /** Loads the releases that could form a patch chain. Loads none if a direct patch applies. */
+  async loadChainSteps(items: readonly PatchIndexItem[]): Promise<readonly ChainStep[]> {
+    const steps: ChainStep[] = []
+    let frontier = items
+    for (let length = 1; length < maxChainLength; length += 1) {
+      const from = frontier.flatMap((item) => (item.kind === 'patch' ? [item.from] : []))
+      if (from.some((digest) => this.#isLocal(digest))) break
+      const next = this.#options.others.filter(
+        (other) => includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
+      )
+      const loaded = await Promise.all(
+        next.map(async (artifact) => ({ artifact, items: await this.load(artifact) }))
+      )
+      steps.push(...loaded)
+      frontier = loaded.flatMap((step) => step.items)
+    }
+    return steps
+  }
+
+  #isLocal(digest: Bytes): boolean {
+    return this.#options.bases.some(({ treeDigest }) => equal(treeDigest, digest))
+  }
+}
+
+function includesTree(digests: readonly Bytes[], { treeDigest }: Artifact): boolean {
+  return digests.some((digest) => equal(digest, treeDigest))
+}
+
+function isSameTree(a: Artifact, b: Artifact): boolean {
+  return equal(a.treeDigest, b.treeDigest)
+}

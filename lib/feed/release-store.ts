@@ -1,0 +1,295 @@
+import { assert } from '../base/assert.ts'
+import { OtaError } from '../base/errors.ts'
+import { MIB, SECOND } from '../base/units.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Clock, Random, Log } from '../base/ports.ts'
+import { inBackground, Resource } from '../base/resource.ts'
+import type { Pack } from '../artifact/pack.ts'
+import type { PatchPack } from '../artifact/patch/pack-patches.ts'
+import type { Artifact, CoreRef } from '../records/authority/release.ts'
+import type { KeyPair } from '../trust/keys.ts'
+import { isStoreFull } from './store-errors.ts'
+import type { BlockListener, FeedView } from './signer-feeds/feed-set.ts'
+import { StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
+import type { OwnFeed } from './signer-feeds/own-feed.ts'
+import type { FeedAlarm } from './signer-feeds/feed-reader.ts'
+import { redirectHypercoreLogs } from './hypercore-log-redirect.ts'
+import type { FetchCoreOptions } from './download/active-downloads.ts'
+import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
+
+const diskCheckIntervalMs = 30 * SECOND
+/** Below this much free space a write may have failed, after which the storage rejects all. */
+const fullBytes = 4 * MIB
+/** Free space required before the store is reopened. */
+const reopenFreeBytes = 32 * MIB
+
+type AlarmListener = (alarm: FeedAlarm) => void
+
+/** What replication needs to know about the peer on a stream. */
+interface StreamPeer {
+  /** The peer runs an old release and is served after the others. */
+  readonly isBehind: boolean
+  /** This stream is the peer's data connection. Defaults to false. */
+  readonly isData?: boolean
+  /** Returns the peer's data connection, or null. Starts one if possible. */
+  readonly data?: () => object | null
+}
+
+/** Unwraps a connection to its Noise stream, by which hypercore identifies it. */
+function unwrapNoise(stream: object): object {
+  const { noiseStream } = stream as { readonly noiseStream?: object }
+  return noiseStream ?? stream
+}
+
+interface ClosingStream {
+  once(event: 'close', fn: () => void): unknown
+}
+
+/**
+ * The facade over hypercore: signer feeds carry statements, and static cores carry release files.
+ * It opens no connections; the owner of the swarm passes each one to `replicate`.
+ */
+export class ReleaseStore extends Resource {
+  readonly #clock: Clock
+  readonly #random: Random
+  readonly #log: Log
+  readonly #options: StoreOptions
+  readonly #streams = new Set<object>()
+  readonly #peers = new WeakMap<object, StreamPeer>()
+  readonly #blockListeners = new Map<BlockListener, () => void>()
+  readonly #alarmListeners = new Map<AlarmListener, () => void>()
+  #session: StoreSession | null = null
+  #feedKeys: readonly Bytes[] = []
+  /** A write failed, or may have failed, because the disk was full. */
+  #wasFull = false
+  #reopening: Promise<void> | null = null
+  #cancelDiskCheck: () => void = () => undefined
+
+  constructor(clock: Clock, random: Random, log: Log, options: StoreOptions) {
+    super()
+    this.#clock = clock
+    this.#random = random
+    this.#log = log
+    this.#options = options
+  }
+
+  /**
+   * Throws `LOCKED` if another process has the store open, `STORE_MOVED` for a copied store that is
+   * not a cache, `NO_SPACE` or `INTERNAL`.
+   */
+  protected override async start(): Promise<void> {
+    const { disk, folder } = this.#options
+    const restore = redirectHypercoreLogs(this.#log)
+    this.own({ close: restore })
+    await disk.makeFolder(`${folder}/feeds`)
+    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
+    this.own({
+      close: async () => {
+        this.#cancelDiskCheck()
+        await this.#reopening?.catch(inBackground)
+        await this.#session?.close()
+      }
+    })
+    if (this.#options.cache === true && this.#options.corestore === undefined) this.#scheduleDiskCheck()
+  }
+
+  #sessionDeps(): StoreSessionDeps {
+    return {
+      clock: this.#clock,
+      random: this.#random,
+      log: this.#log,
+      streams: () => [...this.#streams].filter((stream) => !this.#isData(stream)),
+      dataOf: (stream) => this.#peers.get(unwrapNoise(stream))?.data?.() ?? null,
+      isLast: (stream) => this.#peers.get(stream)?.isBehind === true
+    }
+  }
+
+  #isData(stream: object): boolean {
+    return this.#peers.get(unwrapNoise(stream))?.isData === true
+  }
+
+  #scheduleDiskCheck(): void {
+    if (this.closing !== null) return
+    this.#cancelDiskCheck = this.#clock.after(diskCheckIntervalMs, () => {
+      this.#checkDisk()
+        .catch(inBackground)
+        .finally(() => this.#scheduleDiskCheck())
+        .catch(inBackground)
+    })
+  }
+
+  async #checkDisk(): Promise<void> {
+    const free = await this.#options.disk.freeBytes(this.#options.folder)
+    if (free < fullBytes && !this.#wasFull) {
+      this.#wasFull = true
+      this.#log('NO_SPACE', { folder: this.#options.folder, free })
+    }
+    if (this.#wasFull && free >= reopenFreeBytes) await this.#recover()
+  }
+
+  /** Reopens the storage, which rejects all writes after one has failed. */
+  async #recover(): Promise<void> {
+    this.#reopening ??= this.#reopen().finally(() => {
+      this.#reopening = null
+    })
+    await this.#reopening
+  }
+
+  async #reopen(): Promise<void> {
+    if (this.closing !== null) return
+    const previous = this.#requireSession()
+    await previous.trees.stop(new OtaError('NO_SPACE', 'the disk was full; reopening the store'))
+    // Closing may fail to flush. The lost data can be fetched from peers.
+    await previous.close().catch(inBackground)
+    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
+    const { feedSet } = this.#session
+    this.#wasFull = false
+    for (const fn of this.#blockListeners.keys()) {
+      this.#blockListeners.set(fn, feedSet.onBlock(fn))
+    }
+    for (const fn of this.#alarmListeners.keys()) {
+      this.#alarmListeners.set(fn, feedSet.onAlarm(fn))
+    }
+    for (const stream of this.#streams) this.#session.replicate(stream, this.#isData(stream))
+    await feedSet.openFeeds(this.#feedKeys)
+    this.#log('store-opened-anew', { folder: this.#options.folder })
+  }
+
+  /** Runs `action` after any pending recovery, and records a full disk. */
+  async #withTrees<T>(action: (trees: StaticCores) => Promise<T>): Promise<T> {
+    if (this.#wasFull && this.#options.cache === true) await this.#checkDisk()
+    await this.#reopening
+    try {
+      return await action(this.#requireSession().trees)
+    } catch (error) {
+      if (isStoreFull(error)) this.#wasFull = true
+      throw error
+    }
+  }
+
+  /**
+   * Replicates over a connection until it closes. Idempotent per stream. `peer.isBehind` is read on
+   * each request to set its priority.
+   */
+  replicate(stream: object, peer?: StreamPeer): void {
+    if (this.#streams.has(stream) || this.closing !== null) return
+    if (peer !== undefined) this.#peers.set(unwrapNoise(stream), peer)
+    const session = this.#requireSession()
+    this.#streams.add(stream)
+    // Every swarm connection is a duplex with this event.
+    const closing = stream as ClosingStream
+    closing.once('close', () => this.#streams.delete(stream))
+    session.replicate(stream, this.#isData(stream))
+  }
+
+  /**
+   * Replaces the set of feeds being read. Throws `OVER_LIMIT` for more than four. Forked or junk
+   * feeds stay closed and raise an alarm after each start.
+   */
+  async openFeeds(keys: readonly Bytes[]): Promise<void> {
+    await this.#reopening
+    await this.#requireSession().feedSet.openFeeds(keys)
+    this.#feedKeys = keys
+  }
+
+  /** Subscribes to the blocks of all feeds. Each feed is replayed in order at every start. */
+  onBlock(listener: BlockListener): () => void {
+    this.#blockListeners.set(listener, this.#requireSession().feedSet.onBlock(listener))
+    return () => {
+      this.#blockListeners.get(listener)?.()
+      this.#blockListeners.delete(listener)
+    }
+  }
+
+  onAlarm(listener: AlarmListener): () => void {
+    this.#alarmListeners.set(listener, this.#requireSession().feedSet.onAlarm(listener))
+    return () => {
+      this.#alarmListeners.get(listener)?.()
+      this.#alarmListeners.delete(listener)
+    }
+  }
+
+  feeds(): readonly FeedView[] {
+    return this.#requireSession().feedSet.feeds()
+  }
+
+  /** Checks for truncated feeds now. This also runs every 30 seconds. */
+  checkForForks(): void {
+    this.#requireSession().feedSet.checkForForks()
+  }
+
+  /** The JSON proof stored for a denylisted feed, or null. */
+  async proofAgainst(feed: Bytes): Promise<string | null> {
+    return await this.#requireSession().feedSet.proofAgainst(feed)
+  }
+
+  /** Opens the feed that this key pair writes. Repeated calls return the same object. */
+  async ownFeed(pair: KeyPair): Promise<OwnFeed> {
+    return await this.#requireSession().feedSet.ownFeed(pair)
+  }
+
+  /** Stores the tree core of a packed folder for seeding. */
+  async buildTreeCore(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.build(pack))
+  }
+
+  /** Stores a patch core for seeding. */
+  async buildPatchCore(pack: Pick<PatchPack, 'core' | 'blocks'>): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.build(pack))
+  }
+
+  /**
+   * Downloads a tree into `into`, trying the cheapest route first: a patch, a chain of patches,
+   * chunks or the solid stream. Received blocks are kept after an error. Throws `NO_PEERS`,
+   * `TIMEOUT`, `HELD` if the download budget is exhausted, the errors of `unpackTree`, or the abort
+   * reason.
+   */
+  async fetchTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.fetch(artifact, options))
+  }
+
+  /**
+   * Downloads and announces a whole core without unpacking it, for seeders. Throws `NO_PEERS`,
+   * `TIMEOUT`, `NO_SPACE` or the abort reason. Received blocks are kept.
+   */
+  async fetchCore(core: CoreRef, options: FetchCoreOptions = {}): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.fetchCore(core, options))
+  }
+
+  /**
+   * Rebuilds the complete tree core from installed files for seeding (S109). Returns `differs` if
+   * the local encoder produces different bytes, and `sparse` if the seeding policy or quota
+   * excludes the core; both leave the store unchanged. Throws `HASH_MISMATCH` if the folder is not
+   * the signed tree.
+   */
+  async rebuild(artifact: Artifact, folder: string): Promise<RebuildResult> {
+    return await this.#withTrees(async (trees) => await trees.rebuild(artifact, folder))
+  }
+
+  async hasWhole(core: CoreRef): Promise<boolean> {
+    return await this.#withTrees(async (trees) => await trees.isComplete(core))
+  }
+
+  /**
+   * Number of connected peers with a complete copy of a core or feed. The first call starts
+   * watching and returns 0.
+   */
+  holders(core: Pick<CoreRef, 'key' | 'blocks'>): number {
+    return this.#reopening === null ? this.#requireSession().trees.holders(core) : 0
+  }
+
+  /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */
+  blocks(core: CoreRef): AsyncIterable<Bytes> {
+    return this.#requireSession().trees.blocks(core)
+  }
+
+  /** Deletes a tree or patch core. The space may not be reclaimed until the next release. */
+  async drop(core: CoreRef): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.drop(core))
+  }
+
+  #requireSession(): StoreSession {
+    assert(this.#session !== null, 'the store is open')
+    return this.#session
+  }
+}

@@ -1,0 +1,53 @@
+import { alloc, equal } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { decodeMembership } from '../records/authority/membership.ts'
+import type { Heads } from '../records/frames/authority.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { verifyMembership } from '../trust/membership.ts'
+import { authorityDigest } from '../trust/queries/state-digest.ts'
+import type { AuthoritySource } from './context.ts'
+
+/** The members of the authority that gossip uses. */
+export interface GossipAuthority extends Omit<
+  AuthoritySource,
+  'heads' | 'access' | 'protoLow' | 'member'
+> {
+  readonly trustState: TrustState
+}
+
+const emptyHeads: Heads = { trustVersion: 0, digest: alloc(32) }
+
+/** Adapts the authority to `AuthoritySource`, computing the digest once per trust state. */
+export function createAuthoritySource(authority: GossipAuthority): AuthoritySource {
+  let cachedState: TrustState | null = null
+  let heads = emptyHeads
+  const currentHeads = (): Heads => {
+    const { trustState } = authority
+    if (trustState === cachedState) return heads
+    cachedState = trustState
+    const version = trustState.trust?.body.version ?? 0
+    heads = version === 0 ? emptyHeads : { trustVersion: version, digest: authorityDigest(trustState) }
+    return heads
+  }
+  return {
+    heads: currentHeads,
+    access: () => authority.trustState.trust?.body.access ?? 'any',
+    protoLow: () => authority.trustState.trust?.body.protoLow ?? 0,
+    member(wire, nowMs) {
+      try {
+        const result = verifyMembership(authority.trustState, decodeMembership(wire), nowMs)
+        return result.tag === 'seat' ? result.certificate.node : null
+      } catch (error) {
+        if (!isOtaError(error)) throw error
+        return null
+      }
+    },
+    intake: (bytes, from) => authority.intake(bytes, from),
+    list: (peerTrust) => authority.list(peerTrust),
+    read: (id) => authority.read(id),
+    wants: (ids) => authority.wants(ids),
+    hadDigest: (digest) => equal(currentHeads().digest, digest) || authority.hadDigest(digest),
+    height: (channel) => authority.height(channel),
+    onChange: (fn) => authority.onChange(fn)
+  }
+}

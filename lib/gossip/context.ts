@@ -1,0 +1,51 @@
+/** Dependencies shared by the gossip components. */
+import type { Bytes } from '../base/bytes.ts'
+import type { Clock, Random, Log } from '../base/ports.ts'
+import type { EvidencePool, SetRef } from '../evidence/gossip-interface.ts'
+import type { AuthId, Heads } from '../records/frames/authority.ts'
+import type { AdmissionVerdict } from '../trust/intake/admit.ts'
+import type { TrafficCounters } from './traffic-counters.ts'
+
+/** The view of the authority that gossip needs. */
+export interface AuthoritySource {
+  /** Version of the trust (0: none yet) and authority digest. */
+  heads(): Heads
+  /** The trust's access policy. `any` until there is a trust. */
+  access(): 'any' | 'members'
+  /** Minimum protocol version required by the trust. 0 until there is a trust. */
+  protoLow(): number
+  /** Returns the reporting key of an encoded membership, or null if the trust rejects it. */
+  member(wire: Bytes, nowMs: number): Bytes | null
+  intake(bytes: Bytes, from: string): Promise<AdmissionVerdict>
+  /** The statements to offer a peer at trust version `peerTrust` (0 if unknown). */
+  list(peerTrust: number): readonly AuthId[]
+  read(id: Bytes): Bytes | null
+  /** Ids of those offered that this node lacks, or holds with fewer signatures than it needs. */
+  wants(ids: readonly AuthId[]): readonly Bytes[]
+  /** Whether this is the current or a recent authority digest of this node. */
+  hadDigest(digest: Bytes): boolean
+  /** The highest epoch and sequence number ever admitted in a channel, or null. */
+  height(channel: string): { readonly epoch: number; readonly seq: number } | null
+  onChange(fn: () => void): () => void
+}
+
+export interface GossipContext {
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Log
+  readonly network: Bytes
+  readonly authority: AuthoritySource
+  readonly pool: EvidencePool
+  /** Totals across all connections. */
+  readonly traffic: TrafficCounters
+  /** Shortens an interval by the factor `settle` / 60 s, to no less than half a second. */
+  scaled(ms: number): number
+  /** True until the node has a trust. Statements are then requested from every peer. */
+  catchingUp(): boolean
+  /** Whether a search for statements that peers may be withholding is running. */
+  searching(): boolean
+  /** Notifies listeners that peer state changed. */
+  changed(): void
+  /** Notifies listeners of accepted evidence, and requests any statements a beacon reveals. */
+  accepted(item: Bytes, ref: SetRef | null): void
+}

@@ -1,0 +1,298 @@
+import HyperDHT, { type ConnectOptions, type DhtAddress } from 'hyperdht'
+import Hyperswarm, { type Connection } from 'hyperswarm'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { peersOutMax } from '../../base/limits.ts'
+import { noop } from '../../base/noop.ts'
+import type { Clock } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
+import type { KeyPair } from '../../trust/keys.ts'
+import { formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
+import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
+import { JoinedTopics } from './joined-topics.ts'
+
+/**
+ * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
+ * enforces it only on outbound dials. It must exceed 4 × 48, or inbound peers could stop this node
+ * from dialling (S86).
+ */
+const maxPeers = 256
+/**
+ * Limit on dials from topic lookups. Four slots are reserved for explicit peers, which hyperswarm
+ * does not count: 32 nodes starting together reached up to 18 connections (test:swarm).
+ */
+const maxLookupConnections = peersOutMax - 4
+/** Redial delays. Static peers repeat the last one indefinitely. */
+const backoffs = [SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND]
+/** Retry interval for a failed DNS lookup. */
+const dnsRetryMs = 30 * SECOND
+/** Time allowed for unannouncing at shutdown. */
+const unannounceTimeoutMs = 1_500
+
+export interface SwarmOptions {
+  readonly network: Bytes
+  /** A persistent swarm key, or null to generate one at start and on each `renew`. */
+  readonly keyPair: KeyPair | null
+  readonly freshPair: () => KeyPair
+  /** Address to bind, or null for all. With a loopback address no traffic leaves the machine. */
+  readonly host: string | null
+  /** Port to bind, or null for any. */
+  readonly port: number | null
+  readonly peers: readonly StaticPeer[]
+  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
+  readonly rendezvous: boolean
+}
+
+/** A DHT node that dials peers at known addresses directly. */
+class DirectDialDht extends HyperDHT {
+  readonly #addresses = new Map<string, DhtAddress>()
+
+  /** Records a peer's address. Host names are resolved on every call, since they may change. */
+  async addAddress({ key, host, port }: StaticPeer): Promise<void> {
+    const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
+    const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
+    this.#addresses.set(toHex(key), { host: resolved.host, port })
+  }
+
+  override connect(key: Uint8Array, options: ConnectOptions = {}): unknown {
+    const address = this.#addresses.get(toHex(key))
+    // Using the peer as its own relay makes it answer the handshake directly.
+    return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
+  }
+}
+
+/** A DHT node and its swarm, for one key pair. */
+interface SwarmInstance {
+  readonly keyPair: KeyPair
+  readonly dht: DirectDialDht
+  readonly swarm: Hyperswarm
+  readonly topics: JoinedTopics
+}
+
+/** The swarm operations that gossip needs, on either its own swarm or an app's. */
+export interface SwarmAdapter {
+  /** The swarm key in use. */
+  readonly key: Bytes
+  /** Null if the key pair belongs to an app. */
+  readonly pair: KeyPair | null
+  open(onError: (error: unknown) => void): Promise<void>
+  refresh(onError: (error: unknown) => void): void
+  /** Replaces the set of joined topics. */
+  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void
+  /** Closes all connections and stops dialling and listening until `resume`. */
+  suspend(): Promise<void>
+  resume(): Promise<void>
+  /** Resolves and dials the static peers again. */
+  revisit(onError: (error: unknown) => void): void
+  /**
+   * Rejoins the network, with a new key and port unless either is fixed. Returns whether they
+   * changed. `onLeaving` is called before the old swarm is closed.
+   */
+  renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean>
+  dial(key: Bytes): void
+  /** Dials a peer at its last known address, without a DHT lookup. */
+  visit(peer: StaticPeer): void
+  forget(key: Bytes): void
+  address(): string | null
+  close(): Promise<void>
+}
+
+/** The node's own hyperswarm. Accepts connections and keeps redialling static peers. */
+export class OwnedSwarm implements SwarmAdapter {
+  readonly #clock: Clock
+  readonly #options: SwarmOptions
+  readonly #onConnection: (stream: Connection) => void
+  #instance: SwarmInstance
+  #subscriptions: readonly TopicSubscription[]
+  #isClosed = false
+  #renewal: Promise<boolean> | null = null
+
+  constructor(clock: Clock, options: SwarmOptions, onConnection: (stream: Connection) => void) {
+    this.#clock = clock
+    this.#options = options
+    this.#onConnection = onConnection
+    this.#subscriptions = [{ topic: discoveryTopic(options.network), announces: true }]
+    this.#instance = this.#createInstance(options.keyPair ?? options.freshPair())
+  }
+
+  get key(): Bytes {
+    return this.#instance.keyPair.key
+  }
+
+  get pair(): KeyPair {
+    return this.#instance.keyPair
+  }
+
+  /** Binds and begins to listen and to dial; throws `CONFIG_INVALID` if the port is taken. */
+  async open(onError: (error: unknown) => void): Promise<void> {
+    await this.#open(this.#instance, onError)
+  }
+
+  /** Looks the topic up again. */
+  refresh(onError: (error: unknown) => void): void {
+    this.#instance.topics.refresh(onError)
+  }
+
+  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+    this.#subscriptions = subscriptions
+    this.#join(this.#instance, onError)
+  }
+
+  async suspend(): Promise<void> {
+    await this.#instance.swarm.suspend()
+  }
+
+  async resume(): Promise<void> {
+    await this.#instance.swarm.resume()
+  }
+
+  revisit(onError: (error: unknown) => void): void {
+    for (const peer of this.#options.peers) this.#dialStaticPeer(this.#instance, peer, onError)
+  }
+
+  /**
+   * An eclipse attack targets a node's key and its DHT position, which derives from address and
+   * port, so both are rotated. A persistent key or fixed port may be configured on other nodes; in
+   * that case the topics are only rejoined.
+   */
+  async renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
+    if (this.#isClosed || this.#renewal !== null) return false
+    this.#renewal = this.#renew(onError, onLeaving)
+    try {
+      return await this.#renewal
+    } catch (error) {
+      onError(error)
+      return false
+    } finally {
+      this.#renewal = null
+    }
+  }
+
+  async #renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
+    const { keyPair, port, freshPair } = this.#options
+    const old = this.#instance
+    if (keyPair !== null || port !== null) {
+      await old.topics.leave()
+      this.#join(old, onError)
+      return false
+    }
+    const fresh = this.#createInstance(freshPair())
+    await this.#open(fresh, onError)
+    if (this.#isClosed) {
+      await this.#destroy(fresh)
+      return false
+    }
+    this.#instance = fresh
+    onLeaving()
+    await this.#destroy(old)
+    return true
+  }
+
+  /** Dials a key learned from a peer. It stays an explicit peer until `forget`. */
+  dial(key: Bytes): void {
+    this.#instance.swarm.joinPeer(key)
+  }
+
+  visit(peer: StaticPeer): void {
+    const { dht, swarm } = this.#instance
+    // Cached hosts are IP addresses, so there is no DNS lookup that could fail.
+    const dial = (): void => void (this.#isClosed || swarm.destroyed || swarm.joinPeer(peer.key))
+    dht.addAddress(peer).then(dial, noop)
+  }
+
+  forget(key: Bytes): void {
+    this.#instance.swarm.leavePeer(key)
+  }
+
+  /** The best known `HOST:PORT#KEY` for this node. Null before `open`. */
+  address(): string | null {
+    const { dht, keyPair } = this.#instance
+    const local = dht.localAddress()
+    if (local === null) return null
+    const host = this.#options.host ?? dht.host ?? local.host
+    return formatPeer({ host, port: local.port, key: keyPair.key })
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#renewal?.catch(noop)
+    await this.#destroy(this.#instance)
+  }
+
+  #createInstance(keyPair: KeyPair): SwarmInstance {
+    const { host, port, bootstrap, rendezvous } = this.#options
+    const dht = new DirectDialDht({
+      ...(bootstrap === 'public' ? {} : { bootstrap: bootstrap === 'none' ? [] : bootstrap }),
+      ...(host === null ? {} : { host }),
+      ...(port === null ? {} : { port, anyPort: false }),
+      ...(rendezvous ? { ephemeral: false } : {}),
+      // Directly reachable, so skip NAT detection.
+      ...(rendezvous || isLoopback(host) ? { firewalled: false } : {})
+    })
+    const swarm = new Hyperswarm({
+      dht,
+      keyPair: { publicKey: keyPair.key, secretKey: keyPair.secret },
+      maxPeers,
+      maxClientConnections: maxLookupConnections,
+      backoffs
+    })
+    swarm.on('connection', this.#onConnection)
+    return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
+  }
+
+  async #open(instance: SwarmInstance, onError: (error: unknown) => void): Promise<void> {
+    try {
+      await instance.dht.bind()
+    } catch (cause) {
+      const { host, port } = this.#options
+      throw new OtaError('CONFIG_INVALID', `cannot listen on ${host ?? '*'}:${port ?? 0} (UDP)`, {
+        hint: 'another program may be using this port; choose a different one',
+        cause
+      })
+    }
+    // Not awaited: announcing can be slow, and direct connections already work.
+    instance.swarm.listen().catch(onError)
+    for (const peer of this.#options.peers) this.#dialStaticPeer(instance, peer, onError)
+    this.#join(instance, onError)
+  }
+
+  #join({ topics }: SwarmInstance, onError: (error: unknown) => void): void {
+    const { bootstrap, rendezvous } = this.#options
+    if (this.#isClosed || (bootstrap === 'none' && !rendezvous)) return
+    topics.update(this.#subscriptions, onError)
+  }
+
+  /** Adds a static peer, retrying until its host name resolves. */
+  #dialStaticPeer(instance: SwarmInstance, peer: StaticPeer, onError: (error: unknown) => void): void {
+    const isClosed = (): boolean => this.#isClosed || instance.swarm.destroyed
+    if (isClosed()) return
+    instance.dht.addAddress(peer).then(
+      () => {
+        if (!isClosed()) instance.swarm.joinPeer(peer.key)
+      },
+      (error: unknown) => {
+        onError(error)
+        this.#clock.after(dnsRetryMs, () => this.#dialStaticPeer(instance, peer, onError))
+      }
+    )
+  }
+
+  async #destroy({ swarm }: SwarmInstance): Promise<void> {
+    const graceful = swarm.destroy().then(
+      () => true,
+      () => false
+    )
+    const timer = { cancel: noop }
+    const timeout = new Promise<false>((resolve) => {
+      timer.cancel = this.#clock.after(unannounceTimeoutMs, () => resolve(false))
+    })
+    // Unannouncing can hang on dead DHT nodes and must not keep the sockets open.
+    const isDestroyed = await Promise.race([graceful, timeout])
+    timer.cancel()
+    if (!isDestroyed) await swarm.destroy({ force: true })
+  }
+}
+
+function isLoopback(host: string | null): boolean {
+  return host !== null && host.startsWith('127.')
+}

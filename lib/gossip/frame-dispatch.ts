@@ -1,0 +1,73 @@
+import type { Bytes } from '../base/bytes.ts'
+import { decodeAuthIds, decodeAuthWant, decodeHeads } from '../records/frames/authority.ts'
+import { decodeHave, decodePush, decodeWant } from '../records/frames/evidence.ts'
+import { FRAME, type FrameNumber } from '../records/frames/frame-numbers.ts'
+import { decodeData, decodeExchange } from '../records/frames/connection.ts'
+import { decodeBehind, decodeRuns } from '../records/frames/version-exchange.ts'
+import { decodeBuckets, decodeIds, decodeSums } from '../records/frames/anti-entropy.ts'
+import type { DataConnections } from './data/data-connections.ts'
+import type { PeerExchange } from './discovery/peer-exchange.ts'
+import type { Peer } from './peer.ts'
+import type { StatementSync } from './statements/statement-sync.ts'
+import type { Broadcast } from './evidence/broadcast.ts'
+import type { VersionExchange } from './versions/version-exchange.ts'
+import type { AntiEntropy } from './evidence/anti-entropy.ts'
+
+/** Ignored from peers whose evidence is not accepted. Statements are exchanged with all peers. */
+const evidenceFrames: ReadonlySet<number> = new Set([FRAME.push, FRAME.have, FRAME.sums, FRAME.ids])
+
+export interface FrameHandlers {
+  readonly statements: StatementSync
+  readonly broadcast: Broadcast
+  readonly antiEntropy: AntiEntropy
+  readonly exchange: PeerExchange
+  readonly versions: VersionExchange
+  readonly data: DataConnections
+}
+
+export interface Frame {
+  readonly number: FrameNumber
+  readonly bytes: Bytes
+}
+
+/** Decodes a frame from a ready peer and passes it to its handler. Throws decoding errors. */
+export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, bytes }: Frame): void {
+  const { statements, broadcast, antiEntropy, exchange, versions, data } = handlers
+  if (!peer.heard && evidenceFrames.has(number)) return
+  switch (number) {
+    case FRAME.push:
+      return broadcast.handlePush(peer, decodePush(bytes))
+    case FRAME.have:
+      return broadcast.handleHave(peer, decodeHave(bytes))
+    case FRAME.want:
+      return broadcast.handleWant(peer, decodeWant(bytes))
+    case FRAME.sums:
+      if (antiEntropy.handleSums(peer, decodeSums(bytes))) statements.sendHeads(peer)
+      return
+    case FRAME.buckets:
+      return antiEntropy.handleBuckets(peer, decodeBuckets(bytes))
+    case FRAME.ids:
+      return antiEntropy.handleIds(peer, decodeIds(bytes))
+    case FRAME.exchange:
+      return exchange.handleKeys(peer, decodeExchange(bytes))
+    case FRAME.auth:
+      return statements.handleStatement(peer, bytes)
+    case FRAME.heads:
+      statements.handleHeads(peer, decodeHeads(bytes))
+      return antiEntropy.completeRound(peer)
+    case FRAME.authIds:
+      return statements.handleIds(peer, decodeAuthIds(bytes))
+    case FRAME.authWant:
+      return statements.handleWant(peer, decodeAuthWant(bytes))
+    case FRAME.runs:
+      return versions.handleRuns(peer, decodeRuns(bytes))
+    case FRAME.behind:
+      return versions.handleBehind(peer, decodeBehind(bytes))
+    case FRAME.data:
+      return data.handlePort(peer, decodeData(bytes))
+    case FRAME.bye:
+    case FRAME.proof:
+      // Handled by `ConnectionManager`.
+      return
+  }
+}

@@ -1,0 +1,371 @@
+import type { Connection } from 'hyperswarm'
+import { alloc, type Bytes } from '../base/bytes.ts'
+import { errorMessage, type Facts } from '../base/errors.ts'
+import { peersInMax } from '../base/limits.ts'
+import type { Clock, Random, Log } from '../base/ports.ts'
+import { MINUTE, SECOND } from '../base/units.ts'
+import { Resource } from '../base/resource.ts'
+import type { OfferResult } from '../evidence/gossip-interface.ts'
+import { wireVersions } from '../records/frames/version-exchange.ts'
+import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
+import { parsePeer } from './discovery/peer-address.ts'
+import { DataConnections } from './data/data-connections.ts'
+import { ReplicationStreams, type StreamListener } from './data/replication-streams.ts'
+import { BeaconDigestTracker } from './search/beacon-digests.ts'
+import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
+import { PeerExchange } from './discovery/peer-exchange.ts'
+import { TimerGroup } from './timer-group.ts'
+import { ConnectionManager } from './connection-manager.ts'
+import { PeerCache } from './discovery/peer-cache.ts'
+import type { Peer } from './peer.ts'
+import type { GossipContext } from './context.ts'
+import { StatementSync } from './statements/statement-sync.ts'
+import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
+import { createSearchSteps } from './search/steps.ts'
+import { StatementSearch } from './search/statement-search.ts'
+import type { PeerView, GossipOptions, GossipDeps } from './options.ts'
+import { createAuthoritySource } from './authority-source.ts'
+import { VersionExchange } from './versions/version-exchange.ts'
+import { buildHello } from './versions/hello.ts'
+import { Broadcast } from './evidence/broadcast.ts'
+import { evidenceCoverage, hasSettled, medianSkewMs } from './sync-metrics.ts'
+import { SharedSwarm } from './discovery/shared-swarm.ts'
+import { SwarmMaintenance } from './discovery/swarm-maintenance.ts'
+import { OwnedSwarm, type SwarmAdapter } from './discovery/swarm.ts'
+import { createTrafficCounters, type TrafficCounters } from './traffic-counters.ts'
+import { toPeerView } from './peer-view.ts'
+import { AntiEntropy } from './evidence/anti-entropy.ts'
+
+const fullSettleMs = MINUTE
+const minIntervalMs = 500
+const membershipDelayMs = 50
+/** Cached peers dialled at startup, in addition to the twelve found by lookup. */
+const cachedPeerDials = 4
+
+export type GossipChange = 'peers' | 'evidence'
+
+/**
+ * The entry point of the gossip module. Connects to peers from the DHT and static addresses,
+ * synchronises authority statements, and broadcasts and reconciles evidence. `close` notifies peers
+ * and releases the sockets.
+ */
+export class GossipNetwork extends Resource {
+  readonly #context: GossipContext
+  readonly #options: GossipOptions
+  readonly #swarm: SwarmAdapter
+  readonly #connections: ConnectionManager
+  readonly #handlers: FrameHandlers
+  readonly #search: StatementSearch
+  readonly #peerCache: PeerCache
+  readonly #maintenance: SwarmMaintenance
+  readonly #timers: TimerGroup
+  readonly #streams = new ReplicationStreams(() => ({ links: this.#connections, data: this.#handlers.data }))
+  readonly #listeners = new Set<(change: GossipChange) => void>()
+
+  /** Throws `USAGE` for an invalid peer address. */
+  constructor(clock: Clock, random: Random, log: Log, deps: GossipDeps & { options: GossipOptions }) {
+    super()
+    const { authority, pool, options } = deps
+    this.#options = options
+    this.#context = this.#createContext({ clock, random, log }, { authority, pool })
+    const peers = options.peers.map(parsePeer)
+    const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
+    const accept = (stream: Connection): void => this.#connections.accept(stream)
+    this.#swarm =
+      options.swarm === undefined
+        ? new OwnedSwarm(clock, { ...options, freshPair, peers }, accept)
+        : new SharedSwarm(options.network, options.swarm, accept)
+    this.#connections = this.#createConnectionManager()
+    this.#handlers = this.#createHandlers()
+    const cacheStore = options.passive ?? { kept: [], keep: () => undefined }
+    this.#peerCache = new PeerCache(this.#context, cacheStore, this.#swarm)
+    this.#search = this.#createSearch()
+    this.#maintenance = new SwarmMaintenance(this.#context, this.#swarm, {
+      network: options.network,
+      fleetSize: options.fleetSize ?? (() => 0),
+      report: this.#errorLogger('tending'),
+      turnOver: (isDue) => this.#connections.rotateOutbound(isDue)
+    })
+    this.#timers = new TimerGroup(clock)
+    this.own(this.#swarm)
+    this.own(this.#timers)
+    this.own(this.#peerCache)
+    this.own(this.#maintenance)
+    this.own(this.#search)
+    this.own(this.#connections)
+    for (const handler of Object.values(this.#handlers)) this.own(handler)
+  }
+
+  /** Binds the port and starts to listen and dial; throws `CONFIG_INVALID` if it is taken. */
+  protected override async start(): Promise<void> {
+    const unsubscribe = this.#context.authority.onChange(() => this.#onAuthorityChange())
+    this.own({ close: unsubscribe })
+    // Listen first, because the data port is sent to each peer as it connects.
+    await this.#handlers.data.listen()
+    await this.#swarm.open(this.#errorLogger('listen'))
+    this.#peerCache.visit(cachedPeerDials)
+    this.#maintenance.start()
+    this.#publishMembership()
+    this.#scheduleRefresh(5 * SECOND + this.#context.random.next() * 25 * SECOND)
+  }
+
+  /**
+   * Calls `fn` for every existing and future stream that may replicate: each peer's swarm
+   * connection and any data connection.
+   */
+  onStream(fn: StreamListener): () => void {
+    return this.#streams.on(fn)
+  }
+
+  /** Calls `fn` when peers change or evidence is accepted. */
+  onChange(fn: (change: GossipChange) => void): () => void {
+    this.#listeners.add(fn)
+    return () => this.#listeners.delete(fn)
+  }
+
+  /** Offers this node's own evidence to the pool and, if accepted, pushes it to eight peers. */
+  publish(wire: Bytes): OfferResult {
+    return this.#handlers.broadcast.publish(wire)
+  }
+
+  peers(): readonly PeerView[] {
+    return this.#connections.peers.filter(({ phase }) => phase !== 'closed').map(toPeerView)
+  }
+
+  /** Gossip traffic since startup. */
+  get traffic(): Readonly<TrafficCounters> {
+    return { ...this.#context.traffic }
+  }
+
+  /** This node's `HOST:PORT#KEY`, or null before it is open. */
+  address(): string | null {
+    return this.#swarm.address()
+  }
+
+  /** The swarm key in use. */
+  get key(): Bytes {
+    return this.#swarm.key
+  }
+
+  /**
+   * Starts or stops the search for withheld statements. The search queries all peers immediately,
+   * then escalates every five minutes (S37, S39, S40).
+   */
+  search(on: boolean): void {
+    if (on && this.closing === null) this.#search.start()
+    else this.#search.stop()
+  }
+
+  /** The current search step, 1 to 6, or 0 if no search is running. */
+  get rung(): number {
+    return this.#search.rung
+  }
+
+  /** Closes all connections and stays offline until `resume`, for example to save power. */
+  async suspend(): Promise<void> {
+    this.#handlers.data.close()
+    await this.#swarm.suspend()
+  }
+
+  /** Listens and dials again. */
+  async resume(): Promise<void> {
+    await this.#handlers.data.listen()
+    await this.#swarm.resume()
+    this.#peerCache.visit(cachedPeerDials)
+    this.#maintenance.reconnect()
+  }
+
+  /** Runs anti-entropy with all peers now, so that an imminent halt uses all available evidence. */
+  walk(): void {
+    this.#handlers.antiEntropy.startAll()
+  }
+
+  /**
+   * Whether two anti-entropy rounds that began after `sinceSteadyMs` have completed with two
+   * different outbound or member peers. With only one such peer, both may be with that peer.
+   */
+  settled(sinceSteadyMs: number): boolean {
+    const nowMs = this.#context.clock.steadyMs()
+    return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, { sinceSteadyMs, nowMs })
+  }
+
+  /**
+   * The lowest fraction held locally of any stage set of a release and resume number, in ppm. Items
+   * count as missing if at least three counted peers announced but did not deliver them.
+   */
+  coverage(release: Bytes, resume: number): number {
+    const sets = this.#context.pool.sets()
+    return evidenceCoverage(sets, { release, resume }, (set) =>
+      this.#countedPeers().map((peer) => this.#handlers.broadcast.wantList.unanswered(peer, set))
+    )
+  }
+
+  /**
+   * The newer release that most peers claim the fleet has completed, with their count, or null. The
+   * claim is unverified until the signed release statement arrives.
+   */
+  behind(): { readonly release: Bytes; readonly by: number } | null {
+    return this.#handlers.versions.claimed()
+  }
+
+  /** Median of (their clock − ours) over at least 5 outbound peers, else null. */
+  clockSkewMs(): number | null {
+    return medianSkewMs(this.#connections.peers)
+  }
+
+  #countedPeers(): readonly Peer[] {
+    return this.#connections.peers.filter(({ counted }) => counted)
+  }
+
+  #createContext(runtime: { clock: Clock; random: Random; log: Log }, deps: GossipDeps): GossipContext {
+    const { network, settleMs } = this.#options
+    const authority = createAuthoritySource(deps.authority)
+    const beaconDigests = new BeaconDigestTracker(network, authority)
+    return {
+      ...runtime,
+      authority,
+      pool: deps.pool,
+      network,
+      traffic: createTrafficCounters(),
+      scaled: (ms) => {
+        const share = Math.min(1, (settleMs?.() ?? fullSettleMs) / fullSettleMs)
+        return Math.min(ms, Math.max(minIntervalMs, ms * share))
+      },
+      catchingUp: () => authority.heads().trustVersion === 0,
+      searching: () => this.#search.isRunning,
+      changed: () => this.#emit('peers'),
+      accepted: (item, ref) => {
+        // Request the statements now. The caller decides whether to wait or search (S39, S40).
+        if (beaconDigests.isNew(item, ref)) this.#handlers.statements.requestAllIds()
+        this.#emit('evidence')
+      }
+    }
+  }
+
+  #createSearch(): StatementSearch {
+    const { statements, antiEntropy, exchange } = this.#handlers
+    const steps = createSearchSteps({
+      log: this.#context.log,
+      swarm: this.#swarm,
+      links: this.#connections,
+      exchange,
+      peerCache: this.#peerCache,
+      failed: (step) => this.#errorLogger(step)
+    })
+    return new StatementSearch(this.#context, steps, () => {
+      statements.requestAllIds()
+      antiEntropy.startAll()
+    })
+  }
+
+  #createConnectionManager(): ConnectionManager {
+    const { membership, nodePair, versions, inboundMax, swarm } = this.#options
+    const credential = membership && nodePair ? { membership, pair: nodePair } : null
+    return new ConnectionManager(
+      this.#context,
+      {
+        ...(versions ?? wireVersions),
+        inboundMax: inboundMax ?? peersInMax,
+        guest: swarm !== undefined,
+        hello: () => buildHello(this.#context, this.#options, this.#maintenance.shardBits),
+        credential
+      },
+      {
+        ready: (peer) => this.#onPeerReady(peer),
+        left: (peer) => this.#onPeerLeft(peer),
+        frame: (peer, number, bytes) => {
+          dispatchFrame(this.#handlers, peer, { number, bytes })
+          this.#startAntiEntropyIfInSync(peer)
+        },
+        member: (_, membershipBytes) => {
+          this.#handlers.broadcast.ingest(membershipBytes)
+          this.#emit('peers')
+        },
+        stream: (stream, peer) => this.#streams.opened(stream, peer, false)
+      }
+    )
+  }
+
+  #createHandlers(): FrameHandlers {
+    const penalize = (peer: Peer, reason: string): void => this.#connections.penalize(peer, reason)
+    const broadcast = new Broadcast(this.#context, penalize)
+    return {
+      statements: new StatementSync(this.#context, penalize),
+      broadcast,
+      antiEntropy: new AntiEntropy(this.#context, broadcast),
+      versions: new VersionExchange(this.#context, {
+        running: () => this.#options.running?.() ?? null,
+        newest: (channel) => this.#options.newest?.(channel) ?? null
+      }),
+      data: new DataConnections(this.#context, this.#options, {
+        pair: () => this.#swarm.pair,
+        opened: (stream, peer) => this.#streams.opened(stream, peer, true)
+      }),
+      exchange: new PeerExchange(this.#context, this.#swarm, {
+        peers: () => this.#connections.peers,
+        dials: this.#options.bootstrap !== 'none'
+      })
+    }
+  }
+
+  #onPeerReady(peer: Peer): void {
+    const { statements, broadcast, antiEntropy, exchange, versions, data } = this.#handlers
+    data.joined(peer)
+    versions.joined(peer)
+    broadcast.joined(peer)
+    antiEntropy.joined(peer)
+    statements.joined(peer)
+    exchange.joined(peer)
+    this.#peerCache.joined(peer)
+    if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.syncSet(peer, beaconSet)
+    this.#startAntiEntropyIfInSync(peer)
+    // Statements sync first, but start anti-entropy after a delay even if the digests differ.
+    this.#timers.after(this.#context.scaled(2 * SECOND), () => antiEntropy.startInitial(peer))
+    this.#emit('peers')
+  }
+
+  #onPeerLeft(peer: Peer): void {
+    for (const handler of [...Object.values(this.#handlers), this.#peerCache]) handler.left(peer)
+    this.#emit('peers')
+  }
+
+  #startAntiEntropyIfInSync(peer: Peer): void {
+    const { statements, antiEntropy } = this.#handlers
+    if (statements.isInSync(peer)) antiEntropy.startInitial(peer)
+  }
+
+  /** A new trust state can activate more evidence sets. */
+  #onAuthorityChange(): void {
+    this.#publishMembership()
+    this.#handlers.broadcast.retryIgnored()
+    this.#timers.once('rewalk', this.#context.scaled(2 * SECOND), () => this.#handlers.antiEntropy.startSome(2))
+  }
+
+  #publishMembership(): void {
+    const { membership } = this.#options
+    if (membership === null) return
+    // Delayed, because the pool learns of the new trust state from the same event.
+    this.#timers.once('membership', membershipDelayMs, () => {
+      if (this.#context.authority.heads().trustVersion > 0) this.#handlers.broadcast.publish(membership)
+    })
+  }
+
+  /** Nodes that start together find only earlier ones, so repeat the lookup while peers are few. */
+  #scheduleRefresh(delayMs: number): void {
+    this.#timers.once('refresh', this.#context.scaled(delayMs), () => {
+      this.#swarm.refresh(this.#errorLogger('refresh'))
+      if (this.#connections.peers.length < 4) this.#scheduleRefresh(Math.min(10 * MINUTE, 2 * delayMs))
+    })
+  }
+
+  #errorLogger(operation: string): (error: unknown) => void {
+    return (error) => {
+      const facts: Facts = { what: operation, error: errorMessage(error) }
+      if (!this.closing) this.#context.log('gossip-swarm', facts)
+    }
+  }
+
+  #emit(change: GossipChange): void {
+    for (const fn of this.#listeners) fn(change)
+  }
+}

@@ -1,0 +1,73 @@
+import type { Limits } from '../sandbox/privileges/limits.ts'
+import { parseShutdownOptions, fieldsOf, parseSpawnOrder } from './requests.ts'
+import type { PassOptions, SpawnOrder } from './types.ts'
+import type { DrainTimeouts } from './drain-timeouts.ts'
+import type { ShutdownOptions } from './slot.ts'
+import type { SavedApp } from './fallback-starter.ts'
+
+// The format of `run/app.json`, written without a schema library: the launcher loads no packages.
+
+/** The stored name of every property of `T`. These strings must never change. */
+type Names<T> = Readonly<Record<keyof T, string>>
+
+const orderNames: Names<SpawnOrder> = {
+  release: 'release',
+  gen: 'gen',
+  argv: 'argv',
+  env: 'env',
+  cwd: 'cwd',
+  ports: 'ports',
+  signal: 'signal',
+  hold: 'hold',
+  proxyProtocol: 'proxyProtocol',
+  pass: 'pass',
+  limits: 'limits'
+}
+const passNames: Names<PassOptions> = {
+  level: 'level',
+  mode: 'mode',
+  sockets: 'sockets',
+  watchdogMs: 'watchdogMs'
+}
+const socketNames: Names<PassOptions['sockets'][number]> = { name: 'name', spares: 'spares' }
+const limitNames: Names<Limits> = { memory: 'memory', pids: 'pids', nofile: 'nofile' }
+const endingNames: Names<ShutdownOptions> = { drain: 'drain', graceMs: 'graceMs', allMs: 'allMs' }
+const drainNames: Names<DrainTimeouts> = {
+  lingerMs: 'lingerMs',
+  drainMaxMs: 'drainMaxMs',
+  stallMaxMs: 'stallMaxMs'
+}
+
+function stored<T extends object>(value: T, names: NoInfer<Names<T>>): object {
+  // `Names<T>` has exactly the keys of `T`.
+  const keys = Object.keys(names) as (keyof T)[]
+  return Object.fromEntries(keys.map((key) => [names[key], value[key]]))
+}
+
+export function encodeAppFile(app: SavedApp): string {
+  const { pass, limits } = app.order
+  const { drain } = app.ending
+  return JSON.stringify({
+    run: {
+      ...stored(app.order, orderNames),
+      pass: pass && {
+        ...stored(pass, passNames),
+        sockets: pass.sockets.map((socket) => stored(socket, socketNames))
+      },
+      limits: limits && stored(limits, limitNames)
+    },
+    listens: app.listens,
+    ending: { ...stored(app.ending, endingNames), drain: drain && stored(drain, drainNames) }
+  })
+}
+
+/** Validates the file like a request from a daemon; throws if it is invalid. */
+export function decodeAppFile(text: string): SavedApp {
+  const fields = fieldsOf(JSON.parse(text), 'app')
+  const listens: unknown[] = Array.isArray(fields['listens']) ? fields['listens'] : []
+  return {
+    order: parseSpawnOrder(fields['run']),
+    listens: listens.map((listen) => fieldsOf(listen, 'address')),
+    ending: parseShutdownOptions(fieldsOf(fields['ending'], 'ending'))
+  }
+}

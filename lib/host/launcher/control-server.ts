@@ -1,0 +1,103 @@
+import { chmodSync, rmSync } from 'node:fs'
+import { createServer, type Server, type Socket } from 'node:net'
+import { errorCode } from '../../base/errors.ts'
+import type { LauncherEvent, LauncherEventDraft } from './types.ts'
+import { onLines, sendLine } from './json-lines.ts'
+
+/** Events kept for a daemon that was away. */
+const eventsMax = 1_000
+
+/** Protocol versions this launcher speaks. */
+const PROTOCOL = { low: 1, high: 1 } as const
+
+/** Handles a request. A thrown error becomes the response's `error` and `errno`. */
+export type LauncherRequestHandler = (verb: string, request: Record<string, unknown>) => Promise<object> | object
+
+/**
+ * Serves `run/launcher.sock` to one daemon at a time. `hello` takes control, closes the previous
+ * connection and replays the events after its `from`.
+ */
+export class ControlServer {
+  readonly #handler: LauncherRequestHandler
+  readonly #server: Server
+  #events: LauncherEvent[] = []
+  #last = 0
+  #controller: Socket | null = null
+  /** How often a daemon took control. */
+  terms = 0
+
+  constructor(handler: LauncherRequestHandler) {
+    this.#handler = handler
+    this.#server = createServer((socket) => this.#serve(socket))
+  }
+
+  /** Whether a daemon is in control now. */
+  get isDriven(): boolean {
+    return this.#controller !== null
+  }
+
+  async listen(path: string): Promise<void> {
+    rmSync(path, { force: true })
+    await new Promise<void>((resolve, reject) => {
+      this.#server.once('error', reject)
+      this.#server.listen(path, resolve)
+    })
+    // The folder is 0700, so nobody was able to connect before this.
+    chmodSync(path, 0o600)
+  }
+
+  emit(draft: LauncherEventDraft): void {
+    const event: LauncherEvent = { ev: ++this.#last, ...draft }
+    this.#events.push(event)
+    if (this.#events.length > eventsMax) this.#events = this.#events.slice(-eventsMax)
+    if (this.#controller !== null) sendLine(this.#controller, event)
+  }
+
+  close(): void {
+    this.#controller?.destroy()
+    this.#server.close()
+  }
+
+  #serve(socket: Socket): void {
+    socket.on('error', () => socket.destroy())
+    socket.on('close', () => {
+      if (this.#controller === socket) this.#controller = null
+    })
+    onLines(socket, (request) => {
+      const { do: verb, id } = request
+      if (typeof verb !== 'string' || typeof id !== 'number') socket.destroy()
+      else void this.#answer(socket, verb, { ...request, id })
+    })
+  }
+
+  async #answer(
+    socket: Socket,
+    verb: string,
+    request: Record<string, unknown> & { readonly id: number }
+  ): Promise<void> {
+    const { id } = request
+    if (verb === 'hello') this.#takeControl(socket, request)
+    // Only the one in control acts; `list` is for anyone who may open the socket.
+    if (verb !== 'list' && this.#controller !== socket) {
+      sendLine(socket, { id, ok: false, error: 'say hello first', errno: 'NOT_IN_CONTROL' })
+      return
+    }
+    try {
+      const answer = await this.#handler(verb, request)
+      sendLine(socket, { id, ok: true, last: this.#last, ...answer })
+    } catch (error) {
+      const errno = errorCode(error) ?? 'INTERNAL'
+      sendLine(socket, { id, ok: false, error: String(error), errno })
+    }
+  }
+
+  #takeControl(socket: Socket, { proto, from }: Record<string, unknown>): void {
+    const [low, high] = Array.isArray(proto) ? proto : [0, 0]
+    if (!(Number(low) <= PROTOCOL.high && PROTOCOL.low <= Number(high))) return
+    if (this.#controller !== null && this.#controller !== socket) this.#controller.destroy()
+    this.#controller = socket
+    this.terms++
+    if (typeof from !== 'number') return
+    for (const event of this.#events) if (event.ev > from) sendLine(socket, event)
+  }
+}

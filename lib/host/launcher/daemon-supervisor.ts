@@ -1,0 +1,151 @@
+import { spawn, type ChildProcess } from 'node:child_process'
+import { backoffMs, recordExit, defaultBackoff } from '../../cutover/restart-backoff.ts'
+import type { LaunchConfig } from './types.ts'
+import { runningNode } from './running-node.ts'
+import type { DaemonSelector } from './self-update/daemon-selector.ts'
+import { removePidFile, writePidFile } from './pid-files.ts'
+import { isSystemError } from '../system/system-errors.ts'
+import { signalGroup } from '../system/signal-group.ts'
+
+/** Exit codes that a restart cannot fix: invalid config, unsupported era. */
+const finalCodes: readonly number[] = [2, 40]
+const stopGraceMs = 10_000
+/** A self-updated daemon is killed if it has not taken control by then. */
+const helloTimeoutMs = 60_000
+/** Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. */
+const MALLOC_ENV = { MALLOC_ARENA_MAX: '2' }
+
+/** Keeps the daemon running: started again after 1, 2, 4 … 60 s, unseen by the app. */
+export class DaemonSupervisor {
+  readonly #config: LaunchConfig
+  readonly #pids: string
+  readonly #gaveUp: (code: number) => void
+  readonly #missed: () => void
+  readonly #selector: DaemonSelector | null
+  #child: ChildProcess | null = null
+  #timer: NodeJS.Timeout | null = null
+  #exits: readonly number[] = []
+  #stopping = false
+  #gone: (() => void) | null = null
+  #isExchanged = false
+  #helloTimer: NodeJS.Timeout | null = null
+  starts = 0
+
+  /** `gaveUp` is called with a code that no restart can cure. */
+  constructor(config: LaunchConfig, deps: DaemonSupervisorDeps) {
+    this.#config = config
+    this.#pids = deps.pids
+    this.#gaveUp = deps.gaveUp
+    this.#missed = deps.missed
+    this.#selector = deps.own
+  }
+
+  start(): void {
+    const { daemon } = this.#config
+    if (this.#selector === null) this.#spawn(daemon)
+    else {
+      this.#selector.program(daemon).then(
+        (argv) => {
+          if (!this.#stopping) this.#spawn(argv)
+        },
+        (error: unknown) => this.#onSpawnError(error)
+      )
+    }
+  }
+
+  /** Stops the daemon and starts its successor at once. */
+  exchange(): void {
+    const pid = this.#child?.pid
+    if (pid === undefined || this.#isExchanged) return
+    this.#isExchanged = true
+    void this.#end(pid)
+  }
+
+  #spawn([program = '', ...args]: readonly string[]): void {
+    const output = this.#config.output ?? 'inherit'
+    this.starts++
+    let child: ChildProcess
+    try {
+      child = spawn(program === process.execPath ? runningNode() : program, args, {
+        cwd: this.#config.home,
+        env: { ...MALLOC_ENV, ...process.env },
+        detached: true,
+        stdio: ['ignore', output, output]
+      })
+    } catch (error) {
+      this.#onSpawnError(error)
+      return
+    }
+    this.#child = child
+    if (child.pid !== undefined) this.#onSpawn(child.pid)
+    child.once('error', () => this.#onExit(child, null))
+    child.once('exit', (code) => this.#onExit(child, code))
+  }
+
+  /** A failed spawn, such as ENOMEM, is retried later while the app keeps running. */
+  #onSpawnError(error: unknown): void {
+    if (!isSystemError(error)) throw error
+    if (!this.#stopping) this.#scheduleRestart()
+  }
+
+  /** SIGTERM, and SIGKILL after 10 s; resolves when it is gone. */
+  async stop(): Promise<void> {
+    this.#stopping = true
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    const pid = this.#child?.pid
+    if (pid !== undefined) await this.#end(pid)
+  }
+
+  async #end(pid: number): Promise<void> {
+    const gone = new Promise<void>((resolve) => {
+      this.#gone = resolve
+    })
+    signalGroup(pid, 'SIGTERM')
+    const kill = setTimeout(() => signalGroup(pid, 'SIGKILL'), stopGraceMs)
+    await gone
+    clearTimeout(kill)
+  }
+
+  #onSpawn(pid: number): void {
+    writePidFile(this.#pids, 'daemon', pid)
+    if (this.#selector?.started(pid) !== true) return
+    this.#helloTimer = setTimeout(() => {
+      if (this.#selector?.isGreeted === false) signalGroup(pid, 'SIGKILL')
+    }, helloTimeoutMs)
+  }
+
+  #onExit(child: ChildProcess, code: number | null): void {
+    if (this.#child !== child) return
+    this.#child = null
+    removePidFile(this.#pids, 'daemon')
+    if (this.#helloTimer !== null) clearTimeout(this.#helloTimer)
+    this.#gone?.()
+    if (this.#stopping) return
+    const isFinal = code !== null && finalCodes.includes(code)
+    const isExchanged = this.#isExchanged
+    this.#isExchanged = false
+    if (isExchanged || this.#selector?.exited(isFinal, Date.now()) === true) {
+      this.#exits = []
+      this.start()
+      return
+    }
+    if (isFinal) this.#gaveUp(code)
+    this.#scheduleRestart()
+    this.#missed()
+  }
+
+  #scheduleRestart(): void {
+    this.#exits = recordExit(this.#exits, Date.now())
+    const delayMs = backoffMs(this.#exits.length, this.#config.backoff ?? defaultBackoff)
+    this.#timer = setTimeout(() => this.start(), delayMs)
+  }
+}
+
+export interface DaemonSupervisorDeps {
+  readonly pids: string
+  readonly gaveUp: (code: number) => void
+  /** Called after an unexpected exit. */
+  readonly missed: () => void
+  /** Chooses the daemon; null always runs the packaged one. */
+  readonly own: DaemonSelector | null
+}

@@ -1,0 +1,136 @@
+import { open, readFile, rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Log } from '../../base/ports.ts'
+import { SerialQueue } from '../../base/queue.ts'
+import type { SpawnOrder } from './types.ts'
+import type { Request } from './requests.ts'
+import { readPointer } from './self-update/home-files.ts'
+import { isSystemError } from '../system/system-errors.ts'
+import type { ShutdownOptions } from './slot.ts'
+import { decodeAppFile, encodeAppFile } from './app-file.ts'
+
+/** How long to wait for a daemon to take control. */
+const daemonWaitMs = 60_000
+/** Daemons in a row that ended before they took control. */
+const missedMax = 3
+
+/** Everything needed to start the app without a daemon. */
+export interface SavedApp {
+  readonly order: SpawnOrder
+  /** The original `listen` requests. */
+  readonly listens: readonly Request[]
+  readonly ending: ShutdownOptions
+}
+
+export interface FallbackStarterDeps {
+  readonly home: string
+  readonly log: Log
+  readonly start: (app: SavedApp) => Promise<void>
+}
+
+/**
+ * Starts the last app if no daemon does, for example after a reboot with a damaged key. It starts
+ * only the committed release, and only before any daemon has taken control.
+ */
+export class FallbackStarter {
+  readonly #deps: FallbackStarterDeps
+  readonly #path: string
+  readonly #listens = new Map<string, Request>()
+  #isOver = false
+  #missed = 0
+  #timer: NodeJS.Timeout | null = null
+  #written = ''
+  readonly #queue = new SerialQueue()
+
+  constructor(deps: FallbackStarterDeps) {
+    this.#deps = deps
+    this.#path = join(deps.home, 'run', 'app.json')
+  }
+
+  /** A daemon is being started: it has a minute to take control. */
+  wait(): void {
+    this.#timer = setTimeout(() => void this.start(), daemonWaitMs).unref()
+  }
+
+  /** A daemon ended by itself. */
+  onDaemonExit(): void {
+    this.#missed++
+    if (this.#missed >= missedMax) void this.start()
+  }
+
+  /** A daemon took control, or the launcher ends. */
+  disable(): void {
+    this.#isOver = true
+    if (this.#timer !== null) clearTimeout(this.#timer)
+  }
+
+  /** Starts the app at most once. False if there is none or a daemon is in control. */
+  async start(): Promise<boolean> {
+    if (this.#isOver) return false
+    this.disable()
+    const { home, log, start } = this.#deps
+    const app = await this.#load()
+    const pointer = readPointer(home)
+    const isNamed = pointer?.release === app?.order.release && pointer?.gen === app?.order.gen
+    if (app === null || pointer?.phase !== 'committed' || !isNamed) return false
+    log('no-daemon', { release: app.order.release, text: 'the launcher starts the app by itself' })
+    await start(app)
+    return true
+  }
+
+  listens(name: string, request: Request): void {
+    this.#listens.set(name, request)
+  }
+
+  unlistens(name: string): void {
+    this.#listens.delete(name)
+  }
+
+  /** Saves the app in the background. */
+  save(order: SpawnOrder, ending: ShutdownOptions): void {
+    // A process first started in `wait` mode must restart live.
+    const run = { ...order, ...(order.pass && { pass: { ...order.pass, mode: 'live' as const } }) }
+    const text = encodeAppFile({ order: run, listens: [...this.#listens.values()], ending })
+    if (text === this.#written) return
+    this.#written = text
+    this.#write(async () => await replace(this.#path, text))
+  }
+
+  /** Forgets a committed release that was stopped on purpose; only a daemon restarts it. */
+  ended(release: string): void {
+    const pointer = readPointer(this.#deps.home)
+    if (pointer?.phase !== 'committed' || pointer.release !== release) return
+    this.#written = ''
+    this.#write(async () => await rm(this.#path, { force: true }))
+  }
+
+  #write(action: () => Promise<void>): void {
+    this.#queue.run(action).catch((error: unknown) => {
+      // Without the file, starting the app just needs a daemon.
+      if (!isSystemError(error)) throw error
+    })
+  }
+
+  async #load(): Promise<SavedApp | null> {
+    const text = await readFile(this.#path, 'utf8').catch(() => null)
+    if (text === null) return null
+    try {
+      return decodeAppFile(text)
+    } catch (error) {
+      // Truncated, or written by another version: treat as missing.
+      if (error instanceof Error) return null
+      throw error
+    }
+  }
+}
+
+async function replace(path: string, text: string): Promise<void> {
+  const file = await open(`${path}.tmp`, 'w', 0o600)
+  try {
+    await file.writeFile(text)
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+  await rename(`${path}.tmp`, path)
+}

@@ -1,0 +1,187 @@
+import { SerialQueue } from '../../base/queue.ts'
+import type { ServingMode } from './types.ts'
+import type { RelayTarget } from './relay-connection.ts'
+import { HoldSupervisor } from './hold/supervisor.ts'
+import type { DrainTimeouts } from './drain-timeouts.ts'
+import { Relay } from './relay.ts'
+import type { RawSocket } from './raw-socket.ts'
+import { defaultBacklog, sameAddress, ListeningSockets } from './listening-sockets.ts'
+
+export interface ActiveSlot {
+  readonly key: string
+  readonly serving: ServingMode | 'none'
+  readonly target: RelayTarget
+}
+
+export interface FrontendOptions {
+  readonly pids: string
+  readonly activeSlot: () => ActiveSlot | null
+  readonly failed: (name: string, error: Error) => void
+}
+
+/**
+ * Owns the public addresses and decides whether the relay, the hold proxy or the app accepts on
+ * them. A change of mode duplicates the socket and never rebinds it.
+ */
+export class Frontend {
+  readonly #options: FrontendOptions
+  readonly #sockets = new ListeningSockets()
+  readonly #relay: Relay
+  readonly #hold: HoldSupervisor
+  readonly #addresses = new Map<string, string>()
+  readonly #queue = new SerialQueue()
+
+  constructor(options: FrontendOptions) {
+    this.#options = options
+    this.#relay = new Relay(() => options.activeSlot()?.target ?? null)
+    this.#hold = new HoldSupervisor(options.pids)
+  }
+
+  get addresses(): Readonly<Record<string, string>> {
+    return Object.fromEntries(this.#addresses)
+  }
+
+  get refused(): number {
+    return this.#relay.refused
+  }
+
+  get hold(): HoldSupervisor | null {
+    return this.#hold.pid === null ? null : this.#hold
+  }
+
+  /** Descriptor of a socket to be passed on. */
+  descriptor(name: string): number | undefined {
+    return this.#sockets.descriptor(name)
+  }
+
+  /**
+   * Listens under `name` and returns the bound address. Idempotent; a new address replaces the old
+   * one. Rejects with the system error if it is in use.
+   */
+  async listen(
+    name: string,
+    address: string,
+    {
+      how,
+      backlog = defaultBacklog,
+      waitMs
+    }: {
+      readonly how: ServingMode
+      readonly backlog?: number | undefined
+      /** With `hold`: how long a request may be queued. Absent: unchanged. */
+      readonly waitMs?: number | undefined
+    }
+  ): Promise<string> {
+    return await this.#queue.run(async () => {
+      const actual =
+        how === 'relay'
+          ? await this.#listenForRelay(name, address, backlog)
+          : await this.#listenForPassing(name, address, backlog)
+      this.#addresses.set(name, actual)
+      if (waitMs !== undefined) this.#hold.wait(waitMs)
+      const serving = this.#options.activeSlot()?.serving
+      if (how === 'hold' && serving !== 'pass' && serving !== 'relay') this.#holdOn(name)
+      return actual
+    })
+  }
+
+  unlisten(name: string): void {
+    this.#relay.close(name)
+    this.#hold.close(name)
+    this.#sockets.unlisten(name)
+    this.#addresses.delete(name)
+  }
+
+  /** Applies a change of the active slot. With none active, waits for held requests in flight. */
+  async reroute(): Promise<void> {
+    const { failed, activeSlot } = this.#options
+    const active = activeSlot()
+    if (active !== null) this.#relay.endStall()
+    // After a change from `hold` to `bytes` the holding process still has clients to serve.
+    if (active?.serving === 'hold' || active?.serving === 'relay') {
+      this.#hold.flow(active.key, plainPorts(active.target))
+    } else await this.#hold.hold()
+    if (active === null || active.serving === 'none') return
+    this.#queue
+      .run(async () => await this.#arrange(active))
+      .catch((error: unknown) => {
+        if (!(error instanceof Error)) throw error
+        failed(active.key, error)
+      })
+  }
+
+  /** Drains a process in both proxies; resolves with the number of requests cut off. */
+  async drain(key: string, target: RelayTarget, limits: DrainTimeouts): Promise<number> {
+    const current = this.#hold.drain(key, limits)
+    return (await this.#relay.drain(target, limits)) + (await current)
+  }
+
+  /** Takes no more connections; the holding process ends with `stop`. */
+  close(): void {
+    for (const name of this.#addresses.keys()) this.unlisten(name)
+    this.#sockets.close()
+  }
+
+  stop(): void {
+    this.#hold.stop()
+  }
+
+  async #listenForRelay(name: string, address: string, backlog: number): Promise<string> {
+    const current = this.#addresses.get(name)
+    const isOpen = current !== undefined && sameAddress(current, address)
+    if (isOpen && this.#relay.socket(name) !== null) return current
+    const isPassed = this.#sockets.descriptor(name) !== undefined && isOpen
+    if (!isPassed && !this.#sockets.isInherited(name)) {
+      return await this.#relay.open(name, address, backlog)
+    }
+    const { serving } = this.#options.activeSlot() ?? { serving: 'none' }
+    // The current holder keeps accepting until the active slot changes.
+    if (isPassed && (serving === 'pass' || serving === 'hold')) return current
+    const at = current ?? (await this.#sockets.listen(name, address, backlog))
+    await this.#accept(name)
+    return at
+  }
+
+  /** Reuses or binds a socket that can be passed on. */
+  async #listenForPassing(name: string, address: string, backlog: number): Promise<string> {
+    const current = this.#addresses.get(name)
+    const socket = this.#relay.socket(name)
+    const isHeld = this.#sockets.descriptor(name) !== undefined
+    if (!isHeld && socket !== null && current !== undefined && sameAddress(current, address)) {
+      await this.#sockets.adopt(name, socket)
+      return current
+    }
+    return await this.#sockets.listen(name, address, backlog)
+  }
+
+  async #arrange({ serving, target }: ActiveSlot): Promise<void> {
+    if (serving === 'relay') {
+      for (const name of Object.keys(target.ports)) {
+        this.#hold.close(name)
+        if (this.#relay.socket(name) === null) await this.#accept(name)
+      }
+      return
+    }
+    for (const name of this.#addresses.keys()) {
+      if (this.#sockets.descriptor(name) === undefined) continue
+      this.#relay.close(name)
+      if (serving === 'hold') this.#holdOn(name)
+      else this.#hold.close(name)
+    }
+  }
+
+  async #accept(name: string): Promise<void> {
+    const copy: RawSocket | undefined = await this.#sockets.copy(name)
+    if (copy !== undefined) await this.#relay.open(name, copy, defaultBacklog)
+  }
+
+  #holdOn(name: string): void {
+    this.#hold.open(name, () => this.#sockets.raw(name))
+  }
+}
+
+/** The ports that expect no PROXY protocol header. */
+function plainPorts({ ports, proxyProtocol = {} }: RelayTarget): RelayTarget['ports'] {
+  const plain = Object.entries(ports).filter(([name]) => !Object.hasOwn(proxyProtocol, name))
+  return Object.fromEntries(plain)
+}

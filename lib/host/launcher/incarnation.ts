@@ -1,0 +1,87 @@
+import { closeSync, constants, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { errorCode } from '../../base/errors.ts'
+import { bestEffort } from '../system/system-errors.ts'
+
+const digits = 16
+
+/**
+ * The counter in `inc`, raised durably before each start or activation. An app with an older number
+ * must stay secondary, so two never write. The file is overwritten in place, which also works on a
+ * full disk.
+ */
+export class Incarnation {
+  readonly #path: string
+  #last: number
+  #reserved: number | null = null
+
+  constructor(home: string) {
+    this.#path = join(home, 'inc')
+    this.#last = read(this.#path)
+  }
+
+  get last(): number {
+    return this.#last
+  }
+
+  /** The next number, durable on return unless the disk is unwritable. */
+  raise(): number {
+    const next = this.#reserved ?? this.#write(this.#last + 1)
+    this.#reserved = null
+    this.#last = next
+    return next
+  }
+
+  /** Persists the next number in advance, so that `raise` needs no disk access. */
+  reserve(): void {
+    this.#reserved ??= this.#write(this.#last + 1)
+  }
+
+  #write(next: number): number {
+    // A read-only disk must not block a start. Numbers still rise within this launcher, and the
+    // next one stops leftover processes first.
+    bestEffort(() => writeDurable(this.#path, String(next).padStart(digits, '0') + '\n'))
+    return next
+  }
+}
+
+function writeDurable(path: string, text: string): void {
+  const isNew = !has(path)
+  const file = openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o600)
+  try {
+    writeSync(file, text, 0)
+    fsyncSync(file)
+  } finally {
+    closeSync(file)
+  }
+  if (isNew) syncFolder(dirname(path))
+}
+
+function read(path: string): number {
+  const text = textOf(path)
+  if (text === null) return 0
+  // Damage must not lead back to numbers that were in use; the clock is above all of them.
+  return /^\d{16}\n$/.test(text) ? Number(text) : Date.now()
+}
+
+function has(path: string): boolean {
+  return textOf(path) !== null
+}
+
+function textOf(path: string): string | null {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT') return null
+    throw error
+  }
+}
+
+function syncFolder(folder: string): void {
+  const handle = openSync(folder, 'r')
+  try {
+    fsyncSync(handle)
+  } finally {
+    closeSync(handle)
+  }
+}

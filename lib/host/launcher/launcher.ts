@@ -1,0 +1,386 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { OtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import { RequestGuard } from './request-guard.ts'
+import { isSendable } from './app-channel.ts'
+import type { LaunchConfig, LauncherView, SpawnOrder } from './types.ts'
+import { DaemonSupervisor } from './daemon-supervisor.ts'
+import { Frontend, type ActiveSlot } from './frontend.ts'
+import { Incarnation } from './incarnation.ts'
+import { takeLauncherLock, type LauncherLock } from './lock.ts'
+import {
+  backlogOf,
+  parseShutdownOptions,
+  parseSpawnOrder,
+  servingOf,
+  signalOf,
+  parseSlot,
+  requireString,
+  waitOf
+} from './requests.ts'
+import { OutputLog } from './output-log.ts'
+import { endStrays } from './process-group.ts'
+import { removePidFile, livingPid, writePidFile } from './pid-files.ts'
+import { errnoOf, bestEffort } from '../system/system-errors.ts'
+import { Confinement } from './confinement.ts'
+import { ControlServer } from './control-server.ts'
+import { AppSlot, type ShutdownOptions } from './slot.ts'
+import { socketPath } from './socket-path.ts'
+import { DaemonSelector } from './self-update/daemon-selector.ts'
+import { FallbackStarter, type SavedApp } from './fallback-starter.ts'
+import { detachBlocker } from './detach-check.ts'
+
+const strayGraceMs = 1_000
+/** Limits the drain at shutdown, because many service managers wait only a minute. */
+const stopMs = 55_000
+const defaultShutdown: ShutdownOptions = { drain: { lingerMs: 1_500, drainMaxMs: 30_000 }, graceMs: 5_000 }
+
+/**
+ * Owns a home's public ports, app processes and daemon, and is never replaced while they run. It
+ * decides only restarts and an armed rollback.
+ */
+export class Launcher {
+  readonly #config: LaunchConfig
+  readonly #log: Log
+  readonly #run: string
+  readonly #pids: string
+  readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
+  readonly #front: Frontend
+  readonly #confinement: Confinement
+  readonly #guard: RequestGuard
+  #inc: Incarnation | null = null
+  #output: OutputLog | null = null
+  readonly #server: ControlServer
+  readonly #daemon: DaemonSupervisor
+  readonly #selector: DaemonSelector | null
+  readonly #fallback: FallbackStarter
+  #lock: LauncherLock | null = null
+  #routed: 'a' | 'b' | null = null
+  #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
+  #ending: ShutdownOptions = defaultShutdown
+  #stopped: Promise<void> | null = null
+  #end: (code: number) => void = () => undefined
+  /** Resolves with the exit code of the launcher. */
+  readonly ended: Promise<number>
+
+  constructor(config: LaunchConfig, log: Log) {
+    this.#config = config
+    this.#log = log
+    this.#run = join(config.home, 'run')
+    this.#pids = join(this.#run, 'pids')
+    this.ended = new Promise((resolve) => {
+      this.#end = resolve
+    })
+    this.#confinement = new Confinement(config.user)
+    this.#guard = new RequestGuard(config)
+    this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
+    this.#front = new Frontend({
+      pids: this.#pids,
+      activeSlot: () => this.#activeSlot(),
+      failed: (slot, error) => log('front-failed', { slot, message: error.message })
+    })
+    this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
+    this.#selector = this.#createSelector()
+    const gaveUp = (code: number): void => this.#gaveUp(code)
+    this.#fallback = new FallbackStarter({
+      home: config.home,
+      log,
+      start: async (app) => await this.#startAlone(app)
+    })
+    const missed = (): void => this.#fallback.onDaemonExit()
+    this.#daemon = new DaemonSupervisor(config, { pids: this.#pids, gaveUp, missed, own: this.#selector })
+  }
+
+  /** Locks the home, stops leftover processes and starts the daemon. Throws `LOCKED`. */
+  async start(): Promise<void> {
+    mkdirSync(this.#run, { recursive: true, mode: 0o700 })
+    this.#lock = takeLauncherLock(this.#run)
+    const running = livingPid(this.#run, 'launcher.pid')
+    if (this.#lock === null || (running !== null && running !== process.pid)) {
+      this.#lock?.release()
+      const by = running === null ? 'another launcher' : `process ${running}`
+      throw new OtaError('LOCKED', `"${this.#config.home}" is run by ${by}`, {
+        hint: 'stop it first, or give this app a home of its own',
+        facts: { pid: running }
+      })
+    }
+    writePidFile(this.#run, 'launcher.pid', process.pid)
+    const strays = await endStrays(this.#pids, strayGraceMs)
+    if (strays.length > 0) this.#log('strays-ended', { count: strays.length })
+    if (this.#stopped !== null) return
+    this.#inc = new Incarnation(this.#config.home)
+    this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
+    await this.#confinement.init()
+    const json = JSON.stringify(this.#config)
+    bestEffort(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
+    await this.#server.listen(socketPath(this.#run, 'launcher.sock'))
+    await this.#selector?.open()
+    this.#fallback.wait()
+    this.#daemon.start()
+  }
+
+  /** Drains and stops the app and the daemon. Idempotent. */
+  async stop(code = 0): Promise<void> {
+    this.#stopped ??= this.#stop(code)
+    await this.#stopped
+  }
+
+  async #stop(code: number): Promise<void> {
+    this.#front.close()
+    this.#server.close()
+    this.#selector?.close()
+    this.#fallback.disable()
+    const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
+    const allMs = this.#config.stopMs ?? stopMs
+    const ends = slots.map(async (slot) => await slot.end({ ...slot.ending, allMs }))
+    await Promise.all([this.#daemon.stop(), ...ends])
+    this.#front.stop()
+    this.#output?.close()
+    removePidFile(this.#run, 'launcher.pid')
+    this.#lock?.release()
+    this.#end(code)
+  }
+
+  #gaveUp(code: number): void {
+    const isServing = Object.values(this.#slots).some((slot) => slot.target !== null)
+    // A daemon that cannot start must not stop the app or keep it from restarting.
+    if (isServing && code === 2) return
+    if (code !== 2) void this.stop(code)
+    else {
+      void this.#fallback.start().then((isStarted) => {
+        if (!isStarted) void this.stop(code)
+      })
+    }
+  }
+
+  /** Starts the app without a daemon. */
+  async #startAlone({ order, listens, ending }: SavedApp): Promise<void> {
+    try {
+      for (const request of listens) await this.#listen(request)
+      this.#ending = ending
+      await this.#spawn('a', order, true)
+      await this.#route('a')
+    } catch (error) {
+      if (!(error instanceof Error)) throw error
+      this.#log('not-started', { release: order.release, message: error.message })
+    }
+  }
+
+  #slot(name: 'a' | 'b'): AppSlot {
+    return new AppSlot({
+      name,
+      pids: this.#pids,
+      incarnation: { raise: () => this.#counter().raise(), last: () => this.#counter().last },
+      socket: (socket) => this.#front.descriptor(socket),
+      output: (bytes) => this.#output?.write(bytes),
+      confine: async (order) => await this.#confinement.confine(name, order),
+      drain: async (target, how) => await this.#front.drain(name, target, how),
+      sweep: async () => await this.#confinement.sweep(name),
+      oom: async (signal) => await this.#confinement.oom(name, signal),
+      onExit: () => this.#rollBack(name),
+      emit: (event) => {
+        this.#log(`slot-${event.what}`, { slot: name })
+        // A restarted process has new ports.
+        if (event.what === 'started' && this.#routed === name) void this.#front.reroute()
+        this.#server.emit(event)
+        this.#selector?.reconcile()
+      }
+    })
+  }
+
+  #createSelector(): DaemonSelector | null {
+    const { own = null, home } = this.#config
+    if (own === null) return null
+    return new DaemonSelector({
+      home: join(home, 'self'),
+      own,
+      log: this.#log,
+      exchange: () => this.#daemon.exchange(),
+      starts: () => this.#daemon.starts,
+      isBusy: () => Object.values(this.#slots).every((slot) => !slot.isFree)
+    })
+  }
+
+  #counter(): Incarnation {
+    if (this.#inc === null) throw new Error('the launcher is not started')
+    return this.#inc
+  }
+
+  #activeSlot(): ActiveSlot | null {
+    const target = this.#routed === null ? null : this.#slots[this.#routed].target
+    if (this.#routed === null || target === null) return null
+    return { key: this.#routed, serving: this.#slots[this.#routed].serving, target }
+  }
+
+  /** Switches to the warm old version without needing the daemon or the disk. */
+  #rollBack(exited: 'a' | 'b'): boolean {
+    const armed = this.#armed
+    if (armed === null || armed.on !== exited) return false
+    this.#armed = null
+    const warm = this.#slots[armed.to]
+    if (warm.target === null) return false
+    warm.send('OTA=resume')
+    void this.#route(armed.to)
+    this.#server.emit({ slot: exited, what: 'took-back', to: armed.to })
+    return true
+  }
+
+  async #route(to: 'a' | 'b' | null): Promise<void> {
+    this.#routed = to
+    await this.#front.reroute()
+  }
+
+  async #perform(verb: string, request: Record<string, unknown>): Promise<object> {
+    const { slot, restart } = request
+    switch (verb) {
+      case 'hello':
+        this.#fallback.disable()
+        this.#selector?.greeted()
+        return this.#view()
+      case 'list':
+        return this.#view()
+      case 'listen':
+        return { addr: await this.#listen(request) }
+      case 'unlisten':
+        this.#unlisten(requireString(request, 'name'))
+        return {}
+      case 'spawn':
+        await this.#spawn(parseSlot(slot), parseSpawnOrder(request['run']), restart === true)
+        this.#saveApp(parseSlot(slot))
+        return {}
+      case 'renew':
+        this.#renew(parseSlot(slot), parseSpawnOrder(request['run']))
+        return {}
+      case 'keep':
+        this.#slots[parseSlot(slot)].keep(restart === true)
+        this.#saveApp(parseSlot(slot))
+        return {}
+      case 'send':
+        return { sent: this.#send(parseSlot(slot), requireString(request, 'line')) }
+      case 'signal':
+        return { sent: this.#slots[parseSlot(slot)].signal(signalOf(request['sig'])) }
+      case 'route':
+        await this.#route(slot === null ? null : parseSlot(slot))
+        return {}
+      case 'arm':
+        this.#arm(parseSlot(request['on']), parseSlot(request['to']))
+        return {}
+      case 'disarm':
+        this.#armed = null
+        return {}
+      case 'end':
+        this.#endSlot(parseSlot(slot), parseShutdownOptions(request))
+        return {}
+      case 'manners':
+        this.#ending = parseShutdownOptions(request)
+        return {}
+      case 'quit':
+        return this.#quit(request['app'] === 'keep')
+      default:
+        throw new Error(`unknown verb ${verb}`)
+    }
+  }
+
+  /** Replies first, because the daemon stops too. With `keep` the app keeps running. */
+  #quit(keep: boolean): object {
+    const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
+    const app = keep ? slots[0] : undefined
+    const pid = app?.view()?.pid ?? null
+    const refused = keep ? detachBlocker(slots, pid) : null
+    if (refused !== null) return { refused }
+    setImmediate(() => {
+      app?.detach()
+      void this.stop(0)
+    })
+    return { pid }
+  }
+
+  async #listen(request: Record<string, unknown>): Promise<string> {
+    const address = requireString(request, 'addr')
+    this.#guard.checkListen(address)
+    const backlog = backlogOf(request['backlog'])
+    const how = servingOf(request['how'])
+    const waitMs = waitOf(request['waitMs'])
+    const name = requireString(request, 'name')
+    const held = await this.#front.listen(name, address, { how, backlog, waitMs })
+    this.#fallback.listens(name, { name, addr: address, how, backlog, waitMs })
+    return held
+  }
+
+  #unlisten(name: string): void {
+    this.#front.unlisten(name)
+    this.#fallback.unlistens(name)
+  }
+
+  #saveApp(name: 'a' | 'b'): void {
+    const { restartOrder, ending } = this.#slots[name]
+    if (restartOrder !== null) this.#fallback.save(restartOrder, ending)
+  }
+
+  #endSlot(name: 'a' | 'b', how: ShutdownOptions): void {
+    const slot = this.#slots[name]
+    const release = slot.view()?.release
+    if (release !== undefined) this.#fallback.ended(release)
+    void slot.end(how)
+  }
+
+  #send(name: 'a' | 'b', line: string): boolean {
+    if (!isSendable(line)) throw new Error('invalid control line')
+    return this.#slots[name].send(line)
+  }
+
+  /** Even a compromised daemon can start programs only in a version folder. */
+  async #spawn(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {
+    const slot = this.#slots[name]
+    this.#guard.checkSpawn(order)
+    if (this.#stopped !== null) throw new OtaError('HELD', 'the launcher is stopping')
+    if (!slot.isFree) {
+      const held = slot.view()
+      const isSame = held?.release === order.release && held.gen === order.gen
+      if (isSame && held.status !== 'ending') return
+      throw new OtaError('HELD', `slot ${name} is in use by release ${held?.release}`)
+    }
+    slot.ending = this.#ending
+    const { terms } = this.#server
+    try {
+      await slot.start(order, restart)
+    } catch (error) {
+      // If the daemon changed meanwhile, the new one is waiting for this start.
+      const errno = errnoOf(error) ?? 'unknown'
+      const event = { slot: name, what: 'spawn-failed', errno } as const
+      if (terms !== this.#server.terms) this.#server.emit(event)
+      throw error
+    }
+  }
+
+  #renew(name: 'a' | 'b', order: SpawnOrder): void {
+    this.#guard.checkSpawn(order)
+    if (!this.#slots[name].renew(order)) throw new OtaError('HELD', `nothing runs in slot ${name}`)
+  }
+
+  /** Rolls back at once if the process has already exited. */
+  #arm(on: 'a' | 'b', to: 'a' | 'b'): void {
+    this.#armed = { on, to }
+    // Persist the rollback's incarnation number in advance.
+    if (this.#slots[to].hasStream) this.#counter().reserve()
+    if (this.#slots[on].target === null) this.#rollBack(on)
+  }
+
+  #view(): LauncherView {
+    const { a, b } = this.#slots
+    return {
+      pid: process.pid,
+      daemonStarts: this.#daemon.starts,
+      slots: { a: a.view(), b: b.view() },
+      routed: this.#routed,
+      armed: this.#armed,
+      listens: this.#front.addresses,
+      traffic: { a: a.traffic, b: b.traffic },
+      refused: this.#front.refused,
+      renews: true,
+      proxyProtocol: true,
+      hold: this.#front.hold?.counts ?? null
+    }
+  }
+}

@@ -1,0 +1,113 @@
+/** PID files, which let a new launcher find the processes of an earlier one. */
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { errorCode } from '../../base/errors.ts'
+import { bestEffort } from '../system/system-errors.ts'
+import { stopSignals } from './types.ts'
+
+export interface StopOptions {
+  readonly signal: NodeJS.Signals
+  /** From the signal to SIGKILL. */
+  readonly graceMs: number
+}
+
+interface PidFile {
+  readonly pid: number
+  /** Process start time, to detect PID reuse. */
+  readonly start: string
+  /** The boot ID, if the system has one. */
+  readonly boot: string | null
+}
+
+/** Best effort: a disk error must not stop the launcher or the app. */
+export function writePidFile(folder: string, name: string, pid: number, stop?: StopOptions): void {
+  const start = startTime(pid)
+  if (start === null) return
+  const note = JSON.stringify({ pid, start, boot: bootId(), ...stop } satisfies PidFile)
+  bestEffort(() => {
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    writeFileSync(join(folder, name), note, { mode: 0o600 })
+  })
+}
+
+export function removePidFile(folder: string, name: string): void {
+  bestEffort(() => rmSync(join(folder, name), { force: true }))
+}
+
+/** The recorded PID, if that same process still runs. */
+export function livingPid(folder: string, name: string): number | null {
+  const recorded = readPidFile(join(folder, name))
+  return recorded !== null && startTime(recorded.pid) === recorded.start ? recorded.pid : null
+}
+
+/** Every pid file in `folder`; `pid` is null where the process is gone. */
+export function listPidFiles(
+  folder: string
+): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
+  return listed(folder).map((name) => {
+    const { signal: recorded, graceMs } = parsed(readOrNull(join(folder, name)) ?? '')
+    const signal = stopSignals.find((one) => one === recorded)
+    const stop = signal !== undefined && typeof graceMs === 'number' ? { signal, graceMs } : null
+    return { name, pid: livingPid(folder, name), stop }
+  })
+}
+
+/** When the process noted under `name` started, by the file system's clock; 0 if there is none. */
+export function startedAt(folder: string, name: string): number {
+  return statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
+}
+
+/** An opaque start time; null if the process is not running. */
+export function startTime(pid: number): string | null {
+  if (process.platform === 'linux') {
+    const stat = readOrNull(`/proc/${pid}/stat`)
+    // The second field is the program's name in brackets and may hold anything, spaces too.
+    const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ')
+    const [state] = fields ?? []
+    return state === undefined || state === 'Z' ? null : (fields?.[19] ?? null)
+  }
+  try {
+    return execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' }).trim()
+  } catch (error) {
+    if (error instanceof Error) return null
+    throw error
+  }
+}
+
+function listed(folder: string): readonly string[] {
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  return readdirSync(folder)
+}
+
+function readPidFile(path: string): PidFile | null {
+  const text = readOrNull(path)
+  const { pid, start, boot = bootId() } = text === null ? {} : parsed(text)
+  const valid = Number.isSafeInteger(pid) && typeof pid === 'number' && pid > 1
+  // After a reboot another process may have the same PID and start time.
+  const isSameBoot = boot === bootId()
+  return valid && isSameBoot && typeof start === 'string' ? { pid, start, boot: bootId() } : null
+}
+
+function bootId(): string | null {
+  return readOrNull('/proc/sys/kernel/random/boot_id')?.trim() ?? null
+}
+
+function parsed(text: string): Partial<Record<keyof PidFile | keyof StopOptions, unknown>> {
+  try {
+    const value: unknown = JSON.parse(text)
+    return typeof value === 'object' && value !== null ? value : {}
+  } catch (error) {
+    if (error instanceof SyntaxError) return {}
+    throw error
+  }
+}
+
+function readOrNull(path: string): string | null {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (error) {
+    if (errorCode(error) !== null) return null
+    throw error
+  }
+}

@@ -1,0 +1,125 @@
+/** Validates requests from the daemon, which the launcher does not trust. */
+import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+import type { Limits } from '../sandbox/privileges/limits.ts'
+import { stopSignals, type PassOptions, type ServingMode, type SpawnOrder } from './types.ts'
+import { defaultPassOptions } from './start-process.ts'
+import type { ShutdownOptions } from './slot.ts'
+
+
+export type Request = Readonly<Record<string, unknown>>
+
+export function parseSlot(value: unknown): 'a' | 'b' {
+  if (value !== 'a' && value !== 'b') throw new Error('no such slot')
+  return value
+}
+
+export function requireString(request: Request, key: string): string {
+  const value = request[key]
+  if (typeof value !== 'string') throw new Error(`missing ${key}`)
+  return value
+}
+
+export function servingOf(value: unknown): ServingMode {
+  return value === 'hold' || value === 'pass' ? value : 'relay'
+}
+
+/** The listen backlog; undefined selects the default. */
+export function backlogOf(value: unknown): number | undefined {
+  const isUsable = typeof value === 'number' && Number.isInteger(value) && value > 0
+  return isUsable ? Math.min(value, 65_535) : undefined
+}
+
+/** How long a request may be queued; capped, because clients give up eventually. */
+export function waitOf(value: unknown): number | undefined {
+  const isUsable = typeof value === 'number' && value >= 0
+  return isUsable ? Math.min(Math.max(value, minWaitMs), maxWaitMs) : undefined
+}
+
+const minWaitMs = 10_000
+const maxWaitMs = 60_000
+
+export function signalOf(value: unknown): NodeJS.Signals {
+  const signals = [...stopSignals, 'SIGKILL'] as const
+  const found = signals.find((name) => name === value)
+  if (found === undefined) throw new Error('no such signal')
+  return found
+}
+
+export function parseShutdownOptions({ drain, graceMs }: Request): ShutdownOptions {
+  const fields = new Map<string, unknown>(Object.entries(drain ?? {}))
+  const lingerMs = Number(fields.get('lingerMs') ?? 0)
+  const drainMaxMs = Number(fields.get('drainMaxMs') ?? 0)
+  const stallMaxMs = fields.get('stallMaxMs')
+  const limits = { lingerMs, drainMaxMs, ...(typeof stallMaxMs === 'number' && { stallMaxMs }) }
+  return { drain: drain === null ? null : limits, graceMs: Number(graceMs) }
+}
+
+export function parseSpawnOrder(run: unknown): SpawnOrder {
+  const fields = fieldsOf(run, 'run')
+  const argv = texts(fields['argv'])
+  if (argv.length === 0) throw new Error('no program')
+  const env: [string, string][] = []
+  for (const [key, value] of Object.entries(fields['env'] ?? {})) env.push([key, String(value)])
+  return {
+    release: requireString(fields, 'release'),
+    gen: requireString(fields, 'gen'),
+    argv,
+    env: Object.fromEntries(env),
+    cwd: requireString(fields, 'cwd'),
+    ports: texts(fields['ports']),
+    signal: stopSignals.find((name) => name === fields['signal']) ?? 'SIGTERM',
+    pass: passOf(fields['pass']),
+    hold: fields['hold'] === true,
+    proxyProtocol: proxyProtocolOf(fields['proxyProtocol']),
+    limits: limitsIn(fields['limits'])
+  }
+}
+
+function proxyProtocolOf(value: unknown): Readonly<Record<string, ProxyProtocol>> {
+  const versions: Record<string, ProxyProtocol> = {}
+  for (const [name, version] of Object.entries(fieldsOf(value ?? {}, 'proxyProtocol'))) {
+    if (version !== 'v1' && version !== 'v2') throw new Error('unknown PROXY protocol version')
+    versions[name] = version
+  }
+  return versions
+}
+
+const spareMax = 64
+
+function passOf(value: unknown): PassOptions {
+  if (value === undefined) return defaultPassOptions
+  const { level, mode, sockets, watchdogMs } = fieldsOf(value, 'pass')
+  const asked = Array.isArray(sockets) ? sockets : []
+  return {
+    level: ([0, 1, 2] as const).find((one) => one === level) ?? 0,
+    mode: mode === 'wait' ? 'wait' : 'live',
+    sockets: asked.map((one) => {
+      const fields = fieldsOf(one, 'socket')
+      const spares = Number(fields['spares'] ?? 0)
+      if (!(Number.isInteger(spares) && spares >= 0 && spares <= spareMax)) {
+        throw new Error('invalid number of spares')
+      }
+      return { name: requireString(fields, 'name'), spares }
+    }),
+    watchdogMs: typeof watchdogMs === 'number' && watchdogMs > 0 ? watchdogMs : 0
+  }
+}
+
+function limitsIn(value: unknown): Limits {
+  const { memory, pids, nofile } = value === undefined ? {} : fieldsOf(value, 'limits')
+  return { memory: countOf(memory), pids: countOf(pids), nofile: countOf(nofile) }
+}
+
+function countOf(value: unknown): number | null {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value > 0 ? value : null
+}
+
+/** Throws if `value` is not an object. */
+export function fieldsOf(value: unknown, what: string): Request {
+  if (typeof value !== 'object' || value === null) throw new Error(`missing ${what}`)
+  return Object.fromEntries(Object.entries(value))
+}
+
+function texts(value: unknown): readonly string[] {
+  return Array.isArray(value) ? value.map(String) : []
+}

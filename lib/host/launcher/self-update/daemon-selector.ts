@@ -1,0 +1,249 @@
+import { execFile } from 'node:child_process'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { isCrashLoop, recordExit } from '../../../cutover/restart-backoff.ts'
+import type { Log } from '../../../base/ports.ts'
+import type { LauncherView, PackagedDaemon, SlotView } from '../types.ts'
+import { parseSpawnOrder, parseSlot } from '../requests.ts'
+import { runningNode } from '../running-node.ts'
+import { ControlServer } from '../control-server.ts'
+import { socketPath } from '../socket-path.ts'
+import { packagedName } from './packaged-daemon.ts'
+import { resetToPackaged, readPointer } from './home-files.ts'
+import { findDaemonScript } from './daemon-script.ts'
+
+type Name = 'a' | 'b'
+
+/** Consecutive starts allowed without taking control. */
+const silentMax = 3
+const verifyTimeoutMs = 120_000
+const none = { connections: 0, open: 0, lost: 0 }
+
+export interface DaemonSelectorDeps {
+  /** The self-update home. */
+  readonly home: string
+  readonly own: PackagedDaemon
+  readonly log: Log
+  /** Replaces the running daemon with the one that `program` returns. */
+  readonly exchange: () => void
+  readonly starts: () => number
+  /** True during an app hand-over, when the daemon must not be replaced. */
+  readonly isBusy: () => boolean
+}
+
+/**
+ * Chooses which daemon runs. The self-update home treats the daemon as an app, and this class acts
+ * as its launcher, with two slots but one process. When the old daemon asks to spawn the new one it
+ * is stopped, and the new one resumes from the journal. A daemon that crashes, never takes control
+ * or is damaged falls back to its predecessor, and finally to the packaged one.
+ */
+export class DaemonSelector {
+  readonly #deps: DaemonSelectorDeps
+  readonly #server: ControlServer
+  readonly #slots: Record<Name, SlotView | null> = { a: null, b: null }
+  /** Not started again by this launcher. */
+  readonly #unfit = new Set<string>()
+  #packaged = ''
+  #live: Name = 'a'
+  /** The release of the running daemon. */
+  #release = ''
+  #pid: number | null = null
+  #exits: readonly number[] = []
+  #silent = 0
+  #isGreeted = false
+  #next: { readonly slot: Name; readonly release: string; readonly gen: string } | null = null
+
+  constructor(deps: DaemonSelectorDeps) {
+    this.#deps = deps
+    this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
+  }
+
+  /** Selects the first daemon and opens the control socket. */
+  async open(): Promise<void> {
+    const { home, own, log } = this.#deps
+    const run = join(home, 'run')
+    mkdirSync(run, { recursive: true, mode: 0o700 })
+    this.#packaged = await packagedName(own.script, own.version)
+    if (resetToPackaged(home, this.#packaged)) log('own-daemon-begun', { packaged: this.#packaged })
+    const pointer = readPointer(home)
+    // A daemon on trial is started by its predecessor, which counts the starts.
+    const isTried = pointer?.phase === 'trial'
+    const first = isTried ? pointer.prev?.release : pointer?.release
+    this.#select('a', first ?? this.#packaged, pointer?.gen ?? '0-1')
+    await this.#server.listen(socketPath(run, 'launcher.sock'))
+  }
+
+  close(): void {
+    this.#server.close()
+  }
+
+  /** The command line of the next daemon, derived from the packaged one. */
+  async program(packaged: readonly string[]): Promise<readonly string[]> {
+    const next = this.#next
+    this.#next = null
+    if (next !== null) this.#select(next.slot, next.release, next.gen)
+    while (this.#release !== this.#packaged) {
+      const tree = join(this.#deps.home, 'versions', this.#release)
+      const script = findDaemonScript(tree)
+      if (script !== null && (await this.#verify(tree))) {
+        return packaged.map((arg) => (arg === this.#deps.own.script ? script : arg))
+      }
+      this.#fallBack('damaged')
+    }
+    return packaged
+  }
+
+  /** A daemon was started; true if it has to prove itself by taking control. */
+  started(pid: number): boolean {
+    this.#pid = pid
+    this.#isGreeted = false
+    this.#set(this.#live, { status: 'up', pid })
+    return this.#release !== this.#packaged
+  }
+
+  /** It took control: it could read its configuration, its keys and its journal. */
+  greeted(): void {
+    this.#isGreeted = true
+    this.#silent = 0
+  }
+
+  get isGreeted(): boolean {
+    return this.#isGreeted
+  }
+
+  /** Handles an unexpected exit; `final` if a restart cannot help. True after a fallback. */
+  exited(final: boolean, nowMs: number): boolean {
+    this.#pid = null
+    this.#next = null
+    this.#exits = recordExit(this.#exits, nowMs)
+    if (this.#release === this.#packaged) return false
+    this.#silent = this.#isGreeted ? 0 : this.#silent + 1
+    const { length } = this.#exits
+    this.#deps.log('own-daemon-exited', { release: this.#release, silent: this.#silent, exits: length })
+    if (!final && this.#silent < silentMax && !isCrashLoop(this.#exits)) return false
+    this.#fallBack('does not stay up')
+    return true
+  }
+
+  /** Performs a pending replacement once no app hand-over is in progress. */
+  reconcile(): void {
+    if (this.#next !== null && !this.#deps.isBusy()) this.#deps.exchange()
+  }
+
+  #perform(verb: string, request: Record<string, unknown>): object {
+    switch (verb) {
+      case 'hello':
+      case 'list':
+        return this.#view()
+      case 'spawn':
+        this.#spawn(parseSlot(request['slot']), parseSpawnOrder(request['run']))
+        return {}
+      case 'end':
+        this.#end(parseSlot(request['slot']))
+        return {}
+      // It has no addresses and no control stream, and is always started again.
+      case 'keep':
+      case 'route':
+      case 'arm':
+      case 'disarm':
+      case 'manners':
+        return {}
+      default:
+        throw new Error(`unsupported command for a daemon: ${verb}`)
+    }
+  }
+
+  #spawn(slot: Name, { release, gen }: { readonly release: string; readonly gen: string }): void {
+    const { log } = this.#deps
+    this.#slots[slot] = slotView({ release, gen })
+    if (release === this.#release && this.#pid !== null) {
+      this.#live = slot
+      this.#set(slot, { status: 'up', pid: this.#pid })
+      this.#server.emit({ slot, what: 'started', pid: this.#pid, ports: {} })
+    } else if (this.#unfit.has(release)) {
+      this.#set(slot, { status: 'down' })
+      this.#server.emit({ slot, what: 'spawn-failed', errno: 'ECHILD' })
+    } else {
+      log('own-daemon-next', { release })
+      this.#next = { slot, release, gen }
+      this.reconcile()
+    }
+  }
+
+  /** Reports the slot as ended; the process runs until it has a successor. */
+  #end(slot: Name): void {
+    this.#slots[slot] = null
+    if (this.#next?.slot === slot) this.#next = null
+    this.#server.emit({ slot, what: 'ended', lost: 0 })
+  }
+
+  /** Marks the running release unfit and selects its predecessor. */
+  #fallBack(reason: string): void {
+    const failed = this.#release
+    this.#unfit.add(failed)
+    const pointer = readPointer(this.#deps.home)
+    const before = pointer?.release === failed ? pointer.prev?.release : undefined
+    const isFit = before !== undefined && !this.#unfit.has(before)
+    const release = isFit ? before : this.#packaged
+    this.#deps.log('own-daemon-left', { release: failed, why: reason, to: release })
+    this.#set(this.#live, { status: 'down', pid: null, exits: this.#exits })
+    const gen = this.#slots[this.#live]?.gen ?? '0-1'
+    this.#select(this.#live === 'a' ? 'b' : 'a', release, gen)
+  }
+
+  #select(slot: Name, release: string, gen: string): void {
+    this.#live = slot
+    this.#release = release
+    this.#exits = []
+    this.#silent = 0
+    this.#slots[slot] = slotView({ release, gen })
+  }
+
+  #set(slot: Name, change: Partial<SlotView>): void {
+    const view = this.#slots[slot]
+    if (view !== null) this.#slots[slot] = { ...view, ...change }
+  }
+
+  /** The packaged program verifies the tree before any code in it runs. */
+  async #verify(tree: string): Promise<boolean> {
+    const { own, log } = this.#deps
+    return await new Promise((resolve) => {
+      const args = [own.script, 'verify', tree]
+      execFile(runningNode(), args, { timeout: verifyTimeoutMs }, (error, _, stderr) => {
+        if (error !== null) log('own-daemon-damaged', { tree, said: stderr.slice(0, 400) })
+        resolve(error === null)
+      })
+    })
+  }
+
+  #view(): LauncherView {
+    return {
+      pid: process.pid,
+      daemonStarts: this.#deps.starts(),
+      slots: { ...this.#slots },
+      routed: this.#live,
+      armed: null,
+      listens: {},
+      traffic: { a: none, b: none },
+      refused: 0,
+      hold: null
+    }
+  }
+}
+
+function slotView(of: Pick<SlotView, 'release' | 'gen'>): SlotView {
+  return {
+    ...of,
+    tree: of.release,
+    status: 'up',
+    pid: null,
+    ports: {},
+    restart: true,
+    exits: [],
+    level: 0,
+    live: true,
+    inc: null,
+    word: null,
+    dropped: 0
+  }
+}

@@ -1,0 +1,152 @@
+/** The launcher's configuration and the types of its protocol with the daemon. */
+import type { Backoff } from '../../cutover/restart-backoff.ts'
+import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+import type { Limits } from '../sandbox/privileges/limits.ts'
+import type { AppUser } from '../sandbox/privileges/app-user.ts'
+import type { HoldCounts } from './hold/proxy.ts'
+import type { AppMessage, AppReport } from './app-messages.ts'
+
+/** Also written to `run/launch.json` for inspection. */
+export interface LaunchConfig {
+  /** Absolute path of the home. */
+  readonly home: string
+  /** Program and arguments of the daemon. */
+  readonly daemon: readonly string[]
+  /** Daemon restart delay; 1 s to 60 s by default. */
+  readonly backoff?: Backoff
+  /** Where the output of the daemon goes: to ours, or nowhere. The app's goes to `log/app.log`. */
+  readonly output?: 'inherit' | 'ignore'
+  /** The app user; defaults to the launcher's. */
+  readonly user?: AppUser | null
+  /** `host:port` that may be held; null or left out: any. */
+  readonly addresses?: readonly string[] | null
+  /** Time for the app to stop at shutdown; 55 s by default. */
+  readonly stopMs?: number
+  /** Enables self-update of the daemon. */
+  readonly own?: PackagedDaemon | null
+}
+
+/** The daemon that was installed with this launcher. */
+export interface PackagedDaemon {
+  /** Its `bin/ota-node.js`, as it appears in `daemon`. */
+  readonly script: string
+  readonly version: string
+}
+
+/** How the public addresses of an app are served. */
+export type ServingMode = 'relay' | 'hold' | 'pass'
+
+/** The sockets, control stream and watchdog that a process gets. */
+export interface PassOptions {
+  /** 0: signals only; 1: sockets; 2: the control stream too. */
+  readonly level: 0 | 1 | 2
+  /** `wait`: do not serve until `takeover`. */
+  readonly mode: 'live' | 'wait'
+  /** Names of listening sockets in order, each with its spare copies. */
+  readonly sockets: readonly { readonly name: string; readonly spares: number }[]
+  /** 0 disables the watchdog. */
+  readonly watchdogMs: number
+}
+
+/** The stop signals that an app can choose. */
+export const stopSignals = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
+
+/** How a process is to be started, ready but for its ports. */
+export interface SpawnOrder {
+  readonly release: string
+  readonly gen: string
+  /** `${PORT}` and `${PORT_NAME}` are filled in at each start, in `argv` and `env` alike. */
+  readonly argv: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+  /** Must lie below `versions/` of the home. */
+  readonly cwd: string
+  /** Names of the ports to choose; the first one is `${PORT}`. */
+  readonly ports: readonly string[]
+  readonly signal: (typeof stopSignals)[number]
+  /** Queue requests while no process serves. */
+  readonly hold?: boolean
+  /** The ports that expect a PROXY protocol header, by name. */
+  readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>>
+  /** Left out: level 0, live. */
+  readonly pass?: PassOptions
+  /** Left out: none. */
+  readonly limits?: Limits
+}
+
+/** A slot as the launcher shows it in `hello` and `list`. */
+export interface SlotView {
+  readonly release: string
+  /** The release that the process started from; differs from `release` after `renew`. */
+  readonly tree: string
+  readonly gen: string
+  /** `waiting`: about to be started, for the first time or again; `down`: ended and left so. */
+  readonly status: 'up' | 'waiting' | 'ending' | 'down'
+  readonly pid: number | null
+  readonly ports: Readonly<Record<string, number>>
+  readonly restart: boolean
+  readonly exits: readonly number[]
+  readonly level: 0 | 1 | 2
+  /** Whether it may serve; false: it waits for `takeover`. */
+  readonly live: boolean
+  /** Its incarnation number; null if it was never active. */
+  readonly inc: number | null
+  /** The state reported over the control stream, if it has one. */
+  readonly word: AppReport | null
+  /** Count of dropped control lines. */
+  readonly dropped: number
+  /** The last output of its process; older launchers omit it. */
+  readonly output?: string
+}
+
+/** What passed through the relay for one slot since the launcher started. */
+export interface Traffic {
+  readonly connections: number
+  readonly open: number
+  /** Connections that ended with a request under way. */
+  readonly lost: number
+}
+
+export interface LauncherView {
+  readonly pid: number
+  /** Times the daemon was started, the present one included. */
+  readonly daemonStarts: number
+  readonly slots: Readonly<Record<'a' | 'b', SlotView | null>>
+  readonly routed: 'a' | 'b' | null
+  readonly armed: { readonly on: 'a' | 'b'; readonly to: 'a' | 'b' } | null
+  readonly listens: Readonly<Record<string, string>>
+  readonly traffic: Readonly<Record<'a' | 'b', Traffic>>
+  /** Connections that found no slot in time. */
+  readonly refused: number
+  /** It knows the verb `renew`; one of an earlier version does not. */
+  readonly renews?: true
+  /** It can send PROXY protocol headers; an older launcher cannot. */
+  readonly proxyProtocol?: true
+  /** Counters of the hold proxy, if it runs. */
+  readonly hold?: HoldCounts | null
+}
+
+/** What happened to a slot; `ev` numbers rise by one. */
+export type LauncherEvent = { readonly ev: number; readonly slot: 'a' | 'b' } & (
+  | { readonly what: 'started'; readonly pid: number; readonly ports: Record<string, number> }
+  | { readonly what: 'spawn-failed'; readonly errno: string }
+  | {
+      readonly what: 'exited'
+      readonly code: number | null
+      readonly signal: string | null
+      readonly restarting: boolean
+      /** Its last output; older launchers omit it. */
+      readonly output?: string
+      /** Set after an OOM kill: by its own cgroup limit or by the host. */
+      readonly oom: 'own' | 'machine' | null
+    }
+  | { readonly what: 'ended'; readonly lost: number }
+  | { readonly what: 'took-back'; readonly to: 'a' | 'b' }
+  | { readonly what: 'said'; readonly said: AppMessage }
+  /** The watchdog expired. */
+  | { readonly what: 'watchdog' }
+  /** It closed its control stream. */
+  | { readonly what: 'stream-closed' }
+)
+
+type WithoutNumber<T> = T extends { readonly ev: number } ? Omit<T, 'ev'> : never
+export type LauncherEventDraft = WithoutNumber<LauncherEvent>

@@ -1,0 +1,35 @@
+import { createSocket } from 'node:dgram'
+import { readFileSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { packageMountPoint } from '../jail/package-mounts.ts'
+import { isIsolated } from './isolation.ts'
+import { EgressMonitor } from './monitor.ts'
+
+/** A documentation address (RFC 5737). No packet leaves the jail in any case. */
+const testAddress = '203.0.113.1'
+const port = 9
+
+// Anywhere else, the probe would send a real packet and capture the host's traffic.
+const isInJail = import.meta.filename.startsWith(`${packageMountPoint}/`)
+if (!isInJail || !isIsolated(readFileSync('/proc/net/dev', 'latin1'))) {
+  process.stderr.write('the egress probe runs only in the isolated network namespace of a jail\n')
+  process.exit(2)
+}
+
+/**
+ * Entry point of the egress probe in a jail. Sends one packet and reports on descriptor 4 whether
+ * the monitor saw it. The argument selects the monitoring mode.
+ */
+const mode = process.argv[2] === 'full' ? 'full' : 'count'
+const channel = new Socket({ fd: 4 })
+const monitor = await EgressMonitor.start({ how: mode, decoys: [] }, () => undefined)
+await new Promise<void>((resolve) => {
+  // Without a route the send fails, which is what `count` mode counts.
+  createSocket('udp4').send('?', port, testAddress, () => resolve())
+})
+const seen = await monitor?.seen()
+const isSeen =
+  seen?.how === 'full'
+    ? seen.destinations.some((one) => one.host === testAddress && one.port === port)
+    : (seen?.packets ?? 0) > 0
+channel.end(isSeen ? 'seen\n' : 'missed\n', () => process.exit(0))

@@ -1,0 +1,200 @@
+/** Builds the `unshare` and `bwrap` command lines that create a jail. */
+import * as fs from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { jailUser, type JailJob, type Overlay, type Mount, type SessionJob } from './job.ts'
+import { systemPath, type SystemMounts } from './system-mounts.ts'
+import { setupScript } from './setup-script.ts'
+
+const nobody = `${jailUser}:${jailUser}`
+
+/** The `UID:GID` that a session runs as under root. */
+export function ownerOf({ user }: SessionJob): string {
+  return user === undefined ? nobody : `${user.uid}:${user.gid}`
+}
+
+const passwd = `root:x:0:0:root:/:/bin/sh\nnobody:x:${jailUser}:${jailUser}:nobody:/tmp:/bin/sh\n`
+const group = `nogroup:x:${jailUser}:\n`
+
+/** Signals on descriptor 3 that setup succeeded, then executes the program. */
+const begin = 'echo >&3; exec 3>&-; exec "$@"'
+
+export interface JailSetup {
+  readonly job: JailJob
+  readonly scratch: Scratch
+  readonly system: SystemMounts
+  readonly isRoot: boolean
+  /** Under root: use a user namespace, so that other processes do not count. */
+  readonly countsApart: boolean
+}
+
+/** Temporary files that a jail is built from. */
+export interface Scratch {
+  readonly root: string
+  readonly passwd: string
+  readonly group: string
+}
+
+export async function withScratch<T>(
+  run: (scratch: Scratch) => Promise<T>,
+  owner = nobody
+): Promise<T> {
+  const folder = await fs.mkdtemp(`${tmpdir()}/upswell-jail-`)
+  const scratch = {
+    root: `${folder}/root`,
+    passwd: `${folder}/passwd`,
+    group: `${folder}/group`
+  }
+  try {
+    await fs.mkdir(scratch.root)
+    for (const [file, text] of [
+      [scratch.passwd, passwd.replace(nobody, owner)],
+      [scratch.group, group]
+    ] as const) {
+      await fs.writeFile(file, text)
+      await fs.chmod(file, 0o644)
+    }
+    return await run(scratch)
+  } finally {
+    await fs.rm(folder, { recursive: true, force: true })
+  }
+}
+
+/** Needs only util-linux. The parent's death kills PID 1, and with it the whole jail. */
+export function unshareArgv(setup: JailSetup): readonly string[] {
+  const { job, scratch, system, isRoot, countsApart } = setup
+  const mode = !isRoot ? 'user' : countsApart ? 'root-apart' : 'root'
+  const root = [scratch.root, String(job.limits.tmpBytes), job.cwd, nobody, mode]
+  return [
+    namespaces(isRoot, root),
+    system.links.flatMap(({ path, at }) => ['link', path, at]),
+    [...system.readOnly, ...identity(scratch), ...job.readOnly].flatMap(mountArgs),
+    ['lock', '-', '-'],
+    job.writable.flatMap(mountArgs),
+    ['--'],
+    programArgv(job)
+  ].flat()
+}
+
+export interface SessionSetup extends Omit<JailSetup, 'job' | 'countsApart'> {
+  readonly job: SessionJob
+}
+
+/** Like `unshareArgv`, with loopback and the right to capture its packets. */
+export function sessionArgv({ job, scratch, system, isRoot }: SessionSetup): readonly string[] {
+  const mode = isRoot ? 'root-watch' : 'user-watch'
+  const variables = [...new Map([['PATH', systemPath], ...job.env])]
+  // The job's mounts override system files.
+  const isOwn = ({ at }: Mount): boolean => !job.readOnly.some((one) => one.at === at)
+  return [
+    namespaces(isRoot, [scratch.root, String(job.tmpBytes), job.cwd, ownerOf(job), mode]),
+    ['net', job.network, '-'],
+    system.links.flatMap(({ path, at }) => ['link', path, at]),
+    [...system.readOnly.filter(isOwn), ...identity(scratch), ...job.readOnly].flatMap(mountArgs),
+    ['lock', '-', '-'],
+    job.links.flatMap(({ path, at }) => ['link', path, at]),
+    job.writable.flatMap(mountArgs),
+    job.overlays.flatMap((one) => ['overlay', overlayOptions(one, isRoot), one.at]),
+    ['--', 'sh', '-c', begin, 'sh', 'env', '-i'],
+    variables.map(([name, value]) => `${name}=${value}`),
+    job.argv
+  ].flat()
+}
+
+function namespaces(isRoot: boolean, setup: readonly string[]): readonly string[] {
+  // Root needs no user namespace: the setup script drops all privileges.
+  const user = isRoot ? [] : ['--user', '--map-root-user']
+  return [
+    ['setpriv', '--pdeathsig', 'KILL', 'unshare', ...user],
+    ['--mount', '--pid', '--net', '--ipc', '--uts', '--fork', '--kill-child=KILL'],
+    ['--propagation', 'private', 'sh', '-c', setupScript, 'sh', ...setup]
+  ].flat()
+}
+
+function mountArgs({ path, at }: JailJob['readOnly'][number]): readonly string[] {
+  return ['place', path, at]
+}
+
+/** Uses `user.*` attributes without root, because `trusted.*` is not writable. */
+export function overlayOptions(overlay: Omit<Overlay, 'at'>, isRoot: boolean): string {
+  const { lower, upper, work } = overlay
+  const folders = `lowerdir=${lower},upperdir=${upper},workdir=${work}`
+  return isRoot ? folders : `${folders},userxattr`
+}
+
+export function bwrapArgv(setup: JailSetup): readonly string[] {
+  const { job, scratch, system, isRoot, countsApart } = setup
+  const readOnly = [...system.readOnly, ...identity(scratch), ...job.readOnly]
+  const devices = ['null', 'zero', 'full', 'random', 'urandom'].map((name) => `/dev/${name}`)
+  const user = ['--unshare-user', '--uid', jailUser, '--gid', jailUser]
+  const rights = ['CAP_SETUID', 'CAP_SETGID', 'CAP_SETPCAP'].flatMap((one) => ['--cap-add', one])
+  const drop = ['setpriv', `--reuid=${jailUser}`, `--regid=${jailUser}`, '--clear-groups']
+  return [
+    ['bwrap', '--die-with-parent', '--new-session', ...(isRoot ? [] : user)],
+    ['--unshare-pid', '--unshare-net', '--unshare-ipc', '--unshare-uts', '--cap-drop', 'ALL'],
+    isRoot ? rights : [],
+    system.links.flatMap(({ path, at }) => ['--symlink', path, at]),
+    foldersAbove([...readOnly, ...job.writable]).flatMap((at) => openFolder(at)),
+    readOnly.flatMap(({ path, at }) => ['--ro-bind', path, at]),
+    ['--proc', '/proc', ...openFolder('/dev')],
+    devices.flatMap((path) => ['--dev-bind', path, path]),
+    ['--symlink', '/proc/self/fd', '/dev/fd'],
+    ['--size', String(job.limits.tmpBytes), '--perms', '1777', '--tmpfs', '/tmp'],
+    job.writable.flatMap(({ path, at }) => ['--bind', path, at]),
+    ['--remount-ro', '/', '--chdir', isRoot ? '/' : job.cwd, '--'],
+    isRoot ? [...drop, '--inh-caps=-all', '--bounding-set=-all'] : [],
+    isRoot && countsApart ? userNamespaceArgv : [],
+    isRoot ? goTo(job.cwd) : [],
+    programArgv(job)
+  ].flat()
+}
+
+/** Keeps the user but enters a new user namespace. */
+const userNamespaceArgv = [
+  'unshare',
+  '--user',
+  `--map-user=${jailUser}`,
+  `--map-group=${jailUser}`,
+  'setpriv',
+  '--no-new-privs'
+]
+
+/** Root without capabilities cannot enter the jail user's folders, so `cd` runs last. */
+function goTo(folder: string): readonly string[] {
+  return ['sh', '-c', 'cd "$1" && shift && exec "$@"', 'sh', folder]
+}
+
+function openFolder(at: string): readonly string[] {
+  return ['--perms', '0755', '--dir', at]
+}
+
+/** Bubblewrap would create these parents accessible only to its own user. */
+function foldersAbove(places: JailJob['readOnly']): readonly string[] {
+  const folders = new Set<string>()
+  for (const { at } of places) {
+    const parts = at.split('/').slice(1, -1)
+    for (let count = 1; count <= parts.length; count++) {
+      folders.add(`/${parts.slice(0, count).join('/')}`)
+    }
+  }
+  return [...folders].toSorted()
+}
+
+/** Minimal user and group databases. */
+function identity(scratch: Scratch): JailJob['readOnly'] {
+  return [
+    { path: scratch.passwd, at: '/etc/passwd' },
+    { path: scratch.group, at: '/etc/group' }
+  ]
+}
+
+/** Limits, then an empty environment, then the program. */
+function programArgv({ argv, env, limits }: JailJob): readonly string[] {
+  const fullEnv = new Map([['PATH', systemPath], ...env])
+  const variables = [...fullEnv].map(([name, value]) => `${name}=${value}`)
+  return [
+    ['prlimit', `--nproc=${limits.processes}`, `--data=${limits.memoryBytes}`],
+    [`--fsize=${limits.fileBytes}`, '--core=0', 'sh', '-c', begin, 'sh', 'env', '-i'],
+    variables,
+    argv
+  ].flat()
+}

@@ -1,0 +1,153 @@
+/** Finds a working sandbox and runs programs in it. */
+import { assert } from '../../../base/assert.ts'
+import { toText } from '../../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
+import { MIB, SECOND } from '../../../base/units.ts'
+import { errnoOf } from '../../system/system-errors.ts'
+import { isWithin } from '../../../records/build-recipe.ts'
+import { countThreads } from './thread-count.ts'
+import { jailUser, type JailExit, type JailJob, type Mount } from './job.ts'
+import { bwrapArgv, unshareArgv, withScratch } from './command-line.ts'
+import { findProgram, systemPath, systemMounts, type SystemMounts } from './system-mounts.ts'
+import { chownForJail, spawnBounded } from './spawn.ts'
+
+export type JailKind = 'bwrap' | 'unshare'
+
+/**
+ * A sandbox with a read-only system and the job's folders, and no network, host processes, home or
+ * inherited environment. The program is unprivileged and dies with its parent.
+ */
+export interface Jail {
+  readonly kind: JailKind
+  /** Search path for the sandbox tools. */
+  readonly path: string
+  readonly system: SystemMounts
+  /** The process limit covers this jail alone. Otherwise all processes of its user count. */
+  readonly countsApart?: true
+}
+
+export type JailLookup =
+  { readonly tag: 'jail'; readonly jail: Jail } | { readonly tag: 'none'; readonly why: string }
+
+export interface FindJailOptions {
+  readonly path?: string
+  readonly kinds?: readonly JailKind[]
+}
+
+const probeLimits = {
+  timeMs: 20 * SECOND,
+  memoryBytes: 256 * MIB,
+  tmpBytes: MIB,
+  fileBytes: MIB,
+  outputBytes: 64 * 1_024,
+  // Without `countsApart`, the threads of all other jails count too.
+  processes: 512
+}
+
+/** Checks the isolation: unprivileged user, few processes, no home, read-only system. */
+const probe =
+  'set -- /proc/[0-9]*; test "$(id -u)" = 65534 && test $# -lt 10 && test ! -e /home && ' +
+  'test ! -e /root && test ! -w /usr && test "$(grep -c : /proc/net/dev)" -le 1'
+
+/** Tries bubblewrap, then `unshare`. Containers and hardened kernels often permit neither. */
+export async function findJail(options: FindJailOptions = {}): Promise<JailLookup> {
+  const path = options.path ?? systemPath
+  const reasons: string[] = []
+  const system = await systemMounts()
+  for (const kind of options.kinds ?? ['bwrap', 'unshare']) {
+    if ((await findProgram(kind, path)) === null) {
+      reasons.push(`${kind} is not installed`)
+      continue
+    }
+    let why: string | null = null
+    for (const counting of countingModes()) {
+      const jail: Jail = { kind, path, system, ...counting }
+      why = await tryJail(jail)
+      if (why === null) return { tag: 'jail', jail }
+    }
+    reasons.push(`${kind}: ${why}`)
+  }
+  return { tag: 'none', why: reasons.join('; ') }
+}
+
+/**
+ * Since Linux 5.14 processes are counted per user namespace. A non-root jail always has one; root
+ * needs an extra one, which the host may forbid.
+ */
+function countingModes(): readonly Pick<Jail, 'countsApart'>[] {
+  return process.getuid?.() === 0 ? [{ countsApart: true }, {}] : [{}]
+}
+
+/** Returns the failure reason, or null. */
+async function tryJail(jail: Jail): Promise<string | null> {
+  try {
+    const end = await runJailed(jail, {
+      argv: ['sh', '-c', probe],
+      cwd: '/tmp',
+      readOnly: [],
+      writable: [],
+      env: new Map(),
+      limits: probeLimits
+    })
+    return end.exit === 0 ? null : 'the isolation check failed'
+  } catch (error) {
+    if (error instanceof OtaError) return error.message
+    throw error
+  }
+}
+
+/**
+ * Runs a program in a jail and returns how it exited. Throws `CANNOT_BUILD` if the jail cannot be
+ * created. Aborting `signal` kills the program and throws the abort reason.
+ */
+export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
+  checkJob(job)
+  job.signal?.throwIfAborted()
+  return await withScratch(async (scratch) => {
+    const isRoot = process.getuid?.() === 0
+    const make = jail.kind === 'bwrap' ? bwrapArgv : unshareArgv
+    const { system, countsApart = false } = jail
+    const counted = isRoot && !countsApart ? await allowForExistingThreads(job) : job
+    const argv = make({ job: counted, scratch, system, isRoot, countsApart })
+    try {
+      if (isRoot) for (const { path } of job.writable) await chownForJail(path, jail.path)
+      const { end, started } = await spawnBounded(argv, jail.path, job)
+      job.signal?.throwIfAborted()
+      if (started || end.timedOut) return end
+      throw noJail(toText(end.output).trim().split('\n').at(-1) ?? '')
+    } catch (cause) {
+      // Already explained, or aborted by the caller.
+      if (isOtaError(cause, 'CANNOT_BUILD') || job.signal?.aborted === true) throw cause
+      const why = isOtaError(cause) ? cause.message : errnoOf(cause)
+      if (why === null) throw cause
+      throw noJail(why, cause)
+    }
+  })
+}
+
+/** Raises the process limit by the threads that the jail user already runs. */
+async function allowForExistingThreads(job: JailJob): Promise<JailJob> {
+  const processes = job.limits.processes + (await countThreads(jailUser))
+  return { ...job, limits: { ...job.limits, processes } }
+}
+
+function noJail(why: string, cause?: unknown): OtaError {
+  const reason = why === '' ? 'it exited during setup' : why.slice(0, 300)
+  return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, {
+    hint: 'it needs Linux with bubblewrap, or util-linux and user namespaces',
+    cause
+  })
+}
+
+/** These values are later split at newlines, spaces and "=". */
+function checkJob({ argv, cwd, readOnly, writable, env }: JailJob): void {
+  const [program = ''] = argv
+  assert(program !== '' && !program.includes('=') && !program.startsWith('-'), 'a program is named')
+  const paths = [...readOnly, ...writable].flatMap(({ path, at }) => [path, at])
+  for (const path of [cwd, ...paths]) {
+    assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
+  }
+  const isHidden = ({ at }: Mount): boolean => writable.some((one) => isWithin(at, one.at))
+  assert(!readOnly.some(isHidden), 'nothing read-only lies in a place that may be written')
+  for (const name of env.keys()) assert(/^[A-Za-z_]\w*$/.test(name), 'a name of a variable')
+}

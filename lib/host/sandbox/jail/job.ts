@@ -1,0 +1,82 @@
+/** Types that describe a jailed program: mounts, limits and result. */
+import type { Bytes } from '../../../base/bytes.ts'
+
+/** The UID and GID of `nobody`, which jailed programs run as. */
+export const jailUser = '65534'
+
+/** A host path mounted in a jail. */
+export interface Mount {
+  /** Absolute path on the host. */
+  readonly path: string
+  /** Absolute path in the jail. */
+  readonly at: string
+}
+
+/** A writable overlay on an unchanging folder; writes go to `upper`. */
+export interface Overlay {
+  readonly lower: string
+  readonly upper: string
+  /** An empty folder on the file system of `upper`. */
+  readonly work: string
+  /** Absolute path in the jail. */
+  readonly at: string
+}
+
+/** Bounds of a jail; bytes and counts. */
+export interface JailLimits {
+  readonly timeMs: number
+  /** Private memory of each process. */
+  readonly memoryBytes: number
+  /** Size of the private in-memory `/tmp`. */
+  readonly tmpBytes: number
+  /** Maximum size of a written file. */
+  readonly fileBytes: number
+  /** Limit on stdout plus stderr; exceeding it kills the program. */
+  readonly outputBytes: number
+  readonly processes: number
+}
+
+/** One program in a jail. */
+export interface JailJob {
+  /** The program, found on the fixed PATH or named from the root of the jail; no shell reads it. */
+  readonly argv: readonly string[]
+  /** A path in the jail. */
+  readonly cwd: string
+  /** Must not lie inside a writable mount. */
+  readonly readOnly: readonly Mount[]
+  /** Under root these are recursively chowned to the jail user, so they must not be shared. */
+  readonly writable: readonly Mount[]
+  /** The whole environment, but for PATH: nothing is inherited. */
+  readonly env: ReadonlyMap<string, string>
+  readonly limits: JailLimits
+  readonly signal?: AbortSignal | undefined
+}
+
+/** How it ended. Nothing of it is left running. */
+export interface JailExit {
+  /** Null when a signal ended it. */
+  readonly exit: number | null
+  readonly signal: string | null
+  readonly timedOut: boolean
+  /** It exceeded the output limit. */
+  readonly overflowed: boolean
+  /** Both streams as they came, at most `outputBytes`. */
+  readonly output: Bytes
+  /** Stdout alone. */
+  readonly stdout: Bytes
+}
+
+/** A long-running jailed program with a message channel. */
+export interface SessionJob extends Pick<
+  JailJob,
+  'argv' | 'cwd' | 'readOnly' | 'writable' | 'env' | 'signal'
+> {
+  readonly tmpBytes: number
+  /** Symbolic links of the jail: `path` is where they lead. */
+  readonly links: readonly Mount[]
+  readonly overlays: readonly Overlay[]
+  /** `everything` routes all addresses to loopback, where packets can be observed. */
+  readonly network: 'loopback' | 'everything'
+  /** The user to run as under root; never root itself. Defaults to `nobody`. */
+  readonly user?: { readonly uid: number; readonly gid: number }
+}

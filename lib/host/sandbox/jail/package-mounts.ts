@@ -1,0 +1,48 @@
+/** Makes this package's own scripts available inside a jail. */
+import * as fs from 'node:fs/promises'
+import { dirname, join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { Mount } from './job.ts'
+
+/** Where this package is mounted in a jail. */
+export const packageMountPoint = '/.upswell'
+
+const libFolder = dirname(fileURLToPath(new URL('../../../index.js', import.meta.url)))
+
+/** The path inside a jail of a compiled script of this package. */
+export function pathInJail(script: URL): string {
+  return join(packageMountPoint, 'lib', relative(libFolder, fileURLToPath(script)))
+}
+
+/** Mounts `lib`, an ES module manifest written to `scratch`, and `koffi` if installed. */
+export async function packageMounts(scratch: string): Promise<readonly Mount[]> {
+  const manifest = join(scratch, 'package.json')
+  await fs.writeFile(manifest, '{"type":"module"}\n')
+  await fs.chmod(manifest, 0o644)
+  const mounts = [
+    { path: libFolder, at: `${packageMountPoint}/lib` },
+    { path: manifest, at: `${packageMountPoint}/package.json` }
+  ]
+  const koffi = await packageFolder('koffi')
+  if (koffi === null) return mounts
+  mounts.push({ path: koffi, at: `${packageMountPoint}/node_modules/koffi` })
+  const built = join(dirname(koffi), '@koromix')
+  if (await exists(built)) mounts.push({ path: built, at: `${packageMountPoint}/node_modules/@koromix` })
+  return mounts
+}
+
+/** Null where it is not installed. */
+async function packageFolder(name: string): Promise<string | null> {
+  try {
+    return dirname(await fs.realpath(fileURLToPath(import.meta.resolve(name))))
+  } catch {
+    return null
+  }
+}
+
+async function exists(path: string): Promise<boolean> {
+  return await fs.access(path).then(
+    () => true,
+    () => false
+  )
+}

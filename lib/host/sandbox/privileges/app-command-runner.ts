@@ -1,0 +1,25 @@
+import { runBounded, type RunBounds, type CommandResult } from '../../system/run-bounded.ts'
+import { dropPrivileges, detectConfinement } from './drop.ts'
+import { noLimits, type ConfinementSupport } from './limits.ts'
+import type { AppUser } from './app-user.ts'
+
+/** Runs a release's auxiliary commands with the app's privileges, never the daemon's. */
+export class AppCommandRunner {
+  readonly #user: AppUser | null
+  #support: Promise<ConfinementSupport> | null = null
+
+  constructor(user: AppUser | null) {
+    this.#user = user
+  }
+
+  async run(argv: readonly string[], bounds: Omit<RunBounds, 'uid' | 'gid'>): Promise<CommandResult> {
+    this.#support ??= detectConfinement({ look: true })
+    const want = { user: this.#user, limits: noLimits }
+    const { argv: command, uid, gid } = dropPrivileges(argv, want, await this.#support)
+    return await runBounded(command, {
+      ...bounds,
+      ...(uid === undefined ? {} : { uid }),
+      ...(gid === undefined ? {} : { gid })
+    })
+  }
+}

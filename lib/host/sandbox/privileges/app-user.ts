@@ -1,0 +1,57 @@
+import { readFile } from 'node:fs/promises'
+import { OtaError } from '../../../base/errors.ts'
+
+/** The user that an app runs as. */
+export interface AppUser {
+  readonly name: string
+  readonly uid: number
+  readonly gid: number
+  /** Set when the user cannot search a parent folder of the home. */
+  readonly mount?: HomeMount
+}
+
+/** In the app's mount namespace, `closed` is replaced by a folder that holds only the home. */
+export interface HomeMount {
+  /** Path of the `unshare` program. */
+  readonly unshare: string
+  readonly closed: string
+  readonly home: string
+}
+
+/** The largest valid ID; the next one means "unchanged" to the kernel. */
+const idMax = 0xffff_fffe
+
+/**
+ * Resolves `[app] user`, a name in `/etc/passwd` or `UID:GID`. Throws `CONFIG_INVALID` for an
+ * unknown user and for root.
+ */
+export async function findUser(text: string, passwd = '/etc/passwd'): Promise<AppUser> {
+  const ids = /^(\d+):(\d+)$/.exec(text)
+  const found = ids === null ? byName(text, await readFile(passwd, 'utf8')) : byIds(text, ids)
+  if (found === null) {
+    throw new OtaError('CONFIG_INVALID', `[app] user: there is no user "${text}" in ${passwd}`, {
+      hint: 'make one with: useradd --system --no-create-home NAME, or give UID:GID'
+    })
+  }
+  if (found.uid === 0 || found.gid === 0) {
+    throw new OtaError('CONFIG_INVALID', `[app] user: "${text}" is root, which is not allowed`, {
+      hint: 'use a dedicated user: useradd --system --no-create-home NAME'
+    })
+  }
+  return found
+}
+
+function byIds(text: string, ids: RegExpExecArray): AppUser | null {
+  const [uid, gid] = [Number(ids[1]), Number(ids[2])]
+  return uid > idMax || gid > idMax ? null : { name: text, uid, gid }
+}
+
+function byName(name: string, passwd: string): AppUser | null {
+  for (const line of passwd.split('\n')) {
+    const [login, , uid = '', gid = ''] = line.split(':')
+    if (login === name && /^\d+$/.test(uid) && /^\d+$/.test(gid)) {
+      return { name, uid: Number(uid), gid: Number(gid) }
+    }
+  }
+  return null
+}

@@ -1,0 +1,95 @@
+/** Per-slot cgroups (v2) for resource limits, OOM detection and clean-up. */
+import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { errnoOf } from '../../system/system-errors.ts'
+import type { Limits } from './limits.ts'
+
+const mount = '/sys/fs/cgroup'
+const controllers = ['memory', 'pids'] as const
+/** The child group for this process: a group with children cannot hold processes. */
+const leaf = 'upswell'
+
+/**
+ * Prepares the cgroup that systemd delegated to this unit and moves this process into a leaf of it.
+ * Null under cgroup v1, in a container or without delegation.
+ */
+export async function findDelegatedCgroup(
+  root = mount,
+  pid: number | 'self' = 'self'
+): Promise<string | null> {
+  const own = /^0::(\/.*)$/m.exec(await read(`/proc/${pid}/cgroup`))?.[1]
+  // The root group holds the whole host and must not be modified.
+  if (own === undefined || own === '/') return null
+  return await prepareCgroup(join(root, own))
+}
+
+/** Enables controllers for child groups; null if that is not permitted. */
+export async function prepareCgroup(group: string): Promise<string | null> {
+  const offered = (await read(join(group, 'cgroup.controllers'))).trim().split(' ')
+  if (!controllers.every((name) => offered.includes(name))) return null
+  const on = controllers.map((name) => `+${name}`).join(' ')
+  const isDone = await attempt(async () => {
+    await mkdir(join(group, leaf), { recursive: true })
+    await writeFile(join(group, leaf, 'cgroup.procs'), String(process.pid))
+    await writeFile(join(group, 'cgroup.subtree_control'), on)
+  })
+  return isDone ? group : null
+}
+
+/** Creates a slot's group with its limits; null on failure. */
+export async function createSlotCgroup(
+  group: string,
+  slot: string,
+  limits: Limits
+): Promise<string | null> {
+  const folder = join(group, `slot-${slot}`)
+  const isDone = await attempt(async () => {
+    await mkdir(folder, { recursive: true })
+    await writeFile(join(folder, 'memory.max'), formatLimit(limits.memory))
+    await writeFile(join(folder, 'pids.max'), formatLimit(limits.pids))
+    // An OOM kill takes down the whole app, not one of its processes.
+    await writeFile(join(folder, 'memory.oom.group'), '1')
+  })
+  return isDone ? folder : null
+}
+
+/** The host's OOM kill count; 0 if unknown. */
+export async function machineOomKills(): Promise<number> {
+  const text = await read('/proc/vmstat')
+  return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
+}
+
+/** The group's OOM kill count. */
+export async function oomKills(folder: string): Promise<number> {
+  const text = await read(join(folder, 'memory.events'))
+  return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
+}
+
+/** Ends every process in the group, also those that left their process group. */
+export async function killCgroup(folder: string): Promise<boolean> {
+  return await attempt(async () => await writeFile(join(folder, 'cgroup.kill'), '1'))
+}
+
+/** Removes the group of a slot once nothing runs in it. */
+export async function removeCgroup(folder: string): Promise<boolean> {
+  return await attempt(async () => await rmdir(folder))
+}
+
+function formatLimit(value: number | null): string {
+  return value === null ? 'max' : String(value)
+}
+
+async function read(path: string): Promise<string> {
+  return await readFile(path, 'utf8').catch(() => '')
+}
+
+/** Returns false on a system error and throws any other. */
+async function attempt(action: () => Promise<unknown>): Promise<boolean> {
+  try {
+    await action()
+    return true
+  } catch (error) {
+    if (errnoOf(error) === null) throw error
+    return false
+  }
+}

@@ -1,0 +1,116 @@
+/** Wraps a command so that it runs as the app user, unprivileged and within its limits. */
+import { constants } from 'node:fs'
+import { access, readFile } from 'node:fs/promises'
+import { isAbsolute, join } from 'node:path'
+import { findProgram, systemPath } from '../jail/system-mounts.ts'
+import { findDelegatedCgroup } from './cgroup.ts'
+import { enforcedLimits, prlimitArgv, type Limits, type LimitsView, type ConfinementSupport } from './limits.ts'
+import type { AppUser, HomeMount } from './app-user.ts'
+
+export interface UnprivilegedCommand {
+  /** The wrappers and the command. Each wrapper calls `exec`, so the PID is kept. */
+  readonly argv: readonly string[]
+  /** For `spawn`, when there is no `setpriv`. Setting both IDs clears the other groups. */
+  readonly uid?: number
+  readonly gid?: number
+  readonly limits: LimitsView
+  /** Whether `no_new_privs` is set. */
+  readonly noNewPrivileges: boolean
+}
+
+/** Joins the cgroup named by `$0` while still privileged. */
+const enter = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
+
+/**
+ * Uses `setpriv` to switch user, clear groups and capabilities and forbid new privileges. Without
+ * it, the caller's `spawn` switches user. `group` is the slot's existing cgroup.
+ */
+export function dropPrivileges(
+  argv: readonly string[],
+  options: { readonly user: AppUser | null; readonly limits: Limits; readonly group?: string | null },
+  support: ConfinementSupport
+): UnprivilegedCommand {
+  const { user, group = null } = options
+  const inGroup = group !== null && support.cgroup !== null ? group : null
+  const limits = enforcedLimits(options.limits, { ...support, cgroup: inGroup }, user)
+  const command = [...prlimitArgv(limits, support), ...argv]
+  const { setpriv } = support
+  // Only root can switch users; `doctor` reports when that is not possible.
+  const other = support.isRoot ? user : null
+  if (setpriv === null) {
+    const ids = other === null ? {} : { uid: other.uid, gid: other.gid }
+    return { argv: command, ...ids, limits: withoutGroup(limits), noNewPrivileges: false }
+  }
+  const userArgs =
+    other === null
+      ? []
+      : [`--reuid=${other.uid}`, `--regid=${other.gid}`, '--clear-groups', '--inh-caps=-all']
+  const dropped = [setpriv, ...userArgs, '--no-new-privs', '--', ...command]
+  const entered = inGroup === null ? [] : ['/bin/sh', '-c', enter, inGroup]
+  const mounted = other?.mount === undefined ? [] : mountArgv(other.mount)
+  return { argv: [...entered, ...mounted, ...dropped], limits, noNewPrivileges: true }
+}
+
+/** The mounts are made as root, so they get none of the app's environment. */
+function mountArgv({ unshare, closed, home }: HomeMount): readonly string[] {
+  const mounts = [
+    'umask 022',
+    'cd "$1"',
+    'mount -n -t tmpfs -o nosuid,nodev,mode=0755,size=64k upswell "$0"',
+    'mkdir -p "$1"',
+    'mount -n --no-canonicalize --rbind /proc/self/cwd "$1"'
+  ].join(' && ')
+  const clean = `/usr/bin/env -i PATH=${systemPath}`
+  const script = `${clean} sh -c '${mounts}' "$0" "$1" && shift && exec "$@"`
+  return [unshare, '--mount', '--propagation', 'slave', '/bin/sh', '-c', script, closed, home]
+}
+
+/** Without `setpriv` nothing runs before the drop that could enter the group. */
+function withoutGroup(limits: LimitsView): LimitsView {
+  const none = { value: null, by: 'nothing' } as const
+  const of = (limit: LimitsView['memory']) => (limit.by === 'cgroup' ? none : limit)
+  return { memory: of(limits.memory), pids: of(limits.pids), nofile: limits.nofile }
+}
+
+/**
+ * Detects the confinement tools of this host. With `look`, no cgroup is prepared and this process
+ * stays in its own.
+ */
+export async function detectConfinement({ look = false } = {}): Promise<ConfinementSupport> {
+  const [setpriv, prlimit, cgroup, nofileHard] = await Promise.all([
+    findProgram('setpriv', systemPath),
+    findProgram('prlimit', systemPath),
+    look ? Promise.resolve(null) : findDelegatedCgroup(),
+    hardOpenFiles()
+  ])
+  return { setpriv, prlimit, cgroup, nofileHard, isRoot: process.getuid?.() === 0 }
+}
+
+/** Null if unlimited or unknown. */
+async function hardOpenFiles(): Promise<number | null> {
+  const text = await readFile('/proc/self/limits', 'utf8').catch(() => '')
+  const found = /^Max open files\s+\S+\s+(\S+)/m.exec(text)?.[1]
+  const value = Number(found)
+  return Number.isSafeInteger(value) ? value : null
+}
+
+/**
+ * The errno that executing a program would give, or null. Checked in advance, because behind the
+ * wrappers a missing program looks like an ordinary exit.
+ */
+export async function execErrno(
+  program: string,
+  { cwd, path }: { readonly cwd: string; readonly path: string }
+): Promise<'ENOENT' | 'EACCES' | null> {
+  if (!program.includes('/')) {
+    return (await findProgram(program, path)) === null ? 'ENOENT' : null
+  }
+  const file = isAbsolute(program) ? program : join(cwd, program)
+  const canAccess = async (mode: number): Promise<boolean> =>
+    await access(file, mode).then(
+      () => true,
+      () => false
+    )
+  if (!(await canAccess(constants.F_OK))) return 'ENOENT'
+  return (await canAccess(constants.X_OK)) ? null : 'EACCES'
+}

@@ -1,0 +1,53 @@
+/** Messages between the main thread and a tree worker. */
+import type { Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/error-codes.ts'
+import type { Facts } from '../../base/errors.ts'
+import type { Pack } from '../../artifact/pack.ts'
+import type { UnpackPatchOptions } from '../../artifact/unpack-patch.ts'
+import type { UnpackOptions } from '../../artifact/unpack.ts'
+
+export type TreeJob =
+  | ({ readonly do: 'tree' } & Pick<UnpackOptions, 'artifact' | 'into' | 'reuse'>)
+  | ({ readonly do: 'patch'; readonly size: number } & Pick<
+      UnpackPatchOptions,
+      'artifact' | 'into' | 'from'
+    >)
+  | { readonly do: 'pack'; readonly folder: string; readonly platform: string }
+
+/** A request from the worker, answered by number. */
+export type WorkerRequest =
+  | { readonly tag: 'block'; readonly index: number }
+  | { readonly tag: 'need'; readonly blocks: readonly number[] }
+  | { readonly tag: 'patch'; readonly offset: number; readonly size: number }
+
+export type PackMetadata = Omit<Pack, 'blocks'>
+
+/** From the thread. */
+export type FromTreeWorker =
+  | { readonly tag: 'ask'; readonly number: number; readonly ask: WorkerRequest }
+  | { readonly tag: 'packed'; readonly pack: PackMetadata }
+  /** The next block of the pack; null: that was the last. */
+  | { readonly tag: 'block'; readonly bytes: Bytes | null }
+  | { readonly tag: 'done' }
+  | { readonly tag: 'failed'; readonly fault: WorkerError }
+
+/** To the thread. */
+export type ToTreeWorker =
+  | { readonly tag: 'answer'; readonly number: number; readonly bytes: Bytes | null }
+  /** The request failed; the main thread keeps the error. */
+  | { readonly tag: 'refusal'; readonly number: number }
+  | { readonly tag: 'next' }
+  | { readonly tag: 'abort' }
+
+export type WorkerError =
+  /** Caused by the main thread's refusal or abort. */
+  | { readonly tag: 'yours' }
+  | {
+      readonly tag: 'ours'
+      readonly code: Code
+      readonly message: string
+      readonly hint: string | null
+      readonly facts: Facts
+    }
+  /** An unexpected error. */
+  | { readonly tag: 'broken'; readonly text: string }

@@ -1,0 +1,108 @@
+import { constants, setPriority } from 'node:os'
+import { parentPort, workerData } from 'node:worker_threads'
+import { assert } from '../../base/assert.ts'
+import { copy, type Bytes } from '../../base/bytes.ts'
+import { errorStack, isOtaError } from '../../base/errors.ts'
+import { compressOnThisThread } from '../../artifact/compression.ts'
+import { packTree, type Pack } from '../../artifact/pack.ts'
+import { unpackPatch } from '../../artifact/unpack-patch.ts'
+import { unpackTree } from '../../artifact/unpack.ts'
+import { blockingDisk } from '../system/blocking-disk.ts'
+import type { WorkerRequest, WorkerError, TreeJob, ToTreeWorker, FromTreeWorker } from './tree-messages.ts'
+
+/** Entry point of the low-priority thread that packs, unpacks or patches one tree. */
+const port = parentPort
+assert(port !== null, 'running in a worker thread')
+const aborted = new AbortController()
+/** Unanswered requests by number. */
+const pending = new Map<number, { give: (bytes: Bytes) => void; fail: (error: unknown) => void }>()
+let count = 0
+let blocks: AsyncIterator<Bytes> | null = null
+
+/** The main thread holds the actual error. */
+class Refused extends Error {}
+
+function send(message: FromTreeWorker, bytes: Bytes | null = null): void {
+  port?.postMessage(message, bytes === null ? [] : [bytes.buffer as ArrayBuffer])
+}
+
+async function request(body: WorkerRequest): Promise<Bytes> {
+  count += 1
+  const number = count
+  return await new Promise<Bytes>((resolve, reject) => {
+    pending.set(number, { give: resolve, fail: reject })
+    send({ tag: 'ask', number, ask: body })
+  })
+}
+
+function onMessage(message: ToTreeWorker): void {
+  if (message.tag === 'abort') aborted.abort(new Refused('aborted by the main thread'))
+  else if (message.tag === 'next') sendNextBlock().catch((error: unknown) => fail(error))
+  else {
+    const waiting = pending.get(message.number)
+    pending.delete(message.number)
+    if (message.tag === 'refusal') waiting?.fail(new Refused('the request failed on the main thread'))
+    else waiting?.give(message.bytes ?? new Uint8Array(0))
+  }
+}
+
+async function runJob(job: TreeJob): Promise<void> {
+  const disk = blockingDisk()
+  const { signal } = aborted
+  if (job.do === 'tree') {
+    await unpackTree(disk, {
+      ...job,
+      signal,
+      readBlock: async (index) => await request({ tag: 'block', index }),
+      onNeed: async (needed) => {
+        await request({ tag: 'need', blocks: [...needed] })
+      }
+    })
+  } else if (job.do === 'patch') {
+    const read = async (offset: number, size: number): Promise<Bytes> =>
+      await request({ tag: 'patch', offset, size })
+    await unpackPatch(disk, { ...job, signal, patch: { size: job.size, read } })
+  } else {
+    sendPack(await packTree(disk, job.folder, job.platform, compressOnThisThread))
+    return
+  }
+  send({ tag: 'done' })
+}
+
+function sendPack(pack: Pack): void {
+  const { manifest, treeDigest, entries, bytes, core, head, blockSizes } = pack
+  blocks = pack.blocks()[Symbol.asyncIterator]()
+  const found = { manifest, treeDigest, entries, bytes, core, head, blockSizes }
+  send({ tag: 'packed', pack: found })
+}
+
+async function sendNextBlock(): Promise<void> {
+  assert(blocks !== null, 'blocks are asked for after the pack')
+  const next = await blocks.next()
+  if (next.done === true) send({ tag: 'block', bytes: null })
+  else {
+    // Copy, because transferring a view would transfer its whole buffer.
+    const bytes = copy(next.value)
+    send({ tag: 'block', bytes }, bytes)
+  }
+}
+
+function fail(error: unknown): void {
+  send({ tag: 'failed', fault: serializeError(error) })
+}
+
+function serializeError(error: unknown): WorkerError {
+  if (error instanceof Refused || aborted.signal.aborted) return { tag: 'yours' }
+  if (isOtaError(error)) {
+    const { code, message, hint, facts } = error
+    return { tag: 'ours', code, message, hint, facts }
+  }
+  const text = errorStack(error)
+  return { tag: 'broken', text }
+}
+
+// Priority is per thread on Linux; elsewhere this would affect the whole process.
+if (process.platform === 'linux') setPriority(constants.priority.PRIORITY_LOW)
+port.on('message', onMessage)
+// The main thread always passes a job.
+runJob(workerData as TreeJob).catch(fail)

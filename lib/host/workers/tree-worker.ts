@@ -1,0 +1,187 @@
+import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
+import { assert } from '../../base/assert.ts'
+import { copy, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { MIB } from '../../base/units.ts'
+import type { Pack } from '../../artifact/pack.ts'
+import { inlineTreeWorker, type TreeWorker } from '../../artifact/tree-worker.ts'
+import type { WorkerRequest, WorkerError, TreeJob, ToTreeWorker, PackMetadata, FromTreeWorker } from './tree-messages.ts'
+
+/** A tree up to this size takes less time than starting a thread. */
+const smallBytes = 4 * MIB
+/** JavaScript heap limits. File contents are in bounded buffers outside the heap. */
+const heap = { maxOldGenerationSizeMb: 192, maxYoungGenerationSizeMb: 8 }
+
+export interface TreeWorkerOptions {
+  /** Trees up to this size are processed on the main thread; 4 MiB by default. */
+  readonly smallBytes?: number
+}
+
+/**
+ * Packs and unpacks trees in a low-priority thread per job, whose memory is freed afterwards. The
+ * main thread supplies the blocks that it requests.
+ */
+export function threadedTreeWork(disk: Disk, options: TreeWorkerOptions = {}): TreeWorker {
+  const inline = inlineTreeWorker(disk)
+  const isSmall = (bytes: number): boolean => bytes <= (options.smallBytes ?? smallBytes)
+  return {
+    unpackTree: async (job) => {
+      const { artifact, into, reuse, readBlock, onNeed, signal } = job
+      if (isSmall(artifact.bytes)) return await inline.unpackTree(job)
+      const handler = async (request: WorkerRequest): Promise<Bytes | null> => {
+        if (request.tag === 'block') return await readBlock(request.index)
+        if (request.tag === 'need') await onNeed?.(request.blocks)
+        return null
+      }
+      const thread = new Thread({ do: 'tree', artifact, into, reuse }, handler)
+      await thread.finish(signal)
+    },
+    unpackPatch: async (job) => {
+      const { artifact, into, from, patch, signal } = job
+      if (isSmall(artifact.bytes)) return await inline.unpackPatch(job)
+      const handler = async (request: WorkerRequest): Promise<Bytes | null> =>
+        request.tag === 'patch' ? await patch.read(request.offset, request.size) : null
+      const thread = new Thread({ do: 'patch', artifact, into, from, size: patch.size }, handler)
+      await thread.finish(signal)
+    },
+    packed: async (tree, use) => {
+      if (isSmall(tree.bytes)) return await inline.packed(tree, use)
+      const { folder, platform } = tree
+      const thread = new Thread({ do: 'pack', folder, platform }, () => Promise.resolve(null))
+      try {
+        const found = await thread.packed()
+        return await use({ ...found, blocks: () => thread.blocks() } satisfies Pack)
+      } finally {
+        await thread.close()
+      }
+    }
+  }
+}
+
+type RequestHandler = (request: WorkerRequest) => Promise<Bytes | null>
+
+interface Waiting {
+  readonly tag: FromTreeWorker['tag']
+  readonly give: (message: FromTreeWorker) => void
+  readonly fail: (error: unknown) => void
+}
+
+class Thread {
+  readonly #worker: Worker
+  readonly #handler: RequestHandler
+  readonly #ended: Promise<void>
+  #waiting: Waiting | null = null
+  #early: FromTreeWorker | null = null
+  #failed: { readonly error: unknown } | null = null
+  /** The error raised on this side by a request or an abort. */
+  #localError: { readonly error: unknown } | null = null
+
+  constructor(job: TreeJob, handler: RequestHandler) {
+    this.#handler = handler
+    this.#worker = new Worker(join(import.meta.dirname, 'tree-thread.js'), {
+      workerData: job,
+      resourceLimits: heap,
+      stdin: false
+    })
+    this.#ended = new Promise((resolve) => this.#worker.once('exit', () => resolve()))
+    this.#worker.on('message', (message: FromTreeWorker) => this.#onMessage(message))
+    this.#worker.once('error', (cause) => this.#fail(workerError('the tree worker failed', cause)))
+    this.#worker.once('exit', () => this.#fail(workerError('the tree worker exited early')))
+  }
+
+  /** Waits for the job. Throws its error or the abort reason. */
+  async finish(signal: AbortSignal | undefined): Promise<void> {
+    const abort = (): void => {
+      this.#localError ??= { error: signal?.reason }
+      this.#send({ tag: 'abort' })
+    }
+    if (signal?.aborted === true) abort()
+    signal?.addEventListener('abort', abort, { once: true })
+    try {
+      await this.#next('done')
+    } finally {
+      signal?.removeEventListener('abort', abort)
+      await this.close()
+    }
+  }
+
+  async packed(): Promise<PackMetadata> {
+    const message = await this.#next('packed')
+    assert(message.tag === 'packed', 'a pack job reports its pack')
+    return message.pack
+  }
+
+  /** Can be iterated only once. */
+  async *blocks(): AsyncGenerator<Bytes> {
+    for (;;) {
+      this.#send({ tag: 'next' })
+      const message = await this.#next('block')
+      assert(message.tag === 'block', 'a block was asked for')
+      if (message.bytes === null) return
+      yield message.bytes
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.terminate()
+    await this.#ended
+  }
+
+  async #next(tag: FromTreeWorker['tag']): Promise<FromTreeWorker> {
+    if (this.#failed !== null) throw this.#failed.error
+    const early = this.#early
+    this.#early = null
+    if (early !== null) return early
+    return await new Promise<FromTreeWorker>((resolve, reject) => {
+      this.#waiting = { tag, give: resolve, fail: reject }
+    })
+  }
+
+  #onMessage(message: FromTreeWorker): void {
+    if (message.tag === 'ask') this.#reply(message.number, message.ask)
+    else if (message.tag === 'failed') this.#fail(this.#errorOf(message.fault))
+    else if (this.#waiting === null) this.#early = message
+    else {
+      const { give } = this.#waiting
+      this.#waiting = null
+      give(message)
+    }
+  }
+
+  #reply(number: number, request: WorkerRequest): void {
+    this.#handler(request)
+      .then((bytes) => {
+        // Copy, because transferring a view would transfer its whole buffer.
+        this.#send({ tag: 'answer', number, bytes: bytes === null ? null : copy(bytes) })
+      })
+      .catch((error: unknown) => {
+        this.#localError ??= { error }
+        this.#send({ tag: 'refusal', number })
+      })
+  }
+
+  #send(message: ToTreeWorker): void {
+    const bytes = message.tag === 'answer' ? message.bytes : null
+    this.#worker.postMessage(message, bytes === null ? [] : [bytes.buffer as ArrayBuffer])
+  }
+
+  #fail(error: unknown): void {
+    this.#failed ??= { error }
+    this.#waiting?.fail(this.#failed.error)
+    this.#waiting = null
+  }
+
+  #errorOf(fault: WorkerError): unknown {
+    if (fault.tag === 'broken') return new Error(fault.text)
+    if (fault.tag === 'yours') return this.#localError?.error ?? workerError('the tree worker was aborted')
+    const { code, message, hint, facts } = fault
+    return new OtaError(code, message, { ...(hint !== null && { hint }), facts })
+  }
+}
+
+function workerError(text: string, cause?: unknown): OtaError {
+  const hint = 'it may have run out of memory; the job will be retried'
+  return new OtaError('INTERNAL', text, { hint, cause })
+}

@@ -1,0 +1,159 @@
+import { mayRestart } from '../cutover/edges/control-restart.ts'
+import { isControlRestart } from '../cutover/edges/operation.ts'
+import type { Event } from '../cutover/events.ts'
+import type { CutoverState } from '../cutover/state.ts'
+import type { RolloutAction, Decision } from '../rollout/decide/decision.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { compareOrder } from '../trust/state/release-order.ts'
+import { findHeldRelease } from '../trust/state/derive-state.ts'
+import { fromZ32, toZ32 } from '../trust/z32.ts'
+import { refusals } from '../trust/queries/release-permission.ts'
+
+/**
+ * Translates a rollout decision into ordered events for the cutover state machine. Events that
+ * would have no effect are omitted, since each would be logged at every reconcile.
+ */
+export function cutoverEvents(decision: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
+  // Nothing can be appended to an unusable journal.
+  if (state.fault !== null) return floorEvents(state, believed)
+  return [
+    ...floorEvents(state, believed),
+    ...haltEvents(decision, state, believed),
+    ...completionEvents(decision, state, believed),
+    ...actionEvents(decision.act, state, believed)
+  ]
+}
+
+/** Bars the previous version as a rollback target if it is now below a floor (S102). */
+function floorEvents(state: CutoverState, believed: TrustState): readonly Event[] {
+  const prev = state.pointer?.prev?.release
+  const restrictions = prev === undefined ? null : refusals(believed, fromZ32(prev))
+  // A parked release would be stopped immediately.
+  const isParked = prev !== undefined && state.parked.includes(prev)
+  const isBelow = restrictions !== null && restrictions.floor !== null
+  const barred = prev !== undefined && (isBelow || isParked) ? [prev] : []
+  // A parked or also aborted release is excluded even if the current one keeps crashing.
+  const isDead = isParked || (restrictions !== null && restrictions.aborted.length > 0)
+  const dead = isDead ? barred : []
+  const isKnown = barred.join() === state.barred.join() && dead.join() === state.dead.join()
+  return isKnown ? [] : [{ tag: 'floor', barred, dead }]
+}
+
+function haltEvents({ halted }: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
+  const events: Event[] = []
+  const names = halted.map((id) => toZ32(id))
+  for (const id of halted) {
+    const release = toZ32(id)
+    const why = refusals(believed, id).aborted.length > 0 ? 'aborted' : 'halted'
+    const isOp = state.op?.release === release && !isControlRestart(state.op)
+    const isQuarantined = state.quarantine.some(
+      (entry) => entry.active && entry.why === 'fleet' && entry.release === release
+    )
+    const hasEffect = isOp ? isStoppable(state) : !isQuarantined && state.pointer?.release !== release
+    if (hasEffect) {
+      events.push({ tag: 'halted', release, why })
+    }
+  }
+  for (const { release, why, active } of state.quarantine) {
+    // A quorum's resume lifts only the fleet quarantine, not local ones (S78).
+    const isLifted = active && why === 'fleet' && !names.includes(release)
+    if (isLifted) events.push({ tag: 'resume', release, by: 'quorum' })
+  }
+  const { undo } = state
+  if (undo !== null && undo.why !== 'operator' && !names.includes(undo.release)) {
+    events.push({ tag: 'resume', release: undo.release, by: 'quorum' })
+  }
+  return events
+}
+
+function completionEvents({ completed }: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
+  const events: Event[] = []
+  for (const id of completed) {
+    const release = toZ32(id)
+    const isRunning = state.pointer?.release === release && state.lastGood !== release
+    const mayRetry = state.quarantine.some(
+      (entry) =>
+        entry.active &&
+        entry.why === 'own' &&
+        entry.release === release &&
+        entry.code !== 'operator' &&
+        entry.tries < 2
+    )
+    if (isRunning || mayRetry) events.push({ tag: 'completed', release })
+  }
+  for (const release of supersededReleases(believed)) {
+    const isOp = state.op?.release === release && isBeforeHandover(state) && !isControlRestart(state.op)
+    const isPrevious = state.pointer?.release === release && state.pointer.prev !== null
+    if (isOp || (isPrevious && state.gcAt === null)) events.push({ tag: 'superseded', release })
+  }
+  return events
+}
+
+/** Releases that a newer one supersedes or fixes, each once. */
+function supersededReleases(believed: TrustState): ReadonlySet<string> {
+  const names = new Set<string>()
+  for (const { body } of believed.releases) {
+    const ended = body.supersedes ?? body.fixes
+    const known = ended === null ? null : findHeldRelease(believed, ended)
+    if (known !== null && compareOrder(body, known.body) > 0) names.add(toZ32(known.id))
+  }
+  return names
+}
+
+function actionEvents(act: RolloutAction, state: CutoverState, believed: TrustState): readonly Event[] {
+  switch (act.tag) {
+    case 'wait':
+      return []
+    case 'fetch':
+      return fetchEvents(toZ32(act.release), state, believed)
+    case 'shadow':
+    case 'upgrade': {
+      const release = toZ32(act.release)
+      const { op } = state
+      const isReady = op?.release === release && op.state === 'waiting' && op.turn === 'no'
+      // Blocked until the op's own deadline.
+      if (isReady && op.deadline !== null) return []
+      return isReady
+        ? [{ tag: act.tag === 'shadow' ? 'shadow' : 'go', release }]
+        : fetchEvents(release, state, believed)
+    }
+    case 'restart':
+      return mayRestart(state) ? [{ tag: 'restart' }] : []
+    case 'undo': {
+      const release = toZ32(act.release)
+      const isKnown = state.undo?.release === release || state.pointer?.release !== release
+      const isRollingBack = state.op?.state === 'back' || state.op?.state === 'stuck'
+      return isKnown || isRollingBack ? [] : [{ tag: 'undo', release, atMs: act.atMs, why: act.why }]
+    }
+    default:
+      return []
+  }
+}
+
+function fetchEvents(release: string, state: CutoverState, believed: TrustState): readonly Event[] {
+  const { op, pointer, quarantine } = state
+  if (pointer?.release === release || op?.release === release) return []
+  if (op !== null && op.state !== 'stuck' && !isBeforeHandover(state)) return []
+  const known = findHeldRelease(believed, fromZ32(release))
+  if (known === null) return []
+  const events: Event[] = []
+  // The plan grants one retry after a first failure.
+  const isOwn = quarantine.some(
+    (entry) => entry.active && entry.why === 'own' && entry.release === release
+  )
+  if (isOwn) events.push({ tag: 'retry', release })
+  // Drop an older release that was staged but never installed.
+  if (op !== null && op.state !== 'stuck') events.push({ tag: 'superseded', release: op.release })
+  return [...events, { tag: 'want', release, kind: known.body.kind }]
+}
+
+/** Whether the current op has not yet proposed a pointer. */
+function isStoppable(state: CutoverState): boolean {
+  return isBeforeHandover(state) || (state.op?.state === 'cutover' && state.op.next === null)
+}
+
+/** Whether the current op has not yet begun its handover. */
+function isBeforeHandover({ op }: CutoverState): boolean {
+  const later = ['cutover', 'trial', 'committed', 'back', 'stuck']
+  return op !== null && !later.includes(op.state)
+}

@@ -1,0 +1,145 @@
+import type { Bytes } from '../base/bytes.ts'
+import { isControlRestart, isBefore } from '../cutover/edges/operation.ts'
+import { isCrashLoop } from '../cutover/restart-backoff.ts'
+import type { CutoverState } from '../cutover/state.ts'
+import { metricsOf } from '../rollout/plan/gate-extensions.ts'
+import { absentFor } from '../rollout/reporting/absence.ts'
+import type { DecideInput, EraFacts, Health, MetricMeasurements } from '../rollout/decide/input.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { admittedReleases } from '../trust/state/release-order.ts'
+import { fromZ32 } from '../trust/z32.ts'
+import type { NodeOptions, NodeDeps } from './dependencies.ts'
+import { measuredSinceMs } from './metric-history.ts'
+import type { PersistedState } from './persisted-state.ts'
+import { decodeIds, buildOperatorPolicy, type IneligibleRelease, type OperatorOverrides } from './operator/overrides.ts'
+
+/** Thresholds on the responsibility scale of 0 to 100. */
+const [tier1Threshold, tier2Threshold] = [34, 67]
+
+/** The node state that a rollout decision reads. */
+export interface DecisionState {
+  readonly trustState: TrustState
+  readonly state: CutoverState
+  readonly memory: RolloutMemory
+  readonly persisted: PersistedState
+  readonly trustSettled: boolean
+  readonly overrides: OperatorOverrides
+  readonly unfit: readonly IneligibleRelease[]
+  readonly eras: EraFacts
+}
+
+/** Builds the input for a rollout decision. */
+export function buildDecisionInput(
+  parts: Pick<NodeDeps, 'pool' | 'wire' | 'readings' | 'responsibility'>,
+  options: NodeOptions,
+  current: DecisionState,
+  time: { readonly nowMs: number; readonly steadyMs: number }
+): DecideInput {
+  const { state, persisted, trustState, memory, overrides } = current
+  const { op, pointer } = state
+  const { treatment, shadowed, restarted } = persisted
+  // A parked node is not serving, so it takes the next release as a first install.
+  const isParked = pointer !== null && state.parked.includes(pointer.release)
+  return {
+    nowMs: time.nowMs,
+    trustState,
+    pool: parts.pool,
+    memory,
+    self: {
+      nodeKey: options.pair.key,
+      member: parts.pool.seatOf(options.pair.key) !== null,
+      platform: options.platform,
+      channel: options.channel,
+      tier: effectiveTier(options.tier, parts.responsibility?.() ?? 0),
+      level: options.level,
+      hold: state.held,
+      pinned: toId(overrides.pinned ?? undefined),
+      skipped: decodeIds(overrides.skipped),
+      applied: decodeIds(persisted.applied),
+      appliedNow: decodeIds(overrides.now),
+      wishes: buildOperatorPolicy(options, overrides, current.unfit),
+      labels: overrides.labels,
+      daemon: options.daemon,
+      attest: options.attest ?? 0,
+      eras: current.eras,
+      absentFor: absentFor(memory, time.nowMs),
+      refusesRestart: options.refusesRestart ?? false
+    },
+    node: {
+      running: isParked ? null : toId(pointer?.release),
+      previous: toId(pointer?.prev?.release),
+      schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
+      quarantine: state.quarantine
+        .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
+        .map(({ release, why, code, nextMs, active, tries }) => ({
+          release: fromZ32(release),
+          why,
+          // The retry is due; the release's plan decides whether it is allowed.
+          retryAtMs: active ? nextMs : time.nowMs,
+          tries,
+          cannotBuild: code === 'cannot-build'
+        })),
+      staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
+      busy: isBusy(state) ? toId(op?.release) : null,
+      treatment: treatment && { ...treatment, release: fromZ32(treatment.release) },
+      shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
+      restarted,
+      health: appHealth(state),
+      // Computed lazily: needed only at enrolment and at the end of a bake.
+      get metrics() {
+        return localMetrics(parts.readings, options.channel, current)
+      }
+    },
+    network: {
+      peers: parts.wire.peers().length,
+      settledSince: (sinceMs) => parts.wire.settled(time.steadyMs - (time.nowMs - sinceMs)),
+      coverage: (release, resume) => parts.wire.coverage(release, resume),
+      clockSkewMs: parts.wire.clockSkewMs(),
+      trustSettled: current.trustSettled
+    }
+  }
+}
+
+/** The app's health; null during a handover, trial or rollback. */
+function appHealth({ op, pointer, slots, live }: CutoverState): Health | null {
+  const slot = slots[live]
+  const isSwitching = op !== null && switchingStates.includes(op.state)
+  if (isSwitching || slot === null || slot.release !== pointer?.release) return null
+  const loopedMs = isCrashLoop(slot.exits) ? (slot.exits.at(-1) ?? null) : null
+  return { loopedMs, isBad: slot.status === 'bad' }
+}
+
+/** States in which health is reported through the upgrade's result instead. */
+const switchingStates = ['cutover', 'trial', 'committed', 'back', 'stuck']
+
+/** Local measurements of the metrics that the channel's newest release lists. */
+function localMetrics(
+  readings: NodeDeps['readings'],
+  channel: string,
+  { trustState, memory, state }: DecisionState
+): MetricMeasurements | null {
+  const [newest] = admittedReleases(trustState, channel)
+  const running = state.pointer?.release
+  if (readings === undefined || newest === undefined || running === undefined) return null
+  const specs = metricsOf(newest.body.policy) ?? []
+  return readings.measure(specs, { running, sinceMs: measuredSinceMs(memory) })
+}
+
+/** Raises the configured tier to at least 1 from responsibility 34, and to 2 from 67. */
+export function effectiveTier(tier: 0 | 1 | 2, responsibility: number): 0 | 1 | 2 {
+  if (tier === 2 || responsibility >= tier2Threshold) return 2
+  return tier === 1 || responsibility >= tier1Threshold ? 1 : 0
+}
+
+function toId(name: string | undefined): Bytes | null {
+  return name === undefined ? null : fromZ32(name)
+}
+
+/** Whether an upgrade is past the waiting state and must not be requested again. */
+function isBusy({ op }: CutoverState): boolean {
+  if (op === null) return false
+  if (isControlRestart(op)) return true
+  if (op.state === 'stuck') return false
+  return !isBefore(op.state, 'snapshot') || (op.state === 'waiting' && op.turn !== 'no')
+}

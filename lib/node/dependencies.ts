@@ -1,0 +1,104 @@
+/** The dependencies and options of a `Node`. */
+import type { Clock, Disk, Log } from '../base/ports.ts'
+import type { Authority } from '../authority/authority.ts'
+import type { OwnEvidenceLog } from '../authority/own-evidence-log.ts'
+import type { Pool } from '../evidence/pool.ts'
+import type { Reason } from '../cutover/failure-reasons.ts'
+import type { ReleaseStore } from '../feed/release-store.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import type { Deployer } from '../deploy/deployer.ts'
+import type { SourceBuilder } from '../builder/source-builder.ts'
+import type { Window } from '../records/authority/policy.ts'
+import type { ZoneOffset } from '../rollout/decide/maintenance-windows.ts'
+import type { KeyPair } from '../trust/keys.ts'
+import type { EraPorts } from './eras/ports.ts'
+import type { MetricHistory } from './metric-history.ts'
+
+/** Basic I/O, provided by the CLI or the simulator. */
+export interface NodePorts {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly log: Log
+}
+
+export interface NodeDeps {
+  readonly authority: Authority
+  readonly pool: Pool
+  readonly said: OwnEvidenceLog
+  readonly machine: Pick<
+    Deployer,
+    'home' | 'recovered' | 'notes' | 'onEvent' | 'append' | 'note' | 'perform' | 'view'
+  >
+  readonly store: Pick<
+    ReleaseStore,
+    | 'fetchTree'
+    | 'fetchCore'
+    | 'blocks'
+    | 'rebuild'
+    | 'drop'
+    | 'openFeeds'
+    | 'onBlock'
+    | 'onAlarm'
+    | 'replicate'
+  >
+  /** Builds releases from source. Without it, prebuilt trees are downloaded. */
+  readonly builder?: Pick<SourceBuilder, 'check' | 'build'> | null
+  /** Other homes on this host, from which releases can be copied. */
+  readonly homes?: readonly string[]
+  /** How critical the app currently is, from 0 to 100. Default: 0. */
+  readonly responsibility?: () => number
+  /** Whether memory is too low to run two versions at once. Default: false. */
+  readonly lacksRoom?: () => Promise<boolean>
+  /** Describes the disk space shortfall for a release; empty if there is none. */
+  readonly roomText?: (release: string) => Promise<string>
+  /** Verifies an installed tree. Returns a reason if it differs from the signed one. */
+  readonly verify?: (release: string) => Promise<Reason | null>
+  /** Metrics reported by the app. Without them this node contributes no measurements. */
+  readonly readings?: MetricHistory
+  /** Describes the requirements of a release that this host does not meet. */
+  readonly unfitText?: (release: string) => Promise<string>
+  /** Host support for eras. Without it the app is neither checked nor notified. */
+  readonly eras?: EraPorts
+  readonly wire: Pick<
+    GossipNetwork,
+    | 'publish'
+    | 'onStream'
+    | 'onChange'
+    | 'peers'
+    | 'address'
+    | 'walk'
+    | 'settled'
+    | 'coverage'
+    | 'clockSkewMs'
+    | 'search'
+  >
+}
+
+/** The node's identity and configuration. */
+export interface NodeOptions {
+  readonly network: Uint8Array
+  readonly pair: KeyPair
+  /** Invite and certificate in wire form; null without a slot. */
+  readonly membership: Uint8Array | null
+  readonly platform: string
+  readonly channel: string
+  readonly tier: 0 | 1 | 2
+  readonly level: 'auto' | 'stage' | 'notify'
+  /** Minimum number of attesting organisations, regardless of trust and policy. Default: 0. */
+  readonly attest?: number
+  /** Maintenance windows in addition to the release's own. */
+  readonly windows?: readonly Window[]
+  /** Resolves time zones. Without it, windows that name a zone never open. */
+  readonly zone?: ZoneOffset
+  /** Whether windows also apply to urgent releases. */
+  readonly urgentWaits?: boolean
+  /** Before an upgrade: do nothing, notify the operator, or wait for `apply`. */
+  readonly consent?: 'none' | 'notify' | 'ask'
+  /** Opts out of control restarts, even if a plan requests them. */
+  readonly refusesRestart?: boolean
+  /** Maximum random delay before installing a release. */
+  readonly jitterMs?: number
+  /** The daemon's version, checked against release requirements. */
+  readonly daemon: string
+  readonly pids: { readonly daemon: number; readonly launcher: number }
+}

@@ -1,0 +1,242 @@
+import type { Bytes } from '../base/bytes.ts'
+import { nextDeadlineMs } from '../cutover/edges/deadlines.ts'
+import { FirstInstallCheck } from '../replica/first-install.ts'
+import { Participant } from '../replica/participant.ts'
+import type { VoteRequest } from '../rollout/approval/draft-vote.ts'
+import type { Condition, Decision } from '../rollout/decide/decision.ts'
+import type { DecideInput } from '../rollout/decide/input.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import { mayExceedMaxPause, findOperatorBlock } from '../rollout/decide/operator-conditions.ts'
+import { findRestartBlock } from '../rollout/stages/control-restart.ts'
+import { toZ32 } from '../trust/z32.ts'
+import { decisionEvents } from './rollout-events.ts'
+import type { EraController } from './eras/era-controller.ts'
+import type { GuardResult } from './release-guards.ts'
+import type { CutoverExecutor } from './cutover-executor.ts'
+import { buildDecisionInput, type DecisionState } from './decision-input.ts'
+import { cutoverEvents } from './cutover-events.ts'
+import type { AlarmMonitor } from './alarm-monitor.ts'
+import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
+import type { FailStopQueue } from './fail-stop-queue.ts'
+import { countEnrolments } from './metric-history.ts'
+import { DiskSpaceMonitor } from './disk-space-monitor.ts'
+import type { EventPublisher } from './event-publisher.ts'
+import type { OperatorSettings } from './operator/operator-settings.ts'
+import { rolloutNote } from './journal-notes.ts'
+
+/** Delay that coalesces a burst of events into one reconcile. */
+const debounceMs = 20
+/** Longest time between reconciles. */
+const maxIntervalMs = 60_000
+
+export interface RolloutControllerDeps {
+  readonly ports: NodePorts
+  readonly parts: NodeDeps
+  readonly options: NodeOptions
+  readonly queue: FailStopQueue
+  readonly executor: CutoverExecutor
+  readonly events: EventPublisher
+  readonly alarms: AlarmMonitor
+  readonly operator: OperatorSettings
+  readonly eras: EraController
+  readonly nowMs: () => number
+  /** Saves the evidence that must survive a restart. */
+  readonly saveEvidence: () => Promise<unknown>
+}
+
+/**
+ * Decides this node's part in the rollout, after every event and at least once a minute. Each
+ * decision is persisted, its evidence is published, and only then is it executed.
+ */
+export class RolloutController {
+  readonly #deps: RolloutControllerDeps
+  readonly #firstInstall = new FirstInstallCheck()
+  readonly #participant: Participant
+  readonly #diskSpace: DiskSpaceMonitor
+  #memory: RolloutMemory
+  #decision: Decision | null = null
+  #isOpen = false
+  #cancelTimer: () => void = () => undefined
+  #cancelReconcile: (() => void) | null = null
+
+  constructor(deps: RolloutControllerDeps) {
+    this.#deps = deps
+    const { executor, parts } = deps
+    this.#participant = new Participant({
+      ...parts,
+      nodeKey: deps.options.pair.key,
+      persist: (memory, nowMs) => this.#persist(memory, nowMs)
+    })
+    this.#diskSpace = new DiskSpaceMonitor({ executor, describeShortfall: parts.roomText ?? noShortfall })
+    this.#memory = rolloutNote.read(deps.parts.machine.notes)
+  }
+
+  get decision(): Decision | null {
+    return this.#decision
+  }
+
+  /** Descriptions of disk space shortfalls, by release id. */
+  get shortfalls(): ReadonlyMap<string, string> {
+    return this.#diskSpace.shortfalls
+  }
+
+  /** Whether the latest decision found the release halted or aborted. */
+  isHalted(release: Bytes): boolean {
+    const name = toZ32(release)
+    return this.#decision?.halted.some((id) => toZ32(id) === name) ?? false
+  }
+
+  /** The operator policy condition that blocks a release, or null. */
+  policyBlocker(release: Bytes): Condition | null {
+    return findOperatorBlock(this.#input(), release)
+  }
+
+  /** The final check before a control restart. */
+  checkRestart(): GuardResult {
+    const why = findRestartBlock(this.#input())
+    return why === null ? { tag: 'confirmed' } : { tag: 'withhold', why, code: 'HELD' }
+  }
+
+  /** Whether downtime may exceed the release's limit. */
+  mayPause(release: Bytes): boolean {
+    return mayExceedMaxPause(this.#input(), release)
+  }
+
+  /** Enables reconciling. Call it once the network is open. */
+  open(): void {
+    this.#participant.republish()
+    this.#isOpen = true
+  }
+
+  close(): void {
+    this.#cancelTimer()
+    this.#cancelReconcile?.()
+  }
+
+  /** Records that `feed` delivered the statement `id`. */
+  onFeedStatement(feed: Bytes, id: Bytes): void {
+    this.#firstInstall.fromFeed(feed, id)
+  }
+
+  /** Signs and publishes this node's vote; false if it repeats the current one. */
+  async vote(ballot: VoteRequest): Promise<boolean> {
+    const { queue, nowMs } = this.#deps
+    // A refused vote is the caller's error. Thrown inside the queue, it would stop the daemon.
+    const [result] = await queue.add(() =>
+      Promise.allSettled([this.#participant.vote(ballot, nowMs())])
+    )
+    if (result.status === 'rejected') throw result.reason
+    if (result.value) this.scheduleReconcile()
+    return result.value
+  }
+
+  scheduleReconcile(): void {
+    const { ports, queue } = this.#deps
+    if (!this.#isOpen || this.#cancelReconcile !== null) return
+    this.#cancelReconcile = ports.clock.after(debounceMs, () => {
+      this.#cancelReconcile = null
+      queue.push(async () => await this.#reconcile())
+    })
+  }
+
+  /** Runs a scheduled reconcile immediately, so that the caller sees an up-to-date decision. */
+  async flush(): Promise<void> {
+    await this.#deps.queue.add(async () => {
+      if (this.#cancelReconcile === null) return
+      this.#cancelReconcile()
+      this.#cancelReconcile = null
+      await this.#reconcile()
+    })
+  }
+
+  async #reconcile(): Promise<void> {
+    const { ports, parts, options, executor, events, alarms, nowMs: now } = this.#deps
+    const { trustState } = parts.authority
+    const steadyMs = ports.clock.steadyMs()
+    const nowMs = now()
+    const leftMs = this.#settleMs(steadyMs)
+    const { pointer } = executor.state
+    const installed = { running: pointer?.release ?? null, previous: pointer?.prev?.release ?? null }
+    alarms.update(trustState, nowMs, installed)
+    await this.#deps.operator.reconcile(nowMs)
+    await this.#deps.eras.reconcile()
+    await this.#diskSpace.poll(steadyMs)
+    await this.#deps.saveEvidence()
+    const input = buildDecisionInput(parts, options, this.#decisionState(leftMs === 0), { nowMs, steadyMs })
+    const { decision, published } = this.#participant.step(input)
+    const hasPublished = (await published) > 0
+    for (const { event, facts } of decisionEvents(this.#decision, decision)) events.publish(event, facts)
+    this.#decision = decision
+    const pending = cutoverEvents(decision, executor.state, trustState)
+    for (const event of pending) await executor.step(event)
+    if (hasPublished) this.scheduleReconcile()
+    this.#armTimer(nowMs, leftMs)
+  }
+
+  #input(): DecideInput {
+    const { ports, parts, options, nowMs } = this.#deps
+    const time = { nowMs: nowMs(), steadyMs: ports.clock.steadyMs() }
+    return buildDecisionInput(parts, options, this.#decisionState(true), time)
+  }
+
+  async #persist(memory: RolloutMemory, nowMs: number): Promise<void> {
+    if (memory === this.#memory) return
+    const { parts } = this.#deps
+    await parts.machine.note(rolloutNote.key, rolloutNote.encode(memory))
+    const isEnrolled = countEnrolments(memory) > countEnrolments(this.#memory)
+    this.#memory = memory
+    if (isEnrolled) await parts.readings?.cut(nowMs)
+  }
+
+  #decisionState(trustSettled: boolean): DecisionState {
+    const { parts, executor, operator, eras } = this.#deps
+    return {
+      trustState: parts.authority.trustState,
+      state: executor.state,
+      memory: this.#memory,
+      persisted: executor.persisted,
+      trustSettled,
+      overrides: operator.overrides,
+      unfit: [...operator.unfit, ...eras.unfit],
+      eras: eras.facts
+    }
+  }
+
+  /** Time until the newest trust may be relied on: 0 if now, null if waiting is not enough. */
+  #settleMs(steadyMs: number): number | null {
+    const { parts, executor } = this.#deps
+    const { trustState } = parts.authority
+    const observed = { peers: parts.wire.peers(), isInstalled: executor.state.pointer !== null }
+    return this.#firstInstall.leftMs(trustState, observed, steadyMs)
+  }
+
+  #armTimer(nowMs: number, settleMs: number | null): void {
+    const { ports, queue, executor } = this.#deps
+    this.#cancelTimer()
+    const due = nextDeadlineMs(executor.state, nowMs)
+    const until = this.#decision?.untilMs ?? null
+    // 0 means already settled, which needs no timer.
+    const settled = settleMs === null || settleMs === 0 ? null : nowMs + settleMs
+    const times = [due, until, settled, this.#deps.operator.holdEndMs]
+    const nextMs = Math.min(nowMs + maxIntervalMs, ...times.filter((ms) => ms !== null))
+    this.#cancelTimer = ports.clock.after(Math.max(1, nextMs - nowMs), () => {
+      queue.push(async () => await this.#wake())
+    })
+  }
+
+  async #wake(): Promise<void> {
+    const { executor, nowMs } = this.#deps
+    for (let due = nextDeadlineMs(executor.state, nowMs()); due !== null && due <= nowMs();) {
+      await executor.step({ tag: 'tick' })
+      const next = nextDeadlineMs(executor.state, nowMs())
+      if (next === due) break
+      due = next
+    }
+    if (this.#isOpen) await this.#reconcile()
+    else this.#armTimer(nowMs(), null)
+  }
+}
+
+async function noShortfall(): Promise<string> {
+  return await Promise.resolve('')
+}

@@ -1,0 +1,30 @@
+/** Describes releases that are waiting for an earlier rollout to end. */
+import { equal } from '../../base/bytes.ts'
+import { describeQueueWait } from '../../rollout/decide/queue-wait.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { toZ32 } from '../../trust/z32.ts'
+import type { NodeSnapshot } from './snapshot.ts'
+import type { QueuedView } from './views.ts'
+
+/** Describes the rollout that a release is queued behind; null if it is not queued. */
+export function queueText({ moment, decision }: NodeSnapshot, { id }: KnownRelease): string | null {
+  const isQueued = decision?.view.queued.some((other) => equal(other, id)) ?? false
+  const live = decision?.view.release ?? null
+  const blocking = isQueued && live !== null ? findHeldRelease(moment.trustState, live) : null
+  if (decision === null || blocking === null) return null
+  return describeQueueWait(blocking, decision.memory, moment.nowMs)
+}
+
+/** The newest queued release. Older ones will be skipped. */
+export function queuedView(snapshot: NodeSnapshot): QueuedView | null {
+  const { decision, moment, state } = snapshot
+  const id = decision?.view.queued.at(-1) ?? null
+  const known = id === null ? null : findHeldRelease(moment.trustState, id)
+  const text = known === null ? null : queueText(snapshot, known)
+  if (known === null || text === null) return null
+  const release = toZ32(known.id)
+  // The operator applied it out of turn.
+  if ([state.pointer?.release, state.op?.release].includes(release)) return null
+  return { release, label: known.body.label, text }
+}

@@ -1,0 +1,40 @@
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { rolloutsOf } from '../../evidence/rollouts.ts'
+import type { CutoverState } from '../../cutover/state.ts'
+import type { LauncherView } from '../../host/launcher/types.ts'
+import type { AuthorityCheckInput } from '../../rollout/decide/authority-checks.ts'
+import type { Decision } from '../../rollout/decide/decision.ts'
+import type { NodeOptions, NodeDeps } from '../dependencies.ts'
+import type { PersistedState } from '../persisted-state.ts'
+import type { EraView, FetchView } from './views.ts'
+import type { IneligibleRelease, OperatorOverrides } from '../operator/overrides.ts'
+
+/** The node state from which `status` and `why` are built. */
+export interface NodeSnapshot {
+  readonly options: NodeOptions
+  readonly moment: AuthorityCheckInput
+  readonly state: CutoverState
+  readonly persisted: PersistedState
+  readonly overrides: OperatorOverrides
+  readonly unfit: readonly IneligibleRelease[]
+  readonly decision: Decision | null
+  readonly launcher: LauncherView
+  readonly wire: Pick<NodeDeps['wire'], 'peers' | 'address'>
+  readonly member: boolean
+  /** Number of slots claimed by two keys, whose evidence is not counted. */
+  readonly slotClashes: number
+  readonly alarms: readonly string[]
+  /** Progress of the current download, or null. */
+  readonly download: FetchView | null
+  /** Descriptions of disk space shortfalls, by release id. */
+  readonly shortfalls: ReadonlyMap<string, string>
+  readonly eras?: readonly EraView[]
+  /** Digest of the live state generation, if it was read. */
+  readonly stateDigest?: string | null
+}
+
+/** Whether the node or the release has level `notify`, which prevents installation. */
+export function isNotifyOnly({ moment, options }: NodeSnapshot, id: Bytes): boolean {
+  const releaseLevel = rolloutsOf(moment.trustState).get(toHex(id))?.policy.how.level
+  return options.level === 'notify' || releaseLevel === 'notify'
+}

@@ -1,0 +1,229 @@
+import { toHex } from '../../base/bytes.ts'
+import { EXIT, type Code } from '../../base/error-codes.ts'
+import { MINUTE } from '../../base/units.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../evidence/offer-results.ts'
+import { wireVersions } from '../../records/frames/version-exchange.ts'
+import { isCrashLoop } from '../../cutover/restart-backoff.ts'
+import { reasonCode } from '../../cutover/failure-reasons.ts'
+import type { CutoverState } from '../../cutover/state.ts'
+import type { LauncherView } from '../../host/launcher/types.ts'
+import { isClockOff, type AuthorityCheckInput } from '../../rollout/decide/authority-checks.ts'
+import type { Decision } from '../../rollout/decide/decision.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { conflictingReleases } from '../../trust/state/release-order.ts'
+import { isTrustExpired, findHeldRelease } from '../../trust/state/derive-state.ts'
+import { fromZ32, toZ32 } from '../../trust/z32.ts'
+import { refusals } from '../../trust/queries/release-permission.ts'
+import { approvalsView } from './approvals.ts'
+import { queuedView } from './queued-release.ts'
+import type { PersistedState } from '../persisted-state.ts'
+import type { NodeSnapshot } from './snapshot.ts'
+import type { AppView, FreshnessView, ReleaseView, RolloutStatus, StatusView } from './views.ts'
+
+/** Builds the result of `ota-node status`. */
+export function buildStatus(snapshot: NodeSnapshot): StatusView {
+  const { options, moment, state, persisted, decision, launcher, wire, overrides } = snapshot
+  const { trustState } = moment
+  const { op, pointer } = state
+  const release = (name: string | null | undefined) => releaseView(trustState, name ?? null)
+  const alarms = alarmCodes(snapshot)
+  return {
+    network: toZ32(options.network),
+    name: trustState.trust?.body.name ?? null,
+    node: toZ32(options.pair.key),
+    member: snapshot.member,
+    state: op?.state ?? 'idle',
+    channel: options.channel,
+    level: options.level,
+    held: state.held,
+    hold: state.held ? (overrides.hold ?? { untilMs: null, reason: '' }) : null,
+    pinned: overrides.pinned,
+    skipped: overrides.skipped,
+    labels: overrides.labels,
+    running: release(pointer?.release),
+    previous: release(pointer?.prev?.release),
+    next: op?.release === pointer?.release ? null : release(op?.release),
+    fetch: snapshot.download,
+    gen: pointer?.gen ?? null,
+    stateDigest: snapshot.stateDigest ?? null,
+    wayBack: pointer?.prev?.back ?? null,
+    rehearsal: op?.verdicts ?? null,
+    app: appView(launcher, state, moment.nowMs),
+    treatment: treatmentView(persisted),
+    restarted: restartedView(persisted),
+    rollout: decision === null ? null : rolloutView(moment, decision),
+    queued: queuedView(snapshot),
+    quarantine: state.quarantine
+      .filter(({ active }) => active)
+      .map(({ release: name, why, code, nextMs }) => ({
+        release: name,
+        why,
+        code: reasonCode(code),
+        reason: code,
+        ...(snapshot.shortfalls.has(name) && { text: snapshot.shortfalls.get(name) ?? '' }),
+        retryMs: nextMs
+      })),
+    attempts: Object.entries(persisted.attempts).map(([name, count]) => ({
+      release: name,
+      count
+    })),
+    trust: trustView(trustState),
+    freshness: freshnessView(moment),
+    worst: mostSevere([...alarms, ...conditionCodes(snapshot)]),
+    eras: snapshot.eras ?? [],
+    peers: wire.peers().length,
+    clockSkewMs: moment.clockSkewMs,
+    daemon: options.daemon,
+    address: wire.address(),
+    pids: options.pids,
+    alarms
+  }
+}
+
+function releaseView(believed: TrustState, name: string | null): ReleaseView | null {
+  if (name === null) return null
+  const known = findHeldRelease(believed, fromZ32(name))
+  // The installed release may predate every retained statement.
+  if (known === null) return { release: name, label: '', epoch: 0, seq: 0 }
+  const { label, epoch, seq } = known.body
+  return { release: name, label, epoch, seq }
+}
+
+function treatmentView({ treatment }: PersistedState): StatusView['treatment'] {
+  if (treatment === null) return null
+  const { release, startedMs, state, tries } = treatment
+  return { release, startedMs, state, tries }
+}
+
+function restartedView({ restarted }: PersistedState): StatusView['restarted'] {
+  return restarted === null ? null : { atMs: restarted.atMs, state: restarted.state }
+}
+
+function appView(
+  { slots, traffic, hold }: LauncherView,
+  state: CutoverState,
+  nowMs: number
+): AppView | null {
+  const slot = slots[state.live]
+  if (slot === null) return null
+  return {
+    pid: slot.pid,
+    restarts: slot.exits.length,
+    lost: traffic.a.lost + traffic.b.lost + (hold?.lost ?? 0),
+    health: appHealth(state, nowMs),
+    says: slot.word?.status || null
+  }
+}
+
+/** The active process's health, from its latest probe, exit or start. */
+function appHealth({ slots, live }: CutoverState, nowMs: number): NonNullable<AppView['health']> {
+  const slot = slots[live]
+  const { status = 'down', exits = [] } = slot ?? {}
+  if (isCrashLoop(exits) && nowMs - (exits.at(-1) ?? 0) < MINUTE) return 'failing'
+  if (status === 'bad') return 'unwell'
+  if (status === 'down' || status === 'ending') return 'down'
+  return status === 'healthy' ? 'well' : 'starting'
+}
+
+function rolloutView(moment: AuthorityCheckInput, { view }: Decision): RolloutStatus | null {
+  if (view.release === null) return null
+  return {
+    release: toZ32(view.release),
+    label: findHeldRelease(moment.trustState, view.release)?.body.label ?? '',
+    phase: view.phase,
+    stage: view.stage,
+    stages: view.stages,
+    widthPpm: view.widthPpm,
+    treated: view.treated,
+    good: view.good,
+    failed: view.failures,
+    controls: view.controls,
+    e: view.e,
+    reasons: view.reasons,
+    ...approvalsView(moment, view.release)
+  }
+}
+
+function trustView({ trust, fork }: TrustState): StatusView['trust'] {
+  if (trust === null) return null
+  const { version, expiresMs } = trust.body
+  return { version, expiresMs, forked: fork.length > 0 }
+}
+
+/** Without beacons, only the trust's expiry bounds freshness. */
+function freshnessView({ trustState, pool, nowMs }: AuthorityCheckInput): FreshnessView {
+  const fresh = pool.freshness(nowMs)
+  const claim = pool.claim(nowMs)
+  return {
+    state: isTrustExpired(trustState, nowMs) ? 'expired' : fresh.state,
+    ageMs: fresh.state === 'none' ? null : fresh.ageMs,
+    claim: claim && {
+      code: claim.code,
+      by: claim.by,
+      majority: claim.majority,
+      trustVersion: claim.trustVersion
+    }
+  }
+}
+
+function alarmCodes({ moment, alarms, slotClashes }: NodeSnapshot): readonly string[] {
+  const { trustState, nowMs, clockSkewMs } = moment
+  const codes = new Set(alarms)
+  if (trustState.fork.length > 0) codes.add('TRUST_FORK')
+  if (isTrustExpired(trustState, nowMs)) codes.add('TRUST_EXPIRED')
+  if ((trustState.trust?.body.protoLow ?? 0) > wireVersions.high) codes.add('PROTOCOL_RANGE')
+  if (trustState.releases.some((known) => conflictingReleases(trustState, known).length > 0)) {
+    codes.add('EQUIVOCATION')
+  }
+  if (slotClashes > 0) codes.add('SLOT_CLASH')
+  // Peers ignore evidence from a fast clock well before the skew is large enough to block upgrades.
+  const isTooFarAhead = clockSkewMs !== null && clockSkewMs < -aheadMsMax
+  if (isTooFarAhead || isClockOff(clockSkewMs)) codes.add('CLOCK_SKEW')
+  return [...codes]
+}
+
+/** Codes of conditions that affect the exit status even without an alarm. */
+function conditionCodes({ moment, state, decision }: NodeSnapshot): readonly Code[] {
+  const { trustState, pool, nowMs } = moment
+  const codes: Code[] = []
+  if (trustState.trust === null) codes.push('TRUST_UNSETTLED')
+  const fresh = pool.freshness(nowMs).state
+  if (fresh === 'stale') codes.push('STALE')
+  if (fresh === 'frozen') codes.push('FROZEN')
+  const claim = pool.claim(nowMs)
+  if (claim?.majority === true) codes.push(claim.code)
+  if (state.fault !== null) codes.push('JOURNAL_DAMAGED')
+  const health = state.pointer === null ? 'well' : appHealth(state, nowMs)
+  if (health === 'failing') codes.push('CRASH_LOOP')
+  if (health === 'unwell') codes.push('HEALTH_FAILED')
+  if (state.held) codes.push('HELD')
+  const hostFailures = state.quarantine.filter(({ active, why }) => active && why === 'host')
+  for (const code of ['disk', 'denied'] as const) {
+    if (hostFailures.some((entry) => entry.code === code)) codes.push(reasonCode(code))
+  }
+  const phase = decision?.view.phase
+  if (phase === 'halted' || phase === 'pending-halt') codes.push('HALTED')
+  const { release } = decision?.view ?? { release: null }
+  const isOpen = phase !== 'completed' && phase !== 'ended' && phase !== 'none'
+  if (release !== null && isOpen) {
+    const isPaused = refusals(trustState, release).paused.length > 0
+    if (isPaused || pool.brakes(toHex(release), nowMs).acts) codes.push('PAUSED')
+  }
+  return codes
+}
+
+/** Exit codes of `status`, most severe first. */
+const worstFirst: readonly number[] = [40, 22, 20, 12, 13, 30, 17]
+
+function mostSevere(codes: readonly string[]): Code | null {
+  for (const exitCode of worstFirst) {
+    const found = codes.find((code): code is Code => isCode(code) && EXIT[code] === exitCode)
+    if (found !== undefined) return found
+  }
+  // The other codes with exit status 1 are caused by peers.
+  return codes.includes('PROTOCOL_RANGE') ? 'PROTOCOL_RANGE' : null
+}
+
+function isCode(text: string): text is Code {
+  return Object.hasOwn(EXIT, text)
+}

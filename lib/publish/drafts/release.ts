@@ -1,0 +1,221 @@
+/** Validates a release proposal and turns it into a draft. */
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Floor } from '../../records/authority/common-fields.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import type { Release, Source } from '../../records/authority/release.ts'
+import type { OtaJson } from '../../records/ota-json/types.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases } from '../../trust/state/release-order.ts'
+import { roleMembers } from '../../trust/state/quorum.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { selectArtifact } from '../../rollout/decide/select-artifact.ts'
+import { checkPolicy } from '../../rollout/plan/validate-policy.ts'
+import { currentTrust, statementHead } from './control.ts'
+import type { PackFile } from '../pack.ts'
+import { createDraft, type Draft } from './request.ts'
+
+export interface Proposal {
+  readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
+  /** Source of the packs; null if it is not published. */
+  readonly source: Source | null
+  readonly channel: string
+  readonly kind: Release['kind']
+  /** Version string; null takes the one of `ota.json`. */
+  readonly label: string | null
+  readonly notes: string
+  readonly policy: Policy
+  readonly supersedes: Bytes | null
+  readonly fixes: Bytes | null
+  readonly floor: Floor
+  /** Labels of role `draw`. */
+  readonly drawers: readonly string[]
+  /** Null selects the next number not seen or signed locally. */
+  readonly seq: number | null
+  /** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
+  readonly signed: { readonly seq: number; readonly draw: number }
+  readonly nowMs: number
+}
+
+/**
+ * Drafts a release in the current epoch. Throws `POLICY_INVALID` with the path of a bad field
+ * (S57), and `USAGE` for inconsistent input.
+ */
+export function proposeRelease(trustState: TrustState, proposal: Proposal): Draft {
+  const trust = currentTrust(trustState)
+  const { packs, channel } = proposal
+  const label = proposal.label ?? packs[0]?.otaJson.version ?? ''
+  checkOnePackPerPlatform(packs, proposal.source !== null)
+  checkComponents(packs)
+  refusePreRelease(channel, label)
+  const policy = withRequirements(
+    proposal.policy,
+    packs.map(({ otaJson }) => otaJson)
+  )
+  checkPolicy(policy, proposal.kind)
+  const drawers = drawerKeys(trustState, proposal.drawers)
+  const { epoch } = trust.body
+  const release: Release = {
+    head: statementHead(trust, proposal.nowMs),
+    channel,
+    epoch,
+    seq: seqFor(trustState, { channel, epoch }, proposal),
+    label,
+    notes: proposal.notes,
+    kind: proposal.kind,
+    supersedes: proposal.supersedes,
+    fixes: proposal.fixes,
+    floor: proposal.floor,
+    drawers,
+    drawNumber:
+      drawers.length === 0 ? null : Math.max(nextDraw(trustState), proposal.signed.draw + 1),
+    artifacts: packs.map(({ file }) => file.artifact),
+    source: proposal.source,
+    policy,
+    ext: []
+  }
+  return createDraft(trustState.network, { tag: 'release', release })
+}
+
+/** Returns the release whose rollout must end before this one starts. */
+export function precedingRollout(trustState: TrustState, release: Release): KnownRelease | null {
+  if (release.supersedes !== null || release.fixes !== null) return null
+  return admittedReleases(trustState, release.channel)[0] ?? null
+}
+
+/**
+ * Uses the requested number or the next unused one. A corrected draft needs a new number, because a
+ * key never signs one twice (S98).
+ */
+function seqFor(
+  trustState: TrustState,
+  { channel, epoch }: ChannelEpoch,
+  { seq, signed }: Proposal
+): number {
+  const seen = highestSeq(trustState, { channel, epoch })
+  if (seq === null) return Math.max(seen, signed.seq) + 1
+  if (seq > seen) return seq
+  throw new OtaError('USAGE', `--seq ${seq}: ${channel} has a release with seq ${seen} already`, {
+    hint: `take ${seen + 1}, or omit --seq`
+  })
+}
+
+interface ChannelEpoch {
+  readonly channel: string
+  readonly epoch: number
+}
+
+function highestSeq({ held }: TrustState, { channel, epoch }: ChannelEpoch): number {
+  let highest = 0
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release') continue
+    const { body } = parsed.known
+    if (body.channel === channel && body.epoch === epoch) highest = Math.max(highest, body.seq)
+  }
+  return highest
+}
+
+/** Draw numbers are never reused in a network, even across channels (S100). */
+function nextDraw({ held }: TrustState): number {
+  let next = 0
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release' || parsed.known.body.drawNumber === null) continue
+    next = Math.max(next, parsed.known.body.drawNumber + 1)
+  }
+  return next
+}
+
+function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly Bytes[] {
+  const listed = roleMembers(currentTrust(trustState).body, 'draw')
+  return labels.map((label) => {
+    const member = listed.find((drawer) => drawer.label === label)
+    if (member !== undefined) return member.key
+    const known = listed.map((drawer) => drawer.label).join(', ')
+    throw new OtaError('USAGE', `the trust lists no drawer "${label}"`, {
+      hint: known === '' ? 'it lists none' : `it lists ${known}`
+    })
+  })
+}
+
+/** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
+function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
+  const { requires } = policy.who
+  const daemon = all[0]?.requires.daemon ?? ''
+  const schemas = [...(all[0]?.state.from ?? [])]
+  for (const otaJson of all) {
+    if (otaJson.requires.daemon === daemon && sameNumbers(otaJson.state.from, schemas)) continue
+    throw new OtaError('USAGE', 'the packs ask for different daemons or state schemas', {
+      hint: 'make requires.daemon and state.from of every ota.json the same'
+    })
+  }
+  if (requires.daemon !== '' && requires.daemon !== daemon) {
+    const message = `requires.daemon: ota.json says "${daemon}", the policy "${requires.daemon}"`
+    throw new OtaError('POLICY_INVALID', message)
+  }
+  const who = { ...policy.who, requires: { ...requires, daemon, schemas } }
+  return { ...policy, who, time: extendTimeouts(policy.time, all) }
+}
+
+/** Extends the policy's timeouts to cover those in `ota.json`. */
+function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['time'] {
+  const longest = (least: number, of: (ota: OtaJson) => number) => Math.max(least, ...all.map(of))
+  return {
+    ...time,
+    migrateMs: longest(time.migrateMs, ({ migrate }) => migrate?.timeoutMs ?? 0),
+    startMs: longest(time.startMs, ({ startTimeoutMs }) => startTimeoutMs),
+    shadowMs: longest(time.shadowMs, ({ shadow }) =>
+      shadow.policy === 'off' ? 0 : shadow.windowMs
+    )
+  }
+}
+
+function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
+  return a.length === b.length && a.every((number, index) => number === b[index])
+}
+
+function checkOnePackPerPlatform(packs: Proposal['packs'], hasSource: boolean): void {
+  if (packs.length === 0) {
+    // Without a signed tree digest, nodes could not verify a build.
+    throw new OtaError('USAGE', 'propose needs a pack file', {
+      hint: hasSource
+        ? 'a source alone signs no tree: give the pack of what it builds too'
+        : 'make one: ota-publish pack DIR -o FILE'
+    })
+  }
+  const seen = new Map<string, Bytes>()
+  for (const { file } of packs) {
+    const { component, platform, treeDigest } = file.artifact
+    const place = `${component} ${platform}`
+    const before = seen.get(place)
+    if (before !== undefined) {
+      const same = equal(before, treeDigest) ? 'the same tree twice' : 'two trees'
+      throw new OtaError('USAGE', `${same} for ${platform}`, { hint: 'give one pack per platform' })
+    }
+    seen.set(place, treeDigest)
+  }
+}
+
+/** Nodes use all components of a release or none, so each platform must have them all (S51). */
+function checkComponents(packs: Proposal['packs']): void {
+  const artifacts = packs.map(({ file }) => file.artifact)
+  for (const { platform } of artifacts) {
+    const { artifact, text, code } = selectArtifact(artifacts, platform)
+    if (artifact === null && code !== null) throw new OtaError(code, text)
+  }
+}
+
+/** Guards against shipping a version such as `1.2.0-rc.1` to stable by mistake. */
+function refusePreRelease(channel: string, label: string): void {
+  if (channel !== 'stable' || !/^\d+\.\d+\.\d+-/.test(label)) return
+  throw new OtaError('USAGE', `"${label}" is a pre-release, channel stable takes none`, {
+    hint: 'propose it on another channel, or name it with --label'
+  })
+}
+
+/** Returns a stored release. Throws `USAGE` if it is unknown. */
+export function requireRelease(trustState: TrustState, id: Bytes): KnownRelease {
+  const any = trustState.held.get(toHex(id))?.parsed
+  if (any?.tag === 'release') return any.known
+  throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
+}

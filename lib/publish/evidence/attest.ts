@@ -1,0 +1,93 @@
+/** Compares a builder's output with a release and drafts the attestation. */
+import { alloc, equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { compressOnThisThread } from '../../artifact/compression.ts'
+import { packTree } from '../../artifact/pack.ts'
+import type { Artifact } from '../../records/authority/release.ts'
+import type { EvidenceDraft } from '../../records/evidence/types.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { toZ32, toShortZ32 } from '../../trust/z32.ts'
+import type { PublisherContext } from '../context.ts'
+import { applyExclusions } from '../../artifact/exclude.ts'
+
+export interface BuildComparison {
+  /** Index into the release's `artifacts`. */
+  readonly index: number
+  readonly artifact: Artifact
+  /** Digest of the local build. */
+  readonly treeDigest: Bytes
+  readonly isEqual: boolean
+  /** Recipe hash, if built from the released source. */
+  readonly recipe?: Bytes
+}
+
+/**
+ * Packs the local build and compares digests. Throws `USAGE` if the release lacks the platform, and
+ * `BAD_TREE` for an invalid folder.
+ */
+export async function compareBuild(
+  publisher: PublisherContext,
+  release: KnownRelease,
+  build: {
+    readonly folder: string
+    readonly platform: string | null
+    readonly here: string
+    readonly exclude?: readonly string[]
+  }
+): Promise<BuildComparison> {
+  const { artifacts } = release.body
+  const wanted = build.platform ?? build.here
+  const named = artifacts.findIndex(({ platform }) => platform === wanted)
+  const index = named < 0 && build.platform === null && artifacts.length === 1 ? 0 : named
+  const artifact = artifacts[index]
+  if (artifact === undefined) {
+    const has = artifacts.map(({ platform }) => platform).join(', ')
+    throw new OtaError('USAGE', `release ${toShortZ32(release.id)} has nothing for ${wanted}`, {
+      hint: `it has ${has}: say which of them you built with --platform`
+    })
+  }
+  const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
+  const { treeDigest } = await packTree(disk, build.folder, artifact.platform, compressOnThisThread)
+  const isEqual = equal(treeDigest, artifact.treeDigest)
+  return { index, artifact, treeDigest, isEqual }
+}
+
+/**
+ * Throws `BUILD_MISMATCH` if the builds differ and no dispute was requested (S55), and `USAGE` for
+ * a dispute of a matching build.
+ */
+export function checkAttestIntent(
+  { artifact, treeDigest, isEqual }: BuildComparison,
+  { folder, dispute }: { readonly folder: string; readonly dispute: boolean }
+): void {
+  if (isEqual && dispute) {
+    throw new OtaError('USAGE', `the digest of ${folder} is that of the release`, {
+      hint: 'there is nothing to dispute: omit --dispute to attest it'
+    })
+  }
+  if (isEqual || dispute) return
+  const [have, need] = [toZ32(treeDigest), toZ32(artifact.treeDigest)]
+  throw new OtaError('BUILD_MISMATCH', `digest of ${folder} is ${have}, the release has ${need}`, {
+    hint: 'build the same source again; --dispute says so to all nodes and blocks the release',
+    facts: { have, need, platform: artifact.platform }
+  })
+}
+
+/** Drafts an attestation of the digest the builder obtained, whether or not it matches. */
+export function draftAttest(
+  release: KnownRelease,
+  { index, treeDigest, recipe }: BuildComparison,
+  seq: number
+): EvidenceDraft {
+  return {
+    subject: release.id.subarray(0, 16),
+    stage: index,
+    interval: 0,
+    seq,
+    ttlS: 0,
+    body: {
+      tag: 'attest',
+      attest: { treeDigest, recipe: recipe ?? alloc(32), environment: alloc(32) }
+    }
+  }
+}

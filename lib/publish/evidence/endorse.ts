@@ -1,0 +1,63 @@
+/** Endorsements: approval of a release by a key outside the trust. */
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { SECOND } from '../../base/units.ts'
+import { endorserOf, type Endorser } from '../../records/authority/approval-extensions.ts'
+import { encodeEvidence, sealEvidence } from '../../records/evidence/envelope.ts'
+import type { Evidence } from '../../records/evidence/types.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { verifyEvidence } from '../../trust/sign.ts'
+
+export interface EndorseRequest {
+  /** False withdraws an earlier endorsement. */
+  readonly given: boolean
+  /** Validity from now; null means no expiry. */
+  readonly forMs: number | null
+}
+
+/** Returns the release's required endorser. Throws `NOTHING_TO_DO` if it has none. */
+export function requireEndorser({ id, body }: KnownRelease): Endorser {
+  const endorser = endorserOf(body.policy.ext)
+  if (typeof endorser !== 'string') return endorser
+  throw new OtaError('NOTHING_TO_DO', `release ${toShortZ32(id)} asks for no endorsement`, {
+    hint: 'its policy names who must endorse it: see ota-publish show'
+  })
+}
+
+/**
+ * Signs an endorsement. The timestamp is the sequence number, so external signers need no state.
+ * Throws `BAD_SIGNATURE` if the signature is not the endorser's.
+ */
+export async function signEndorse(
+  network: Bytes,
+  release: KnownRelease,
+  request: EndorseRequest,
+  signer: { readonly sign: (message: Bytes) => Promise<Bytes>; readonly nowMs: number }
+): Promise<Evidence> {
+  const endorser = requireEndorser(release)
+  const tsS = Math.floor(signer.nowMs / SECOND)
+  const ttlS = request.forMs === null ? 0 : Math.floor(request.forMs / SECOND)
+  if (request.forMs !== null && ttlS < 1) {
+    throw new OtaError('USAGE', 'the endorsement would expire immediately')
+  }
+  const endorse = { release: release.id, given: request.given }
+  const unsigned = encodeEvidence(network, endorser.key, tsS, {
+    subject: release.id.slice(0, 16),
+    stage: 0,
+    interval: 0,
+    seq: tsS,
+    ttlS,
+    body: { tag: 'endorse', endorse }
+  })
+  const evidence = sealEvidence(unsigned, await signer.sign(unsigned.canonical))
+  if (verifyEvidence(evidence)) return evidence
+  const who = `"${endorser.name}" (${toShortZ32(endorser.key)})`
+  throw new OtaError('BAD_SIGNATURE', `that signature is not of ${who}, whom the release names`, {
+    hint: 'the program must sign exactly the bytes of its stdin with that Ed25519 key'
+  })
+}
+
+export function isEndorser(release: KnownRelease, key: Bytes): boolean {
+  return equal(requireEndorser(release).key, key)
+}

@@ -1,0 +1,18 @@
+import { unknownInPolicy } from '../records/authority/statement-body.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import { strataOf } from '../records/authority/strata-extension.ts'
+import { metricsOf, stopsOf } from '../rollout/plan/gate-extensions.ts'
+
+const unreadable = 'a list that cannot be read: every node holds'
+
+/** Decodes a policy's extensions for review. Votes and the endorser are displayed separately. */
+export function expandPolicy(policy: Policy): object {
+  const strata = strataOf(policy.ext)
+  return {
+    ...policy,
+    metrics: metricsOf(policy) ?? unreadable,
+    extraStop: stopsOf(policy) ?? unreadable,
+    strata: strata === 'none' ? [] : strata === 'unreadable' ? unreadable : strata.join('; '),
+    ext: unknownInPolicy(policy.ext)
+  }
+}

@@ -1,0 +1,46 @@
+import { fromText, toText } from '../base/bytes.ts'
+import { HOUR } from '../base/units.ts'
+import type { PublisherContext } from './context.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { pluralize } from '../base/format-text.ts'
+import { formatDuration } from '../base/quantities.ts'
+
+/** An older census produces a warning. */
+const FRESH_MS = 3 * HOUR
+
+/** The fleet size to plan for; 0 if there is no fleet yet. */
+export interface FleetSize {
+  readonly nodes: number
+  /** A warning if the size is not from a recent census. */
+  readonly doubt: string | null
+}
+
+/**
+ * Returns the last census, or else the size in the newest release's plan. Underestimating is
+ * unsafe: a one-node plan has no canaries.
+ */
+export async function estimateFleetSize(
+  { disk, clock, places }: PublisherContext,
+  { releases }: TrustState
+): Promise<FleetSize> {
+  const bytes = await disk.read(`${places.home}/census`)
+  const match = /^(\d+) (\d+)\n$/.exec(bytes === null ? '' : toText(bytes))
+  const ageMs = clock.wallMs() - Number(match?.[2] ?? 0)
+  const how = 'say --nodes, or count them: ota-publish watch --once'
+  if (match !== null) {
+    const nodes = Number(match[1])
+    if (ageMs <= FRESH_MS) return { nodes, doubt: null }
+    const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
+    return { nodes, doubt: `the plan is for ${seen}; if there are others now, ${how}` }
+  }
+  const [newest] = releases.toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
+  if (newest === undefined) return { nodes: 0, doubt: null }
+  const { nodes } = newest.body.policy.plan
+  const what = `${pluralize(nodes, 'node')}, as the last one`
+  return { nodes, doubt: `the fleet has not been counted, and the plan is for ${what}: ${how}` }
+}
+
+/** Saves the count for `propose`, which runs offline. */
+export async function writeCensus({ disk, clock, places }: PublisherContext, nodes: number): Promise<void> {
+  await disk.writeDurable(`${places.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
+}

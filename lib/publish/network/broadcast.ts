@@ -1,0 +1,85 @@
+/** Publishes evidence and waits for peers to receive it. */
+import { OtaError } from '../../base/errors.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../evidence/offer-results.ts'
+import type { PublisherContext } from '../context.ts'
+import type { Evidence } from '../../records/evidence/types.ts'
+import type { OperationOptions } from '../operation.ts'
+import { pluralize } from '../../base/format-text.ts'
+import { formatDuration } from '../../base/quantities.ts'
+import { waitUntil, type PublisherPeer } from './publisher-peer.ts'
+
+const WAIT_MS = MINUTE
+/** How often peers are asked again whether they hold what we do. */
+const ASK_EVERY_MS = 5 * SECOND
+
+/** Throws `CONTROL_OUT_OF_BOUNDS` if nodes would ignore the evidence. */
+export async function publishOrThrow(
+  localPeer: PublisherPeer,
+  what: string,
+  evidence: Evidence
+): Promise<void> {
+  const { answer } = await localPeer.publish(evidence)
+  if (answer === 'accepted' || answer === 'duplicate') return
+  throw new OtaError('CONTROL_OUT_OF_BOUNDS', `nodes would ignore ${what}, so it stays here`, {
+    hint: 'its key or its release left the trust, or the key reached its limit for this epoch'
+  })
+}
+
+/**
+ * Waits until `reach` peers are connected and two (or the only one) have synced since
+ * `sinceSteadyMs`. Returns the peer count, 0 offline. Throws `NO_PEERS` on timeout (the evidence
+ * stays on disk) and `CLOCK_SKEW` if peers would ignore it as future-dated.
+ */
+export async function waitForPeers(
+  context: OperationOptions,
+  publisher: PublisherContext,
+  localPeer: PublisherPeer,
+  since: { readonly what: string; readonly reach: number; readonly sinceSteadyMs: number }
+): Promise<number> {
+  const { what, reach, sinceSteadyMs } = since
+  const { wire } = localPeer
+  if (wire === null) return 0
+  const ready = (): number => wire.peers().filter((peer) => peer.ready).length
+  let askedMs = sinceSteadyMs
+  const isDelivered = (): boolean => {
+    const nowMs = publisher.clock.steadyMs()
+    if (nowMs - askedMs >= ASK_EVERY_MS && ready() > 0) {
+      askedMs = nowMs
+      wire.walk()
+    }
+    context.out.progress(`spreading ${what}`, pluralize(ready(), 'peer'))
+    return ready() >= reach && wire.settled(sinceSteadyMs)
+  }
+  await waitUntil(publisher, isDelivered, {
+    withinMs: context.timeoutMs ?? WAIT_MS,
+    signal: context.signal,
+    late: () => noPeersError(what, ready(), reach)
+  })
+  checkClockSkew(
+    what,
+    wire.peers().filter((peer) => peer.ready)
+  )
+  return ready()
+}
+
+/** Nodes ignore evidence dated too far in the future (S48). */
+function checkClockSkew(what: string, peers: readonly { readonly skewMs: number }[]): void {
+  const behind = peers.map(({ skewMs }) => -skewMs).toSorted((a, b) => a - b)
+  const aheadMs = behind[behind.length >> 1] ?? 0
+  if (aheadMs <= aheadMsMax) return
+  const off = formatDuration(aheadMs)
+  const inTime = formatDuration(aheadMs - aheadMsMax)
+  const text = `${what} is of no effect yet: this clock is ${off} ahead of that of the peers`
+  throw new OtaError('CLOCK_SKEW', text, {
+    hint: `correct this clock and retry; nodes will accept this one in ${inTime}`
+  })
+}
+
+function noPeersError(what: string, have: number, need: number): OtaError {
+  const who = have === 0 ? 'nobody answers' : `${pluralize(have, 'peer')} of ${need} may have it`
+  return new OtaError('NO_PEERS', `${what} is signed and kept here, but ${who}`, {
+    hint: 'keep "ota-publish seed" running, which passes it on; check --bootstrap and --peers',
+    facts: { have, need }
+  })
+}

@@ -1,0 +1,77 @@
+/** Loads evidence from disk and waits for it to sync from peers. */
+import { toHex } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
+import type { Authority } from '../../authority/authority.ts'
+import { noop } from '../../base/noop.ts'
+import { sleep } from '../../base/sleep.ts'
+import { Pool } from '../../evidence/pool.ts'
+import type { PublisherContext } from '../context.ts'
+import type { ReleaseObjections } from '../drafts/control.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import type { OperationOptions } from '../operation.ts'
+import { pluralize } from '../../base/format-text.ts'
+import { openEvidenceStore, type PublisherPeer } from './publisher-peer.ts'
+
+const SYNC_TIMEOUT_MS = 10 * SECOND
+const POLL_MS = SECOND
+/** For this many seconds, peers are polled every other second. */
+const BURST_SECONDS = 12
+
+export async function loadStoredEvidence(publisher: PublisherContext, authority: Authority): Promise<Pool> {
+  const pool = new Pool(authority.trustState)
+  await openEvidenceStore(publisher, pool, noop)
+  return pool
+}
+
+/** Waits for two sync rounds or the timeout. Having no peers is not an error. */
+export async function waitForInitialSync(
+  context: OperationOptions,
+  publisher: PublisherContext,
+  peer: PublisherPeer
+): Promise<void> {
+  const startMs = publisher.clock.steadyMs()
+  const endMs = startMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
+  while (!context.signal.aborted && publisher.clock.steadyMs() < endMs) {
+    if (peer.wire?.settled(startMs) === true) return
+    context.out.progress('asking peers', pluralize(peer.wire?.peers().length ?? 0, 'peer'))
+    await sleep(publisher.clock, POLL_MS / 4, context.signal)
+  }
+}
+
+/**
+ * Syncs until the count is stable or time runs out. One round may be incomplete, because
+ * memberships arrive before the evidence that depends on them.
+ */
+export async function syncUntilStable(
+  context: OperationOptions,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  counted: (pool: Pool) => number
+): Promise<void> {
+  const { clock } = publisher
+  let sinceMs = clock.steadyMs()
+  const endMs = sinceMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
+  let before = 0
+  for (let tick = 0; !context.signal.aborted && clock.steadyMs() < endMs; tick++) {
+    const { wire, pool } = peer
+    const heard = counted(pool)
+    if (wire?.settled(sinceMs) === true) {
+      if (heard > 0 && heard === before) return
+      before = heard
+      sinceMs = clock.steadyMs()
+    }
+    // Peers allow a short burst, then one request every ten seconds.
+    if (tick % (tick < BURST_SECONDS ? 2 : 10) === 0) wire?.walk()
+    context.out.progress('counting', pluralize(heard, 'node'))
+    await sleep(publisher.clock, POLL_MS, context.signal)
+  }
+}
+
+/** Live brakes and disputes of a release, over all its platforms. */
+export function releaseObjections(pool: Pool, release: KnownRelease, nowMs: number): ReleaseObjections {
+  const hex = toHex(release.id)
+  const disputes = release.body.artifacts.flatMap(
+    (_, index) => pool.attestations(hex, index, nowMs).conflicts
+  )
+  return { brakes: pool.brakes(hex, nowMs).live, disputes }
+}

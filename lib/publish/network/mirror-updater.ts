@@ -1,0 +1,64 @@
+import { isOtaError } from '../../base/errors.ts'
+import type { Authority } from '../../authority/authority.ts'
+import type { PublisherContext } from '../context.ts'
+import type { OperationOptions } from '../operation.ts'
+import { exportMirror } from '../../offline/export-mirror.ts'
+import { servedReleases } from './release-cores.ts'
+import { createExportDeps } from './export-deps.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
+
+/** Keeps a mirror current, so that mirror-only nodes also receive brakes. */
+export class MirrorUpdater {
+  readonly #context: OperationOptions
+  readonly #folder: string
+  readonly #publisher: PublisherContext
+  readonly #peer: PublisherPeer
+  readonly #authority: Authority
+  #isStale = true
+  #lastError = ''
+
+  constructor(
+    context: OperationOptions,
+    {
+      folder,
+      desk: publisher,
+      station: peer,
+      authority
+    }: {
+      readonly folder: string
+      readonly desk: PublisherContext
+      readonly station: PublisherPeer
+      readonly authority: Authority
+    }
+  ) {
+    this.#context = context
+    this.#folder = folder
+    this.#publisher = publisher
+    this.#peer = peer
+    this.#authority = authority
+    const change = (): void => void (this.#isStale = true)
+    // No need to unsubscribe: both last as long as the command.
+    authority.onChange(change)
+    peer.wire?.onChange(change)
+  }
+
+  /** Exports pending changes. A failure is reported once and retried on the next call. */
+  async update(): Promise<void> {
+    if (!this.#isStale) return
+    this.#isStale = false
+    const served = servedReleases(this.#authority.trustState)
+    const shelf = createExportDeps(this.#publisher, this.#peer, this.#authority)
+    const { signal, out } = this.#context
+    const request = { folder: this.#folder, releases: served, kept: served, signal }
+    try {
+      await exportMirror(shelf, request)
+      this.#lastError = ''
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      this.#isStale = true
+      if (error.message !== this.#lastError)
+        out.warn(`the mirror is not up to date: ${error.message}`)
+      this.#lastError = error.message
+    }
+  }
+}

@@ -1,0 +1,199 @@
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import { Resource, inBackground } from '../../base/resource.ts'
+import type { Authority } from '../../authority/authority.ts'
+import { sleep } from '../../base/sleep.ts'
+import { Pool } from '../../evidence/pool.ts'
+import type { OfferResult } from '../../evidence/gossip-interface.ts'
+import { ReleaseStore } from '../../feed/release-store.ts'
+import type { HostPort } from '../../gossip/discovery/peer-address.ts'
+import type { GossipNetwork } from '../../gossip/gossip-network.ts'
+import type { PublisherContext } from '../context.ts'
+import { feedPairs } from '../keys/key-store.ts'
+import type { Evidence } from '../../records/evidence/types.ts'
+import { EvidenceStore } from '../../replica/evidence-store.ts'
+import { openKeyPair, type Identity } from '../../replica/identity.ts'
+import { createNetwork } from '../../replica/network.ts'
+import { Replication, trackAuthority } from '../../replica/replication.ts'
+import { wipe } from '../../trust/secretbox.ts'
+import { authorityDigest } from '../../trust/queries/state-digest.ts'
+import { writeCensus } from '../fleet-size.ts'
+
+const STOP_SEED = 'most often that is "ota-publish seed": stop it, and start it again afterwards'
+
+/** How this command reaches its network. */
+export interface PublisherNetworkOptions {
+  /** `HOST:PORT#KEY` each. */
+  readonly peers: readonly string[]
+  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
+  readonly host: string | null
+  readonly port: number | null
+  /** Membership identity, required in members-only networks. */
+  readonly identity: Identity | null
+}
+
+export interface PublisherPeerOptions {
+  /** Null stays offline. */
+  readonly network: PublisherNetworkOptions | null
+  readonly log: Log
+  /** False: no store is opened, so that it works beside a command that holds it; default true. */
+  readonly feeds?: boolean
+  /** Total limit for trees and patches; unlimited by default. */
+  readonly uploadBytesPerSecond?: number
+}
+
+/**
+ * The publisher's store, feeds and optional gossip connection. It persists and relays brakes,
+ * attestations and beacons, but never installs or reports.
+ */
+export class PublisherPeer extends Resource {
+  readonly #publisher: PublisherContext
+  readonly #authority: Authority
+  readonly #network: PublisherNetworkOptions | null
+  readonly #log: Log
+  readonly #hasFeeds: boolean
+  readonly store: ReleaseStore
+  readonly pool: Pool
+  #wire: GossipNetwork | null = null
+  #evidence: EvidenceStore | null = null
+
+  constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
+    super()
+    const { network, log, feeds, uploadBytesPerSecond = Infinity } = options
+    this.#hasFeeds = feeds ?? true
+    this.#publisher = publisher
+    this.#authority = authority
+    this.#network = network
+    this.#log = log
+    const { clock, random, disk, places } = publisher
+    this.store = new ReleaseStore(clock, random, log, {
+      disk,
+      folder: places.store,
+      uploadBytesPerSecond
+    })
+    this.pool = new Pool(authority.trustState)
+  }
+
+  /** Null while offline. */
+  get wire(): GossipNetwork | null {
+    return this.#wire
+  }
+
+  protected override async start(): Promise<void> {
+    const { pool } = this
+    const authority = this.#authority
+    this.own(trackAuthority(pool, authority))
+    const evidence = (this.#evidence = this.own(await openEvidenceStore(this.#publisher, pool, this.#log)))
+    if (this.#hasFeeds) await this.#startStore()
+    if (this.#network !== null) this.#wire = this.own(await this.#createWire(this.#network))
+    const store = this.#hasFeeds ? this.store : null
+    const parts = { clock: this.#publisher.clock, authority, pool, store, wire: this.#wire }
+    const onChange = (): void => void evidence.write().catch(inBackground)
+    await this.own(new Replication(parts, { onChange })).ready()
+    if (this.#wire === null) return
+    await this.#wire.ready()
+    this.own({ close: async () => await this.saveCensus() })
+  }
+
+  async #startStore(): Promise<void> {
+    this.own(this.store)
+    await this.store.ready().catch((cause: unknown) => {
+      if (!isOtaError(cause, 'LOCKED')) throw cause
+      const text = 'another ota-publish command has the core store of this home open'
+      throw new OtaError('LOCKED', text, { cause, hint: STOP_SEED })
+    })
+  }
+
+  async #createWire(network: PublisherNetworkOptions): Promise<GossipNetwork> {
+    const { clock, random, disk, places } = this.#publisher
+    const { identity, ...reach } = network
+    if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
+      throw new OtaError('USAGE', 'nodes of this network talk to members only', {
+        hint: 'take a slot, once: --invite FILE, which "ota-publish invite" writes'
+      })
+    }
+    // A fixed port is part of an address that peers are configured with, so the key must persist.
+    const keyPair =
+      network.port === null ? null : await openKeyPair(disk, random, `${places.home}/swarm`)
+    return createNetwork(
+      { clock, random, log: this.#log },
+      { authority: this.#authority, pool: this.pool, identity, channel: null },
+      { ...reach, keyPair, rendezvous: false }
+    )
+  }
+
+  /**
+   * Appends a statement to every feed of the trust that this machine writes and that is not shut;
+   * returns how many. Before the first append peers are asked for longer copies (S26).
+   */
+  async append(statement: Bytes, settleMs: number): Promise<number> {
+    const feeds = this.#authority.trustState.trust?.body.feeds ?? []
+    const shut = this.store.feeds().filter(({ state }) => state !== 'reading')
+    const pairs = await feedPairs(this.#publisher)
+    try {
+      let appended = 0
+      for (const pair of pairs) {
+        const own = await this.store.ownFeed(pair)
+        const isListed = feeds.some((feed) => equal(feed, own.key))
+        if (!isListed || shut.some(({ key }) => equal(key, own.key))) continue
+        if (this.#wire !== null) await own.settle({ peers: 2, withinMs: settleMs })
+        await own.append(statement)
+        appended += 1
+      }
+      return appended
+    } finally {
+      for (const { secret } of pairs) wipe(secret)
+    }
+  }
+
+  /** Adds evidence to the pool, persists it and sends it to peers. Returns the pool's result. */
+  async publish({ wire }: Evidence): Promise<OfferResult> {
+    const offer = this.#wire?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
+    await this.#evidence?.write()
+    return offer
+  }
+
+  /** Counts peers with the same authority digest. */
+  countSyncedPeers(): number {
+    const digest = authorityDigest(this.#authority.trustState)
+    const peers = this.#wire?.peers() ?? []
+    return peers.filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
+  }
+
+  /** Size of the fleet as seen from here. */
+  census(): number {
+    return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
+  }
+
+  /** Saves a non-zero census for `propose`. */
+  async saveCensus(): Promise<void> {
+    const nodes = this.census()
+    if (nodes > 0) await writeCensus(this.#publisher, nodes)
+  }
+}
+
+/** Loads the home's evidence file into the pool. */
+export async function openEvidenceStore(publisher: PublisherContext, pool: Pool, log: Log): Promise<EvidenceStore> {
+  const { disk, clock, places } = publisher
+  const path = `${places.home}/evidence`
+  return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })
+}
+
+/** Waits until `done` holds, looking twice a second; throws `late` when `withinMs` is over. */
+export async function waitUntil(
+  publisher: PublisherContext,
+  done: () => boolean,
+  options: {
+    readonly withinMs: number
+    readonly signal: AbortSignal
+    readonly late: () => OtaError
+  }
+): Promise<void> {
+  const endMs = publisher.clock.steadyMs() + options.withinMs
+  while (!done()) {
+    options.signal.throwIfAborted()
+    if (publisher.clock.steadyMs() >= endMs) throw options.late()
+    await sleep(publisher.clock, 500, options.signal)
+  }
+}

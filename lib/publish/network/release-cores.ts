@@ -1,0 +1,180 @@
+/** Builds, counts and prunes the hypercores that carry releases. */
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { packTree } from '../../artifact/pack.ts'
+import type { PublisherContext } from '../context.ts'
+import { removeCachedPack, packedFolder } from '../pack.ts'
+import { dropPatchFile, cachedPatches } from '../patches/cache.ts'
+import { sourceCore } from '../source-core.ts'
+import { removeCachedSource } from '../source-cache.ts'
+import type { Artifact, CoreRef, Source } from '../../records/authority/release.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
+import { applyExclusions } from '../../artifact/exclude.ts'
+import { saveExcludePatterns, loadExcludePatterns } from '../exclusions.ts'
+
+/** Releases per channel whose cores are retained. */
+const KEPT_RELEASES = 10
+
+/** Builds one tree core from the folder it was packed from, unless the store holds it whole. */
+export async function buildTree(publisher: PublisherContext, peer: PublisherPeer, artifact: Artifact): Promise<void> {
+  if (await peer.store.hasWhole(artifact.tree)) return
+  const folder = await packedFolder(publisher, artifact.treeDigest)
+  if (folder === null) {
+    throw new OtaError('INCOMPLETE', `the tree for ${artifact.platform} is not on this machine`, {
+      hint: 'pack the same folder here first: ota-publish pack DIR'
+    })
+  }
+  const exclude = await loadExcludePatterns(publisher, artifact.treeDigest)
+  const { disk } = await applyExclusions(publisher.disk, folder, exclude)
+  const pack = await packTree(disk, folder, artifact.platform)
+  if (!equal(pack.treeDigest, artifact.treeDigest)) {
+    throw new OtaError('HASH_MISMATCH', `${folder} has changed since it was packed`, {
+      hint: 'put its files back as they were, or propose it again'
+    })
+  }
+  await peer.store.buildTreeCore(pack)
+}
+
+/**
+ * Builds the patch core of an artifact from what `pack` kept, unless the store holds it whole;
+ * false if its blocks are not on this machine.
+ */
+export async function buildPatches(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  { patch }: Artifact
+): Promise<boolean> {
+  if (patch === null) return true
+  if (!(await peer.store.hasWhole(patch))) {
+    const stored = await cachedPatches(publisher, patch)
+    if (stored === null) return false
+    await peer.store.buildPatchCore(stored)
+  }
+  await dropPatchFile(publisher, patch)
+  return true
+}
+
+/**
+ * Builds the core of a source from the bundle that `pack` kept, unless the store holds it whole;
+ * false if the bundle is not on this machine.
+ */
+export async function buildSourceCore(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  source: Source | null
+): Promise<boolean> {
+  if (source === null || (await peer.store.hasWhole(source.core))) return true
+  const stored = await sourceCore(publisher, source)
+  if (stored === null) return false
+  await peer.store.buildTreeCore(stored)
+  return true
+}
+
+/** Whether a tree core is whole here, or its folder is known. */
+export async function isTreeAvailable(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  artifact: Artifact
+): Promise<boolean> {
+  if (await peer.store.hasWhole(artifact.tree)) return true
+  return (await packedFolder(publisher, artifact.treeDigest)) !== null
+}
+
+/**
+ * Returns the minimum peer count over tree cores and over patch cores (null if none), and the least
+ * replicated platform.
+ */
+export function countCoreCopies(
+  peer: PublisherPeer,
+  artifacts: readonly Artifact[]
+): {
+  readonly trees: number
+  readonly patches: number | null
+  readonly rarest: string | null
+} {
+  const holders = (core: CoreRef): number => peer.store.holders(core)
+  const trees = artifacts.map(({ tree }) => holders(tree))
+  const least = trees.length === 0 ? 0 : Math.min(...trees)
+  const patches = artifacts.flatMap(({ patch }) => (patch === null ? [] : [holders(patch)]))
+  return {
+    trees: least,
+    patches: patches.length === 0 ? null : Math.min(...patches),
+    rarest: artifacts[trees.indexOf(least)]?.platform ?? null
+  }
+}
+
+/** The newest admitted releases of each channel, whose cores are served. */
+export function servedReleases(trustState: TrustState): readonly KnownRelease[] {
+  const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
+  return channels.flatMap((channel) =>
+    admittedReleases(trustState, channel).slice(0, KEPT_RELEASES)
+  )
+}
+
+/**
+ * Deletes cores and cached metadata that no retained release uses. Returns the number of cores
+ * deleted.
+ */
+export async function pruneOldCores(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  trustState: TrustState
+): Promise<number> {
+  const stored = keptReleases(trustState)
+  const keep = new Set(
+    stored.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(namesOf))
+  )
+  const old = heldReleases(trustState).filter((release) => !stored.includes(release))
+  let dropped = 0
+  for (const artifact of old.flatMap(({ body }) => body.artifacts)) {
+    for (const core of coresOf(artifact)) {
+      if (keep.has(toHex(core.key)) || !(await peer.store.hasWhole(core))) continue
+      await peer.store.drop(core)
+      dropped += 1
+    }
+    if (!keep.has(toHex(artifact.treeDigest))) {
+      await removeCachedPack(publisher, artifact.treeDigest)
+      await saveExcludePatterns(publisher, artifact.treeDigest, [])
+    }
+  }
+  for (const { source } of old.map(({ body }) => body)) {
+    if (source === null || keep.has(toHex(source.core.key))) continue
+    if (await peer.store.hasWhole(source.core)) {
+      await peer.store.drop(source.core)
+      dropped += 1
+    }
+    await removeCachedSource(publisher, source)
+  }
+  return dropped
+}
+
+/** Includes recent releases that lost their quorum, since they may regain it. */
+function keptReleases(trustState: TrustState): readonly KnownRelease[] {
+  const held = heldReleases(trustState)
+  const channels = [...new Set(held.map(({ body }) => body.channel))]
+  const newest = channels.flatMap((channel) =>
+    held
+      .filter(({ body }) => body.channel === channel)
+      .toSorted((a, b) => compareOrder(b.body, a.body))
+      .slice(0, KEPT_RELEASES)
+  )
+  return [...new Set([...servedReleases(trustState), ...newest])]
+}
+
+function heldReleases({ held }: TrustState): readonly KnownRelease[] {
+  return [...held.values()].flatMap(({ parsed }) => (parsed.tag === 'release' ? [parsed.known] : []))
+}
+
+function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
+  return patch === null ? [tree] : [tree, patch]
+}
+
+function namesOf(artifact: Artifact | Source | null): readonly string[] {
+  if (artifact === null) return []
+  if ('core' in artifact) return [toHex(artifact.core.key)]
+  const keys: readonly Bytes[] = coresOf(artifact).map(({ key }) => key)
+  return [...keys, artifact.treeDigest].map(toHex)
+}

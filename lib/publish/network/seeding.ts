@@ -1,0 +1,98 @@
+/** Prepares a release's cores and waits for peers to replicate them. */
+import { toHex } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { MINUTE } from '../../base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { draftName, type Draft } from '../drafts/request.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { OperationOptions } from '../operation.ts'
+import { pluralize } from '../../base/format-text.ts'
+import { buildPatches, buildSourceCore, buildTree, countCoreCopies } from './release-cores.ts'
+import { waitUntil, type PublisherPeer } from './publisher-peer.ts'
+
+const WAIT_MS = 10 * MINUTE
+
+/** Must complete before the release is announced. */
+export async function buildCores(
+  context: OperationOptions,
+  publisher: PublisherContext,
+  {
+    station: peer,
+    trustState
+  }: { readonly station: PublisherPeer; readonly trustState: TrustState },
+  draft: Draft
+): Promise<void> {
+  if (draft.body.tag !== 'release') return
+  const isPublished = trustState.held.has(toHex(draft.id))
+  const { source } = draft.body.release
+  if (!(await buildSourceCore(publisher, peer, source)) && !isPublished) {
+    throw new OtaError('INCOMPLETE', 'the source is not on this machine', {
+      hint: 'commit where it was packed: a bundle made again has other bytes'
+    })
+  }
+  for (const artifact of draft.body.release.artifacts) {
+    const { platform } = artifact
+    context.out.progress('building cores', platform)
+    await buildTree(publisher, peer, artifact)
+    if ((await buildPatches(publisher, peer, artifact)) || isPublished) continue
+    throw new OtaError('INCOMPLETE', `the patches for ${platform} are not on this machine`, {
+      hint: 'commit where it was packed, or pack and propose it again here: ota-publish pack DIR'
+    })
+  }
+}
+
+export interface Copies {
+  /** Peers with every tree core or, for other statements, with the same trust state. */
+  readonly whole: number
+  /** Peers that hold every patch core whole; null where there is none. */
+  readonly patches: number | null
+  /** ` of linux-arm64` where a release is for several platforms: each node holds its own. */
+  readonly of: string
+}
+
+/**
+ * Throws `NOT_SEEDED` on timeout; the statement stays published. Only trees are awaited, because
+ * patches are an optimisation.
+ */
+export async function waitForCopies(
+  context: OperationOptions,
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  { draft, wait }: { readonly draft: Draft; readonly wait: 'alone' | number }
+): Promise<Copies> {
+  if (wait === 'alone' || peer.wire === null) return { whole: 0, patches: null, of: '' }
+  const count = (): Copies => countCopies(peer, draft)
+  const later = draft.body.tag === 'release' ? ': behind another rollout they fetch it later' : ''
+  const withinMs = context.timeoutMs ?? WAIT_MS
+  await waitUntil(
+    publisher,
+    () => {
+      const { whole, of } = count()
+      const peers = peer.wire?.peers().length ?? 0
+      const have = `${whole} of ${wait}, ${pluralize(peers, 'peer')}`
+      context.out.progress(`waiting for copies${of}`, have)
+      return whole >= wait
+    },
+    {
+      withinMs,
+      signal: context.signal,
+      late: () => {
+        const { whole, of } = count()
+        const have = `${whole} of ${wait} full copies${of} elsewhere`
+        return new OtaError('NOT_SEEDED', `${draftName(draft)} is committed, but has ${have}`, {
+          hint: `keep "ota-publish seed" running until nodes hold it${later}`,
+          facts: { have: whole, need: wait }
+        })
+      }
+    }
+  )
+  return count()
+}
+
+function countCopies(peer: PublisherPeer, { body }: Draft): Copies {
+  if (body.tag !== 'release') return { whole: peer.countSyncedPeers(), patches: null, of: '' }
+  const { artifacts } = body.release
+  const { trees, patches, rarest } = countCoreCopies(peer, artifacts)
+  const of = artifacts.length > 1 && rarest !== null ? ` of ${rarest}` : ''
+  return { whole: trees, patches, of }
+}

@@ -1,0 +1,43 @@
+/** Finds the release and artifact to compare a new release with. */
+import type { Artifact, Release } from '../records/authority/release.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import type { KnownRelease } from '../trust/state/known-statement.ts'
+import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
+import type { PublisherContext } from './context.ts'
+import { cachedManifest } from './pack.ts'
+
+/** The same component for the same platform in another release. */
+export function matchingArtifact(
+  last: KnownRelease | null,
+  { platform, component }: Artifact
+): Artifact | null {
+  const found = last?.body.artifacts.find(
+    (artifact) => artifact.platform === platform && artifact.component === component
+  )
+  return found ?? null
+}
+
+/**
+ * Returns the newest earlier admitted release. After an epoch raise there is none, so it falls back
+ * to releases that once had a quorum. Those with local files are preferred, since the highest
+ * number may come from stolen keys.
+ */
+export async function previousRelease(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  release: Release
+): Promise<KnownRelease | null> {
+  const admitted = admittedReleases(trustState, release.channel)
+  const [newest] = admitted.filter(({ body }) => compareOrder(body, release) < 0)
+  if (newest !== undefined) return newest
+  const formerlyAdmitted = [...trustState.held.values()]
+    .flatMap(({ parsed, settled }) => (parsed.tag === 'release' && settled ? [parsed.known] : []))
+    .filter(({ body }) => body.channel === release.channel && compareOrder(body, release) < 0)
+    .toSorted((a, b) => compareOrder(b.body, a.body))
+  for (const known of formerlyAdmitted) {
+    const [artifact] = known.body.artifacts
+    if (artifact === undefined) continue
+    if ((await cachedManifest(publisher, artifact.treeDigest)) !== null) return known
+  }
+  return formerlyAdmitted[0] ?? null
+}

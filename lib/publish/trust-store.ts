@@ -1,0 +1,163 @@
+/** Opens a publisher home's statements and resolves drafts, trusts and releases in them. */
+import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
+import { OtaError, isOtaError } from '../base/errors.ts'
+import { Authority } from '../authority/authority.ts'
+import { noop } from '../base/noop.ts'
+import { decodeStatement } from '../records/authority/statement.ts'
+import type { Trust } from '../records/authority/trust.ts'
+import type { PublisherContext } from './context.ts'
+import { draftFromStatement, readRequest, type Draft } from './drafts/request.ts'
+import { listTrustDrafts, readTrustDraft } from './sign.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { formatJoin, parseJoin, type Join } from '../trust/join-string.ts'
+import { findByIdPrefix } from '../trust/find-by-id-prefix.ts'
+
+/** The join string this home follows, or null before `init` or `join`. */
+export async function readJoin({ disk, places }: PublisherContext): Promise<Join | null> {
+  const bytes = await disk.read(`${places.home}/network`)
+  return bytes === null ? null : parseJoin(toText(bytes))
+}
+
+/** Follows `join` from now on; `USAGE` when this home follows another network. */
+export async function writeJoin(publisher: PublisherContext, join: Join): Promise<void> {
+  await refuseOtherNetwork(publisher, join.network)
+  await publisher.disk.makeFolder(publisher.places.home, 0o700)
+  const text = `${formatJoin(join.network, join.checkpoint)}\n`
+  await publisher.disk.writeDurable(`${publisher.places.home}/network`, fromText(text))
+}
+
+/** A home follows only one network. Pass null when creating a new one. */
+export async function refuseOtherNetwork(publisher: PublisherContext, network: Bytes | null): Promise<void> {
+  const before = await readJoin(publisher)
+  if (before === null || (network !== null && equal(before.network, network))) return
+  const other = formatJoin(before.network).slice(0, 8)
+  throw new OtaError('USAGE', `${publisher.places.home} follows network ${other}`, {
+    hint: 'give each network a home of its own with --home'
+  })
+}
+
+/** The statements of this home; null before it follows a network. */
+export async function openAuthority(publisher: PublisherContext): Promise<Authority | null> {
+  const join = await readJoin(publisher)
+  return join === null ? null : await openAuthorityFor(publisher, join)
+}
+
+/** As `openAuthority`, for a home that must follow a network. */
+export async function requireAuthority(publisher: PublisherContext): Promise<Authority> {
+  const authority = await openAuthority(publisher)
+  if (authority !== null) return authority
+  throw new OtaError('TRUST_GAP', 'this home follows no network yet', {
+    hint: 'begin one with ota-publish init, or follow one with ota-publish join JOIN'
+  })
+}
+
+export async function openAuthorityFor(publisher: PublisherContext, join: Join): Promise<Authority> {
+  const { disk, clock, places } = publisher
+  for (const folder of ['trusted', 'pending']) {
+    await disk.makeFolder(`${places.home}/${folder}`, 0o700)
+  }
+  return await Authority.open(disk, noop, {
+    folder: places.home,
+    join: formatJoin(join.network, join.checkpoint),
+    nowMs: () => clock.wallMs()
+  })
+}
+
+/** A request file, or the id of a statement this home holds. */
+export async function readDraft(
+  publisher: PublisherContext,
+  arg: string,
+  trustState: TrustState | null
+): Promise<Draft> {
+  const looksLikeFile = arg === '-' || arg.includes('/') || arg.includes('.')
+  if (looksLikeFile || (await publisher.disk.stat(arg)) !== null) {
+    return await readRequest(publisher.disk, arg)
+  }
+  if (trustState === null) throw new OtaError('USAGE', `there is no file ${arg}`)
+  return draftFromStatement(heldStatement(trustState, arg))
+}
+
+function heldStatement(trustState: TrustState, arg: string) {
+  const all = [...trustState.held.values()].map(({ parsed }) => parsed.known)
+  try {
+    const id = findByIdPrefix(
+      arg,
+      all.map((known) => known.id),
+      'statement'
+    )
+    const found = all.find((known) => known.id === id)
+    if (found !== undefined) return found.statement
+  } catch (error) {
+    if (!isOtaError(error, 'USAGE')) throw error
+    throw new OtaError('USAGE', `"${arg}" is neither a file nor the id of a statement here`, {
+      hint: 'see: ota-publish log'
+    })
+  }
+  throw new OtaError('USAGE', `there is no statement "${arg}"`)
+}
+
+/**
+ * Returns the newest accepted trust. Without one, falls back to a locally signed trust (referenced
+ * by or preceding the draft), which may not be in force.
+ */
+export async function effectiveTrust(
+  publisher: PublisherContext,
+  draft: Draft,
+  trustState: TrustState | null
+): Promise<Trust | null> {
+  if (trustState?.trust) return trustState.trust.body
+  const { body } = draft
+  if (body.tag !== 'trust') return await referencedTrust(publisher, draft, trustState)
+  const signed = (await listTrustDrafts(publisher)).map((bytes) =>
+    draftFromStatement(decodeStatement(bytes))
+  )
+  const below = signed
+    .filter(({ network }) => equal(network, draft.network))
+    .flatMap((candidate) => (candidate.body.tag === 'trust' ? [candidate.body.trust] : []))
+    .filter(({ version }) => version < body.trust.version)
+  return below.toSorted((a, b) => b.version - a.version)[0] ?? null
+}
+
+/** Returns the trust the draft references, used to validate draws; null if unknown. */
+export async function referencedTrust(
+  publisher: PublisherContext,
+  draft: Draft,
+  trustState: TrustState | null
+): Promise<Trust | null> {
+  const named = namedTrust(draft)
+  if (named === null) return null
+  const known = trustState?.trusts.find(({ id }) => equal(id, named))
+  if (known !== undefined) return known.body
+  const bytes = await readTrustDraft(publisher, named)
+  if (bytes === null) return null
+  const { body } = draftFromStatement(decodeStatement(bytes))
+  return body.tag === 'trust' ? body.trust : null
+}
+
+function namedTrust({ body }: Draft): Bytes | null {
+  switch (body.tag) {
+    case 'trust':
+      return null
+    case 'release':
+      return body.release.head.trustId
+    case 'control':
+      return body.control.head.trustId
+    case 'era':
+      return body.era.head.trustId
+    case 'revoke':
+      return body.revoke.head.trustId
+    default:
+      return null
+  }
+}
+
+/** Resolves a release label or id prefix. */
+export function resolveRelease(trustState: TrustState, arg: string): Bytes {
+  // Only labels of releases with a quorum are trusted.
+  const [labelled, ...others] = trustState.releases.filter(({ body }) => body.label === arg)
+  if (arg !== '' && labelled !== undefined && others.length === 0) return labelled.id
+  const ids = [...trustState.held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known.id] : []
+  )
+  return findByIdPrefix(arg, ids, 'release')
+}

@@ -1,0 +1,120 @@
+/** Reads the `listen`, `health` and `handover` sections of `ota.json`. Errors are `BAD_TREE`. */
+import { unreachable } from '../../base/assert.ts'
+import { portVariable, readStart } from './commands.ts'
+import { namePattern, orEmpty, type Field } from './field.ts'
+import type { Handover, Listen, OtaJson, Probe } from './types.ts'
+
+const DAY_S = 86_400
+
+export const defaultDrainMaxMs = 30_000
+export const defaultStallMaxMs = 10_000
+
+/** Reads up to 16 listen entries. */
+export function readListen(field: Field): readonly Listen[] {
+  const listen = field.list(16).map((value): Listen => {
+    const get = value.object('name', 'proto', 'default', 'spares', 'proxyProtocol')
+    const proxyProtocol = get('proxyProtocol').or(null, (version) => version.oneOf('v1', 'v2'))
+    return {
+      name: get('name').text(32, namePattern),
+      proto: get('proto').or('tcp', (proto) => proto.oneOf('tcp')),
+      ...readAddress(get('default')),
+      spares: get('spares').or(0, (spares) => spares.integer(0, 64)),
+      ...(proxyProtocol !== null && { proxyProtocol })
+    }
+  })
+  const variables = new Set(listen.map(({ name }) => portVariable(name, 1)))
+  if (variables.size < listen.length) field.fail('two entries of one name')
+  return listen
+}
+
+/** "HOST:PORT", a v6 host in brackets. */
+function readAddress(field: Field): Pick<Listen, 'host' | 'port'> {
+  const text = field.text(128)
+  const match = /^(?:\[([0-9a-fA-F:.]+)\]|([0-9A-Za-z.-]+)):([0-9]{1,5})$/.exec(text)
+  const port = Number(match?.[3] ?? -1)
+  const host = match?.[1] ?? match?.[2]
+  if (host === undefined || port > 65_535) return field.fail(`"${text}" is no HOST:PORT`)
+  return { host, port }
+}
+
+/** The listen entries and port variables that a probe may refer to. */
+interface Ports {
+  readonly listen: readonly Listen[]
+  readonly ports: readonly string[]
+}
+
+export function readHealth(field: Field, known: Ports): OtaJson['health'] {
+  const get = orEmpty(field).object('probe', 'interval', 'badFor', 'watchdog')
+  return {
+    probe: get('probe').or(defaultProbe(known.listen), (value) => readProbe(value, known)),
+    intervalMs: get('interval').or(2_000, (value) => value.seconds(0.1, 3_600)),
+    badForMs: get('badFor').or(10_000, (value) => value.seconds(0.1, 3_600)),
+    watchdogMs: get('watchdog').or(0, (value) => value.seconds(0, 3_600))
+  }
+}
+
+/** By default the first port must accept connections. Without ports, the app must stay alive. */
+function defaultProbe(listen: readonly Listen[]): Probe {
+  const first = listen[0]
+  return first === undefined
+    ? { tag: 'alive', aliveMs: 20_000 }
+    : { tag: 'tcp', listen: first.name }
+}
+
+function readProbe(field: Field, { listen, ports }: Ports): Probe {
+  const get = field.object('http', 'tcp', 'command', 'alive', 'expect')
+  const found = (['http', 'tcp', 'command', 'alive'] as const).filter((key) =>
+    get(key).or(false, () => true)
+  )
+  const [tag] = found
+  if (tag === undefined || found.length > 1) {
+    return field.fail('need exactly one of http, tcp, command, alive')
+  }
+  if (tag !== 'http') get('expect').or(null, (value) => value.fail('belongs to an http probe'))
+  const checkListenName = (name: string): string =>
+    listen.some((value) => value.name === name) ? name : get(tag).fail(`no listen entry "${name}"`)
+  switch (tag) {
+    case 'http': {
+      const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(get(tag).text(512)) ?? []
+      if (!path.startsWith('/')) get(tag).fail('need LISTEN:/path')
+      const expect = get('expect').or(200, (value) => value.integer(100, 599))
+      return { tag, listen: checkListenName(name), path, expect }
+    }
+    case 'tcp':
+      return { tag, listen: checkListenName(get(tag).text(32)) }
+    case 'command':
+      return { tag, run: readStart(get(tag), ports) }
+    case 'alive':
+      return { tag, aliveMs: get(tag).seconds(0.1, 3_600) }
+    default:
+      return unreachable(tag)
+  }
+}
+
+/** Defaults to the safest handover: exclusive, without a proxy. */
+export function readHandover(field: Field): Handover {
+  const get = orEmpty(field).object(
+    'class',
+    'split',
+    'warm',
+    'observe',
+    'linger',
+    'drainMax',
+    'maxPause',
+    'proxy'
+  )
+  const drainMaxMs = get('drainMax').or(null, (value) => value.seconds(0, 3_600))
+  const maxPauseMs = get('maxPause').or(null, (value) => value.seconds(0, 3_600))
+  return {
+    class: get('class').or('exclusive', (value) => value.oneOf('overlap', 'exclusive')),
+    split: get('split').or(false, (value) => value.bool()),
+    warmMs: get('warm').or(60_000, (value) => value.seconds(0, 3_600)),
+    observeMs: get('observe').or(600_000, (value) => value.seconds(0, DAY_S)),
+    lingerMs: get('linger').or(1_500, (value) => value.seconds(0, 600)),
+    drainMaxMs: drainMaxMs ?? defaultDrainMaxMs,
+    // The drain is part of the pause: leave half of it for the new version to start.
+    stallMaxMs: drainMaxMs ?? Math.min(defaultStallMaxMs, (maxPauseMs ?? Infinity) / 2),
+    maxPauseMs,
+    proxy: get('proxy').or('off', (value) => value.oneOf('off', 'bytes', 'hold'))
+  }
+}

@@ -1,0 +1,64 @@
+/** Reads the `state`, `migrate` and `check` sections of `ota.json`. Errors are `BAD_TREE`. */
+import { readHook } from './commands.ts'
+import type { Field } from './field.ts'
+import type { Hook, Kind, OtaJson, StateRules } from './types.ts'
+
+const DAY_S = 86_400
+
+export function readState(field: Field): StateRules {
+  const get = field.object(
+    'class',
+    'schema',
+    'from',
+    'downTo',
+    'lossOk',
+    'shared',
+    'snapshot',
+    'retired',
+    'kinds'
+  )
+  return {
+    class: get('class').oneOf('none', 'snapshot', 'append-only', 'external'),
+    schema: get('schema').or(0, readSchema),
+    from: get('from').or([], (value) => value.set(16, readSchema)),
+    downTo: get('downTo').or([], (value) => value.set(16, readSchema)),
+    lossOk: get('lossOk').or(false, (value) => value.bool()),
+    shared: get('shared').or(false, (value) => value.bool()),
+    snapshot: get('snapshot').or('crash', (value) =>
+      value.isText ? value.oneOf('crash', 'freeze') : readHook(value)
+    ),
+    retired: get('retired').or([], (value) => value.set(64, (kind) => kind.text(64))),
+    kinds: get('kinds').or(new Map(), readKinds)
+  }
+}
+
+function readSchema(field: Field): number {
+  return field.integer(0, 0xffffffff)
+}
+
+function readKinds(field: Field): ReadonlyMap<string, Kind> {
+  return new Map(
+    field.entries(64).map(([name, value]) => {
+      const get = value.object('is', 'count')
+      const is = get('is').oneOf('durable', 'ephemeral', 'inPlace')
+      const count = get('count').or('same', (rule) => rule.oneOf('same', 'atLeast', 'any'))
+      return [name, { is, count }]
+    })
+  )
+}
+
+export function readMigrate(field: Field): OtaJson['migrate'] {
+  const get = field.object('run', 'down', 'timeout')
+  return {
+    run: readHook(get('run')),
+    down: get('down').or(null, readHook),
+    timeoutMs: get('timeout').or(600_000, (value) => value.seconds(1, DAY_S))
+  }
+}
+
+/** Reads the hook that counts the items in the app's state. */
+export function readCheck(field: Field): Hook {
+  const get = field.object('run', 'timeout')
+  const timeoutMs = get('timeout').or(60_000, (value) => value.seconds(1, DAY_S))
+  return { run: readHook(get('run')), timeoutMs }
+}

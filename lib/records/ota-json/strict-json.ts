@@ -1,0 +1,134 @@
+/** A strict JSON parser whose errors have a line, a column and a hint. */
+import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { otaJsonBytesMax } from '../../base/limits.ts'
+import { detectEncoding, notUtf8, formatParseError, type ParseError } from '../../base/user-text.ts'
+import { diagnoseJson } from './syntax-hints.ts'
+
+/** A JSON value. Objects are maps, so keys cannot collide with prototype properties. */
+export type Json = null | boolean | number | string | readonly Json[] | ReadonlyMap<string, Json>
+
+const depthMax = 16
+const space = /[ \t\n\r]*/y
+const literal = /null|true|false/y
+const number = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?/y
+const string = /"(?:[^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"/uy
+
+/**
+ * Parses a JSON file of a release tree: UTF-8, at most 64 KiB and 16 levels, and no duplicate keys,
+ * which parsers resolve differently. Throws `BAD_TREE`. The exact bytes are signed and read by
+ * every node, so not even a byte order mark is tolerated.
+ */
+export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
+  const reject = (reason: string, hint: string): never => {
+    throw new OtaError('BAD_TREE', `${file}: ${reason}`, { hint, facts: { path: '' } })
+  }
+  const rejectSyntax: Reject = (error) => reject(formatParseError(error), error.hint)
+  const { byteLength } = bytes
+  if (byteLength > otaJsonBytesMax) {
+    reject(`at most ${otaJsonBytesMax} bytes, have ${byteLength}`, 'move long content to a file')
+  }
+  if (detectEncoding(bytes) !== 'utf-8') reject('is UTF-16', 'save the file as UTF-8')
+  const text = toText(bytes)
+  if (text.startsWith('\ufeff')) {
+    reject('begins with a byte order mark', 'save the file as UTF-8 without it, "without BOM"')
+  }
+  return equal(fromText(text), bytes) ? parseJsonText(text, rejectSyntax) : rejectSyntax(notUtf8(text))
+}
+
+/** Throws the caller's error for a syntax error. */
+type Reject = (error: ParseError) => never
+
+/** Parses already decoded text, for files outside a release tree. */
+export function parseJsonText(text: string, reject: Reject): Json {
+  const parser = new Parser(text, reject)
+  const value = parser.value(0)
+  parser.end()
+  return value
+}
+
+class Parser {
+  readonly #text: string
+  readonly #reject: Reject
+  #offset = 0
+
+  constructor(text: string, reject: Reject) {
+    this.#text = text
+    this.#reject = reject
+  }
+
+  value(depth: number): Json {
+    if (depth > depthMax) this.#fail(`nested deeper than ${depthMax}`, 'reduce the nesting')
+    this.#take(space)
+    if (this.#eat('{')) return this.#object(depth + 1)
+    if (this.#eat('[')) return this.#list(depth + 1)
+    const token = this.#take(literal) || this.#take(number) || this.#take(string)
+    if (token === '') this.#failExpected('a value')
+    // Cast: the token is one literal, number or string of JSON.
+    const value = JSON.parse(token) as null | boolean | number | string
+    if (typeof value === 'number' && !Number.isFinite(value)) {
+      this.#fail('number out of range', 'use a smaller number')
+    }
+    return value
+  }
+
+  end(): void {
+    this.#take(space)
+    if (this.#offset < this.#text.length) this.#failExpected('the end of the file')
+  }
+
+  #object(depth: number): ReadonlyMap<string, Json> {
+    const map = new Map<string, Json>()
+    this.#take(space)
+    if (this.#eat('}')) return map
+    do {
+      this.#take(space)
+      const token = this.#take(string)
+      if (token === '') this.#failExpected('a key in double quotes')
+      const key = JSON.parse(token) as string // Cast: a token of `string`.
+      if (map.has(key)) this.#fail(`key "${key}" twice`, 'keep one of them')
+      this.#take(space)
+      if (!this.#eat(':')) this.#failExpected('":"')
+      map.set(key, this.value(depth))
+      this.#take(space)
+    } while (this.#eat(','))
+    if (!this.#eat('}')) this.#failExpected('"," or "}"')
+    return map
+  }
+
+  #list(depth: number): readonly Json[] {
+    const values: Json[] = []
+    this.#take(space)
+    if (this.#eat(']')) return values
+    do {
+      values.push(this.value(depth))
+      this.#take(space)
+    } while (this.#eat(','))
+    if (!this.#eat(']')) this.#failExpected('"," or "]"')
+    return values
+  }
+
+  #take(pattern: RegExp): string {
+    pattern.lastIndex = this.#offset
+    const found = pattern.exec(this.#text)?.[0] ?? ''
+    this.#offset += found.length
+    return found
+  }
+
+  #eat(character: string): boolean {
+    if (this.#text[this.#offset] !== character) return false
+    this.#offset += 1
+    return true
+  }
+
+  #failExpected(expected: string): never {
+    const { have, hint } = diagnoseJson(this.#text.slice(this.#offset))
+    return this.#fail(`need ${expected}, have ${have}`, hint)
+  }
+
+  #fail(reason: string, hint: string): never {
+    const before = this.#text.slice(0, this.#offset).split('\n')
+    const column = (before.at(-1) ?? '').length + 1
+    return this.#reject({ line: before.length, column, reason, hint })
+  }
+}

@@ -1,0 +1,116 @@
+import { concat, fromText, type Bytes } from '../base/bytes.ts'
+import { entryBytesMax, membershipBytesMax, statementBytesMax } from '../base/limits.ts'
+import { signedInvite, type Invite } from './authority/membership.ts'
+import {
+  decodeStatement,
+  encodeStatement,
+  entry as entryCodec,
+  type Entry,
+  type Statement,
+  type StatementParts
+} from './authority/statement.ts'
+import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
+import { opt } from './codec/collections.ts'
+import { fixed, id, key, text, u32, uint, within } from './codec/primitives.ts'
+
+/**
+ * Records that signers exchange by hand, each as one line of z-base-32: signature requests, their
+ * answers, signer cards and invite files.
+ */
+const REQUEST_TAG = 'upswell/request/1'
+const ANSWER_TAG = 'upswell/answer/1'
+const CARD_TAG = 'upswell/card/1'
+
+const request: Codec<Statement> = tagged(REQUEST_TAG, {
+  write: (writer, value) => writer.raw(encodeStatement(value)),
+  read: (reader) => decodeStatement(reader.rest())
+})
+
+/** Encodes a signature request, including the signatures so far. Throws `OVER_LIMIT`. */
+export function encodeRequest(statement: StatementParts): Bytes {
+  return concat([fromText(REQUEST_TAG), encodeStatement(statement)])
+}
+
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
+export function decodeRequest(bytes: Bytes): Statement {
+  const bytesMax = statementBytesMax + REQUEST_TAG.length
+  return decodeWhole(request, bytes, { what: 'request', bytesMax })
+}
+
+/** One signer's entry for the statement of that id. */
+export interface Answer {
+  readonly statement: Bytes
+  readonly entry: Entry
+}
+
+const answer: Codec<Answer> = tagged(ANSWER_TAG, struct({ statement: id, entry: entryCodec }))
+
+/** Throws `OVER_LIMIT` for an oversized entry. */
+export function encodeAnswer(value: Answer): Bytes {
+  return encodeWhole(answer, value, 'answer')
+}
+
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
+export function decodeAnswer(bytes: Bytes): Answer {
+  return decodeWhole(answer, bytes, { what: 'answer', bytesMax: 64 + entryBytesMax })
+}
+
+/** A signer's public keys, as collected by the founder of a network. */
+export interface Card {
+  readonly label: string
+  readonly key: Bytes
+  readonly feed: Bytes
+  readonly draw: { readonly root: Bytes; readonly first: number } | null
+  /** Made by `key` over `cardCanonical`. */
+  readonly signature: Bytes
+}
+
+export type CardFields = Omit<Card, 'signature'>
+
+const cardFields = {
+  label: text(32),
+  key,
+  feed: key,
+  draw: opt(struct<NonNullable<Card['draw']>>({ root: id, first: u32 }))
+}
+const unsignedCard: Codec<CardFields> = tagged(CARD_TAG, struct<CardFields>(cardFields))
+const card: Codec<Card> = tagged(CARD_TAG, struct<Card>({ ...cardFields, signature: fixed(64) }))
+
+/** The signed bytes of a card: everything except the signature. */
+export function cardCanonical(fields: CardFields): Bytes {
+  return encodeWhole(unsignedCard, fields, 'card')
+}
+
+/** A card with the signature that `sign` makes over its canonical bytes. */
+export function encodeCard(fields: CardFields, sign: (canonical: Bytes) => Bytes): Bytes {
+  return encodeWhole(card, { ...fields, signature: sign(cardCanonical(fields)) }, 'card')
+}
+
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). Does not verify the signature. */
+export function decodeCard(bytes: Bytes): Card {
+  return decodeWhole(card, bytes, { what: 'card', bytesMax: 256 })
+}
+
+/** The secret a new node joins with: an invite, its key seed and a trust checkpoint. */
+export interface InviteFile {
+  readonly invite: Invite
+  readonly seed: Bytes
+  /** The checkpoint of the join string. For version 1, `trustId` is the network id. */
+  readonly join: { readonly version: number; readonly trustId: Bytes }
+}
+
+const inviteFile: Codec<InviteFile> = struct({
+  invite: signedInvite,
+  seed: fixed(32),
+  join: struct<InviteFile['join']>({ version: within(uint, { min: 1 }), trustId: id })
+})
+
+export function encodeInviteFile(value: InviteFile): Bytes {
+  return encodeWhole(inviteFile, value, 'invite file')
+}
+
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
+export function decodeInviteFile(bytes: Bytes): InviteFile {
+  const bytesMax = membershipBytesMax + 128
+  return decodeWhole(inviteFile, bytes, { what: 'invite file', bytesMax })
+}

@@ -1,0 +1,146 @@
+import { equal } from '../../base/bytes.ts'
+import { jitterMs, rollbackDelayMs } from '../../evidence/draws.ts'
+import { authorityCheckInput, haltRollsBack, type RolloutContext } from '../stages/context.ts'
+import type { Turn } from '../stages/upgrade-turn.ts'
+import { passesReleaseChecks } from './authority-checks.ts'
+import { describeQueueWait } from './queue-wait.ts'
+import { evaluateConditions, listConditions, mayRollBackTo } from './conditions.ts'
+import type { RolloutAction } from './decision.ts'
+import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
+import type { ReleaseFacts } from './release-facts.ts'
+import { chooseLiveAction } from './live-action.ts'
+import type { Run } from './memory.ts'
+import { once } from './once.ts'
+import { isCandidateRelease } from './operator-conditions.ts'
+import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
+
+/**
+ * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
+ * release, the live rollout, catching up with a completed release.
+ */
+export function chooseAction(state: DecisionState): ChosenAction {
+  const { draft, releases, live, alarm } = state
+  const undo = chooseRollback(state)
+  if (undo !== null) return { act: undo, about: null, conditions: () => [] }
+  const { input } = draft
+  if (input.node.running === null) return chooseFirstInstall(state)
+  const manual = chooseManual(state)
+  if (manual !== null && manual.act.tag !== 'wait') return manual
+  const liveAction = live === null || runsNewerRelease(input, live) ? null : chooseLiveAction(state, live)
+  if (liveAction !== null && liveAction.act.tag !== 'wait') return liveAction
+  const completed = releases.filter(
+    (facts) => rolloutStatus(input, facts) === 'completed' && isNewer(input, facts)
+  )
+  // Install a pending barrier first, and pass over releases excluded by a pin or skip (S50).
+  const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
+  if (late !== undefined && late !== live) {
+    const run = draft.getRun(late.hex)
+    const turn = lateTurn({ input, facts: late, alarm }, run)
+    const catchUp = actionForRelease(state, late, { way: 'catch-up', turn })
+    if (catchUp.act.tag !== 'wait' || (liveAction === null && manual === null)) return catchUp
+  }
+  return manual ?? liveAction ?? waitOnNewest(state)
+}
+
+/**
+ * Handles `apply --now` for a release that is not live, bypassing the queue and the delay. A node
+ * that imports releases from files never learns that a rollout ended, and would otherwise stay
+ * queued behind the first one.
+ */
+function chooseManual(state: DecisionState): ChosenAction | null {
+  const { draft, releases, live } = state
+  const { input } = draft
+  const facts = releases.findLast(
+    (candidate) =>
+      candidate !== live &&
+      (input.self.appliedNow ?? []).some((id) => equal(id, candidate.id)) &&
+      isNewer(input, candidate) &&
+      !['halted', 'ended'].includes(rolloutStatus(input, candidate))
+  )
+  return facts === undefined ? null : actionForRelease(state, facts, { way: 'by-hand', turn: null })
+}
+
+/** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
+function chooseRollback({ draft, releases, alarm }: DecisionState): RolloutAction | null {
+  const { input } = draft
+  const { running, previous } = input.node
+  if (running === null || previous === null || !mayRollBackTo({ input }, previous)) return null
+  const facts = releases.find(({ id }) => equal(id, running))
+  if (facts === undefined) return null
+  const { policy } = facts.rollout
+  const run = draft.getRun(facts.hex)
+  const abortedMs = input.memory.aborted[facts.hex]
+  const context = { input, facts, alarm }
+  const isHalt =
+    run?.phase === 'halted' &&
+    run.resume === facts.rollout.resume &&
+    haltRollsBack(context, run.haltStage ?? 1)
+  const learnedMs = abortedMs ?? (isHalt ? run.learnedMs : null)
+  if (learnedMs === null) return null
+  const delay = rollbackDelayMs(facts.id, input.self.nodeKey, policy.halt.undoSpreadMs)
+  const atMs = learnedMs + delay
+  alarm.reached(atMs)
+  const why = abortedMs === undefined ? 'halted' : 'aborted'
+  return { tag: 'undo', release: facts.id, atMs, why }
+}
+
+/**
+ * Picks the newest completed release, or else the newest that is not halted, using local checks
+ * only. A braked, paused, disputed or below-floor release is skipped if there is another (S46).
+ */
+function chooseFirstInstall(state: DecisionState): ChosenAction {
+  const { draft, releases } = state
+  const { input } = draft
+  const candidates = releases.filter(
+    (facts) =>
+      facts.equals === 0 &&
+      !input.node.quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
+  )
+  const checkInput = authorityCheckInput(input)
+  const completed = candidates.filter((facts) => rolloutStatus(input, facts) === 'completed')
+  const others = candidates.filter((facts) => {
+    const status = rolloutStatus(input, facts)
+    return status !== 'halted' && status !== 'ended'
+  })
+  const isAllowed = (facts: ReleaseFacts) => passesReleaseChecks(checkInput, facts) && isCandidateRelease(input, facts)
+  const facts =
+    completed.findLast(isAllowed) ?? others.findLast(isAllowed) ?? completed.at(-1) ?? others.at(-1)
+  return facts === undefined
+    ? waitOnNewest(state)
+    : actionForRelease(state, facts, { way: 'first', turn: null })
+}
+
+/** A late joiner installs a completed release after its jitter delay and does not report. */
+function lateTurn({ facts, input, alarm }: RolloutContext, run: Run | null): Turn {
+  const { lottery, policy, bands } = facts.rollout
+  const last = bands.list[bands.list.length - 1]
+  const windowMs = ((last?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
+  const delay = jitterMs(
+    { lottery, stage: bands.list.length, nodeKey: input.self.nodeKey },
+    windowMs
+  )
+  const jitter = alarm.reached((run?.learnedMs ?? 0) + delay)
+  return {
+    place: true,
+    shadow: true,
+    jitter,
+    text: () => 'late joiner',
+    counted: false,
+    underHold: false
+  }
+}
+
+/** Waits, and explains why with the conditions of the newest release. */
+function waitOnNewest({ draft, releases, live, alarm }: DecisionState): ChosenAction {
+  const facts = releases[releases.length - 1]
+  const act: RolloutAction = { tag: 'wait', untilMs: null }
+  if (facts === undefined) return { act, about: null, conditions: () => [] }
+  const { memory, nowMs } = draft.input
+  const behind = live !== null && live !== facts ? describeQueueWait(live.known, memory, nowMs) : null
+  const run = draft.getRun(facts.hex)
+  const context = { input: draft.input, facts, alarm }
+  const conditions = once(() =>
+    listConditions(evaluateConditions(context, { way: 'live', run, turn: null, behind }))
+  )
+  return { act, about: facts.id, conditions }
+}

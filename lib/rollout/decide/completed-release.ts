@@ -1,0 +1,38 @@
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { DAY } from '../../base/units.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases } from '../../trust/state/release-order.ts'
+import { minPlanDurationMs } from '../plan/validate-policy.ts'
+
+export interface CompletionInput {
+  readonly trustState: TrustState
+  readonly pool: Pick<PoolView, 'verdicts' | 'isOpen'>
+  readonly nowMs: number
+}
+
+/**
+ * The channel's newest release that the fleet has completed, based on published verdicts. A node on
+ * an older release is behind; one waiting for its turn in a rollout is not.
+ */
+export function newestCompleted(input: CompletionInput, channel: string): CompletedRelease | null {
+  const { trustState, pool, nowMs } = input
+  const isCompleted = (known: KnownRelease): boolean =>
+    pool.verdicts(toHex(known.id)).tag === 'completed' || (pool.isOpen && isPresumedCompleted(known, nowMs))
+  const found = admittedReleases(trustState, channel).find(isCompleted)
+  return found === undefined
+    ? null
+    : { release: found.id, epoch: found.body.epoch, seq: found.body.seq }
+}
+
+export interface CompletedRelease {
+  readonly release: Bytes
+  readonly epoch: number
+  readonly seq: number
+}
+
+/** Open networks have no verdicts: assume completion a week after the earliest end (S46). */
+export function isPresumedCompleted({ body }: KnownRelease, nowMs: number): boolean {
+  return nowMs >= body.head.issuedMs + minPlanDurationMs(body.policy) + 7 * DAY
+}

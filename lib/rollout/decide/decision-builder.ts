@@ -1,0 +1,69 @@
+import type { EvidenceDraft } from '../../records/evidence/types.ts'
+import type { ReleaseFacts } from './release-facts.ts'
+import type { DecideInput } from './input.ts'
+import type { EraSignalMemory, RolloutMemory, Run } from './memory.ts'
+
+/** Collects a decision's evidence and memory updates. Unchanged memory keeps its identity. */
+export class DecisionBuilder {
+  #input: DecideInput
+  readonly #evidence: EvidenceDraft[] = []
+
+  constructor(input: DecideInput) {
+    this.#input = input
+  }
+
+  get input(): DecideInput {
+    return this.#input
+  }
+
+  get memory(): RolloutMemory {
+    return this.#input.memory
+  }
+
+  get evidence(): readonly EvidenceDraft[] {
+    return this.#evidence
+  }
+
+  addEvidence(drafts: readonly EvidenceDraft[]): void {
+    this.#evidence.push(...drafts)
+  }
+
+  getRun(hex: string): Run | null {
+    return this.memory.runs[hex] ?? null
+  }
+
+  setRun(hex: string, run: Run): void {
+    if (this.memory.runs[hex] === run) return
+    this.#replace({ runs: { ...this.memory.runs, [hex]: run } })
+  }
+
+  setCensus(census: RolloutMemory['census']): void {
+    if (census !== this.memory.census) this.#replace({ census })
+  }
+
+  setEraSignal(eraWord: EraSignalMemory | null): void {
+    if (eraWord !== (this.memory.eraWord ?? null)) this.#replace({ eraWord })
+  }
+
+  /** Records when each abort was first seen, and forgets lifted aborts. */
+  recordAborts(releases: readonly ReleaseFacts[]): void {
+    for (const { hex, aborted } of releases) {
+      const abortedMs = this.memory.aborted[hex]
+      if (aborted === (abortedMs !== undefined)) continue
+      const { [hex]: _, ...rest } = this.memory.aborted
+      this.#replace({ aborted: aborted ? { ...rest, [hex]: this.#input.nowMs } : rest })
+    }
+  }
+
+  /** Drops the runs of releases that are no longer retained, which bounds the memory's size. */
+  prune(isKept: (hex: string) => boolean): void {
+    const { runs } = this.memory
+    if (Object.keys(runs).every(isKept)) return
+    const kept = Object.entries(runs).filter(([hex]) => isKept(hex))
+    this.#replace({ runs: Object.fromEntries(kept) })
+  }
+
+  #replace(changes: Partial<RolloutMemory>): void {
+    this.#input = { ...this.#input, memory: { ...this.memory, ...changes } }
+  }
+}

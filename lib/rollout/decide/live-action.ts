@@ -1,0 +1,127 @@
+import { equal } from '../../base/bytes.ts'
+import { jitterMs } from '../../evidence/draws.ts'
+import { enrol } from '../reporting/own-evidence.ts'
+import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
+import { isExcludedFromArms, mayRestartNow } from '../stages/control-restart.ts'
+import { rolloutPosition, type RolloutContext, type RolloutPosition } from '../stages/context.ts'
+import { isShadowTurn } from '../stages/shadow-phase.ts'
+import { evaluateTurn } from '../stages/upgrade-turn.ts'
+import { isClockOff } from './authority-checks.ts'
+import type { ConditionId } from './decision.ts'
+import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
+import type { DecisionBuilder } from './decision-builder.ts'
+import type { ReleaseFacts } from './release-facts.ts'
+import type { OwnEnrolment, Run } from './memory.ts'
+
+/** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
+export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
+  const { draft, alarm } = state
+  const context = { input: draft.input, facts, alarm }
+  const run = draft.getRun(facts.hex)
+  const { running } = draft.input.node
+  if (run === null) return null
+  const standing = rolloutPosition(context)
+  if (running !== null && equal(running, facts.id)) {
+    enrolRunning(context, draft, { run, standing })
+    return null
+  }
+  const turn = evaluateTurn(context, run, standing)
+  if (isShadowTurn(context, run, standing)) {
+    return actionForRelease(state, facts, { way: 'live', turn, shadows: true })
+  }
+  const chosen = actionForRelease(state, facts, { way: 'live', turn })
+  if (chosen.act.tag === 'upgrade') {
+    const stage = standing.stage ?? run.stage
+    const counted = turn.counted && !isTreated(run) && !isExcludedFromArms(context)
+    const enrolled = counted
+      ? enrol(context, run, { arm: 'treated', stage, standing })
+      : { run: isTreated(run) ? run : enrolSilently(run, stage, draft.input.nowMs), say: [] }
+    draft.setRun(facts.hex, enrolled.run)
+    draft.addEvidence(enrolled.say)
+    return chosen
+  }
+  // A node that is ineligible for treatment must not be a control either.
+  const isEligible = () => {
+    const answers = chosen.answers()
+    return eligibilityConditions.every((id) => answers[id]?.ok === true)
+  }
+  const isDue = isControlDue(context, run, standing.stage)
+  let updated = run
+  if (isDue && !isClockOff(draft.input.network.clockSkewMs) && isEligible()) {
+    const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, standing })
+    updated = enrolled.run
+    draft.setRun(facts.hex, updated)
+    draft.addEvidence(enrolled.say)
+  }
+  // The host runs one operation at a time, and a pending download goes first.
+  const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
+  return shouldRestart ? { ...chosen, act: { tag: 'restart', release: facts.id } } : chosen
+}
+
+/** After a resume without rollback, nodes already on the release enrol as treated. */
+function enrolRunning(
+  context: RolloutContext,
+  draft: DecisionBuilder,
+  { run, standing }: { readonly run: Run; readonly standing: RolloutPosition }
+): void {
+  const { facts, input } = context
+  const { treatment } = input.node
+  const isResumed = treatment !== null && treatment.resume < run.resume
+  if (!isResumed || !equal(treatment.release, facts.id) || isTreated(run)) return
+  // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
+  if (treatment.state !== 'running' || isExcludedFromArms(context)) return
+  if (run.phase !== 'filling' || run.stage < 1) return
+  const stage = facts.rollout.bands.small ? 1 : standing.stage
+  if (stage === null || isInQuietPeriod(context, run)) return
+  const enrolled = enrol(context, run, { arm: 'treated', stage, standing })
+  draft.setRun(facts.hex, enrolled.run)
+  draft.addEvidence(enrolled.say)
+}
+
+function isTreated(run: Run): boolean {
+  return run.mine.some(({ arm }) => arm === 'treated')
+}
+
+/** Records a late or out-of-turn upgrade locally, without publishing it. */
+function enrolSilently(run: Run, stage: number, nowMs: number): Run {
+  const enrolment: OwnEnrolment = {
+    arm: 'treated',
+    stage,
+    stratum: 0,
+    enrolMs: nowMs,
+    speaks: false,
+    seq: 0,
+    over: true
+  }
+  return { ...run, mine: [...run.mine, enrolment] }
+}
+
+/** Controls enrol after the same kind of jitter delay as treated nodes. */
+function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
+  const { facts, input, alarm } = context
+  if (facts.rollout.bands.small || run.away || run.solo || isExcludedFromArms(context)) return false
+  if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
+  if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false
+  if (run.mine.some((enrolment) => enrolment.stage === run.stage)) return false
+  const band = facts.rollout.bands.list[run.stage - 1]
+  if (band === undefined) return false
+  const { lottery, policy } = facts.rollout
+  const windowMs = (band.bakeMs * policy.plan.jitter) / 1_000
+  const delay = jitterMs({ lottery, stage: run.stage, nodeKey: input.self.nodeKey }, windowMs)
+  return alarm.reached(effectiveStartMs(context, run) + delay)
+}
+
+/** Conditions that make a node ineligible for the release regardless of its turn. */
+const eligibilityConditions: readonly ConditionId[] = [
+  'level',
+  'hold',
+  'pin',
+  'consent',
+  'requirements',
+  'platform',
+  'selector',
+  'barrier',
+  'dead-end',
+  'window',
+  'quarantine'
+]

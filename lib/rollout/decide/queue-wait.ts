@@ -1,0 +1,32 @@
+import { toHex } from '../../base/bytes.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
+import { minPlanDurationMs } from '../plan/validate-policy.ts'
+import { formatTimeSpan } from './authority-checks.ts'
+import type { RolloutMemory, Run } from './memory.ts'
+
+/** Describes the rollout that a newer release is queued behind, and the minimum wait (S69). */
+export function describeQueueWait({ id, body }: KnownRelease, { runs }: RolloutMemory, nowMs: number) {
+  const name = body.label || toShortZ32(id)
+  const run = runs[toHex(id)]
+  if (run === undefined) return `waits behind ${name}`
+  if (run.phase === 'stalled') return `waits behind ${name}, which has stalled and waits for people`
+  const leftMs = minRemainingMs(body.policy, run, nowMs)
+  return `waits behind ${name}${leftMs > 0 ? `, for ${formatTimeSpan(leftMs)} at least` : ''}`
+}
+
+/** The minimum remaining time of a rollout: its bake times, excluding the time to fill stages. */
+function minRemainingMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
+  const { startAtMs, endAtMs } = policy.time
+  const totalMs = Math.max(0, startAtMs - nowMs) + stagesLeftMs(policy, run, nowMs)
+  return endAtMs > 0 ? Math.min(totalMs, Math.max(0, endAtMs - nowMs)) : totalMs
+}
+
+function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
+  const { plan } = policy
+  if (plan.small) return Math.max(0, run.startMs + minPlanDurationMs(policy) - nowMs)
+  const sinceMs = run.bakeMs ?? nowMs
+  const bakes = plan.stages.slice(Math.max(0, run.stage - 1)).map(({ bakeMs }) => bakeMs)
+  const [first = 0, ...later] = bakes
+  return later.reduce((sum, bakeMs) => sum + bakeMs, Math.max(0, sinceMs + first - nowMs))
+}

@@ -1,0 +1,125 @@
+/** Determines the next step towards installing one release. */
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { prefetchMs } from '../../evidence/draws.ts'
+import type { NextWakeup, RolloutContext } from '../stages/context.ts'
+import type { Turn } from '../stages/upgrade-turn.ts'
+import {
+  evaluateConditions,
+  awaitsRetry,
+  listConditions,
+  areConditionsMet,
+  type ConditionResults,
+  type InstallMode
+} from './conditions.ts'
+import type { RolloutAction, Condition } from './decision.ts'
+import type { DecisionBuilder } from './decision-builder.ts'
+import { channelReleases, type ReleaseFacts } from './release-facts.ts'
+import type { Run } from './memory.ts'
+import { once } from './once.ts'
+import { isCandidateRelease } from './operator-conditions.ts'
+import { isNewer, rolloutStatus } from './release-queue.ts'
+
+/** The decision so far and the channel's releases. */
+export interface DecisionState {
+  readonly draft: DecisionBuilder
+  readonly releases: readonly ReleaseFacts[]
+  readonly live: ReleaseFacts | null
+  readonly alarm: NextWakeup
+}
+
+export interface ChosenAction {
+  readonly act: RolloutAction
+  readonly about: Bytes | null
+  /** Lazy, because most decisions are to wait and are never displayed. */
+  readonly conditions: () => readonly Condition[]
+}
+
+/** An action together with the condition results it is based on. */
+export interface ReleaseAction extends ChosenAction {
+  readonly answers: () => ConditionResults
+}
+
+/** Returns the next action for a release: fetch, shadow, upgrade or wait. */
+export function actionForRelease(
+  { draft, alarm }: DecisionState,
+  facts: ReleaseFacts,
+  options: {
+    readonly way: InstallMode
+    readonly turn: Turn | null
+    /** It is this node's turn to run a shadow, before any node cuts over. */
+    readonly shadows?: boolean
+  }
+): ReleaseAction {
+  const { way, turn, shadows = false } = options
+  const { input } = draft
+  const run = draft.getRun(facts.hex)
+  const context = { input, facts, alarm }
+  const answers = once(() => evaluateConditions(context, { way, run, turn, behind: null }))
+  const conditions = once(() => listConditions(answers()))
+  const act: RolloutAction = { tag: 'wait', untilMs: null }
+  const wait: ReleaseAction = { about: facts.id, answers, conditions, act }
+  const { busy, staged } = input.node
+  const isTurn = shadows || turn === null || (turn.place && turn.shadow && turn.jitter)
+  if (busy !== null) return wait
+  const isStaged = staged !== null && equal(staged, facts.id)
+  if (!isStaged) {
+    // Eligible nodes prefetch ahead of their turn, after a per-node delay.
+    const isNotify = input.self.level === 'notify' || facts.rollout.policy.how.level === 'notify'
+    if (isNotify || !(isTurn || shouldPrefetch(context, run))) return wait
+    // A hold still allows the download; a skip or a pin to another release does not.
+    const mayFetch = isCandidateRelease(input, facts) && areConditionsMet(answers(), ignoredForFetch)
+    return mayFetch ? { ...wait, act: { tag: 'fetch', release: facts.id } } : wait
+  }
+  if (shadows) {
+    const mayShadow = areConditionsMet(answers(), ignoredForShadow) && !hasShadowed(context)
+    return mayShadow ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
+  }
+  if (!isTurn || !areConditionsMet(answers(), [])) return wait
+  const { treatment } = input.node
+  const hasFailed =
+    treatment !== null &&
+    treatment.state === 'failed' &&
+    treatment.resume === facts.rollout.resume &&
+    equal(treatment.release, facts.id)
+  // A local failure is final, except for the single retry a plan may grant.
+  if (hasFailed && way === 'live' && (run === null || !awaitsRetry(run))) return wait
+  return { ...wait, act: { tag: 'upgrade', release: facts.id, first: way === 'first' } }
+}
+
+/** Conditions that do not apply to a shadow, since it involves no cutover. */
+const ignoredForShadow = ['weight', 'place', 'shadow', 'gate', 'jitter'] as const
+
+function hasShadowed({ input, facts }: RolloutContext): boolean {
+  const { shadowed = null } = input.node
+  if (shadowed === null || shadowed.resume !== facts.rollout.resume) return false
+  return equal(shadowed.release, facts.id)
+}
+
+/** Conditions that do not apply to a download. */
+const ignoredForFetch = [
+  'votes',
+  'endorsement',
+  'weight',
+  'place',
+  'shadow',
+  'gate',
+  'jitter',
+  'ready',
+  'consent',
+  'level',
+  'hold',
+  'window'
+] as const
+
+function shouldPrefetch({ input, facts, alarm }: RolloutContext, run: Run | null): boolean {
+  // Only one tree is staged at a time. If it is a completed release still waiting out its delay, a
+  // prefetch would make the two releases evict each other repeatedly.
+  const staged = channelReleases(input.trustState, input.self.channel).find(
+    ({ id }) => input.node.staged !== null && equal(id, input.node.staged)
+  )
+  const isLate = staged !== undefined && rolloutStatus(input, staged) === 'completed'
+  if (isLate && staged !== facts && isNewer(input, staged)) return false
+  if (run === null) return true
+  const { plan } = facts.rollout.policy
+  return alarm.reached(run.seenMs + prefetchMs(facts.id, input.self.nodeKey, plan.prefetchMs))
+}

@@ -1,0 +1,123 @@
+/** Derives the facts about each release that follow from the trust state alone. */
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { PPM } from '../../base/units.ts'
+import { rolloutsOf, type Rollout } from '../../evidence/rollouts.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases, compareOrder, conflictingReleases } from '../../trust/state/release-order.ts'
+import { permission, refusals, widenedTo, type Permission } from '../../trust/queries/release-permission.ts'
+import { checkPolicy } from '../plan/validate-policy.ts'
+
+/** A release's signatures and controls, whether or not it has a quorum. */
+export interface ReleaseAuthorization {
+  readonly hex: string
+  readonly id: Bytes
+  readonly known: KnownRelease
+  readonly permission: Permission
+  readonly admitted: boolean
+  readonly aborted: boolean
+  readonly paused: boolean
+  /** The release that sets a floor above this one, or null. */
+  readonly floor: Bytes | null
+  readonly equals: number
+}
+
+/** Facts about an admitted release. They are the same on every node of the channel. */
+export interface ReleaseFacts extends ReleaseAuthorization {
+  readonly rollout: Rollout
+  /** The stage that a quorum widened to, or 0 (S66). */
+  readonly widenTo: number
+  /** A newer admitted release supersedes or fixes this one, which ends its rollout. */
+  readonly superseded: boolean
+  /** The channel has no earlier release to compare with. */
+  readonly first: boolean
+  /** Why the policy is invalid, or null. An invalid policy holds the release (S57). */
+  readonly invalid: string | null
+}
+
+/** The channel's admitted releases, oldest first. Cached per trust state. */
+export function channelReleases(believed: TrustState, channel: string): readonly ReleaseFacts[] {
+  const byChannel = cache.get(believed) ?? new Map<string, readonly ReleaseFacts[]>()
+  cache.set(believed, byChannel)
+  const cached = byChannel.get(channel)
+  if (cached !== undefined) return cached
+  const newest = admittedReleases(believed, channel)
+  const releases = newest
+    .map((known) => buildFacts(believed, known, newest))
+    .toSorted((a, b) => compareOrder(a.known.body, b.known.body) || (a.hex < b.hex ? -1 : 1))
+  byChannel.set(channel, releases)
+  return releases
+}
+
+const cache = new WeakMap<TrustState, Map<string, readonly ReleaseFacts[]>>()
+
+function buildFacts(
+  believed: TrustState,
+  known: KnownRelease,
+  all: readonly KnownRelease[]
+): ReleaseFacts {
+  const authorization = buildAuthorization(believed, known, true)
+  const { hex } = authorization
+  const rollout = rolloutsOf(believed).get(hex)
+  if (rollout === undefined) throw new Error(`release ${hex} is admitted and has no rollout`)
+  const widened = widenedTo(believed, known.id) ?? 0
+  const isThisRelease = (id: Bytes | null) => id !== null && toHex(id) === hex
+  return {
+    ...authorization,
+    rollout,
+    // Ignore a widen beyond the signed stages (S66).
+    widenTo: widened <= rollout.bands.list.length ? widened : 0,
+    superseded: all.some(
+      ({ body }) =>
+        compareOrder(body, known.body) > 0 && (isThisRelease(body.supersedes) || isThisRelease(body.fixes))
+    ),
+    first: !all.some(({ body }) => compareOrder(body, known.body) < 0),
+    invalid: findPolicyError(rollout)
+  }
+}
+
+/** The current authorization of a release, even one that is no longer admitted (S6, S19). */
+export function releaseAuthorization(believed: TrustState, known: KnownRelease): ReleaseAuthorization {
+  const admitted = admittedReleases(believed, known.body.channel)
+  return buildAuthorization(
+    believed,
+    known,
+    admitted.some(({ id }) => equal(id, known.id))
+  )
+}
+
+function buildAuthorization(believed: TrustState, known: KnownRelease, admitted: boolean): ReleaseAuthorization {
+  const { aborted, paused, floor } = refusals(believed, known.id)
+  return {
+    hex: toHex(known.id),
+    id: known.id,
+    known,
+    permission: permission(believed, known),
+    admitted,
+    aborted: aborted.length > 0,
+    paused: paused.length > 0,
+    floor: floor?.release ?? null,
+    equals: conflictingReleases(believed, known).length
+  }
+}
+
+function findPolicyError({ policy, known }: Rollout): string | null {
+  try {
+    checkPolicy(policy, known.body.kind)
+  } catch (error) {
+    if (isOtaError(error, 'POLICY_INVALID')) return error.message
+    throw error
+  }
+  const { fixes } = known.body
+  const forFixed = policy.plan.stages.some(({ who }) => who === 1)
+  if (!policy.plan.small && forFixed !== (fixes !== null)) {
+    return 'policy stages: entries for the nodes of a fixed release need `fixes`, and it needs them'
+  }
+  return null
+}
+
+/** Share of the fleet that a stage has exposed, in ppm. */
+export function exposedPpm({ bands }: Rollout, stage: number): number {
+  return bands.list[stage - 1]?.reachPpm ?? (stage > bands.list.length ? PPM : 0)
+}

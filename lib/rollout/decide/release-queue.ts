@@ -1,0 +1,117 @@
+/** Determines which release of a channel is being rolled out and which are queued. */
+import { unreachable } from '../../base/assert.ts'
+import { equal } from '../../base/bytes.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
+import { findHeldRelease } from '../../trust/state/derive-state.ts'
+import { isVotedDown } from '../approval/vote-result.ts'
+import { isPresumedCompleted } from './completed-release.ts'
+import type { ReleaseFacts } from './release-facts.ts'
+import type { DecideInput } from './input.ts'
+import type { Run } from './memory.ts'
+
+export type RolloutStatus = 'new' | 'open' | 'resumed' | 'completed' | 'halted' | 'ended'
+
+/** An abort or supersession takes precedence, then local evidence, then the majority verdict. */
+export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutStatus {
+  if (facts.aborted || facts.superseded) return 'ended'
+  const run = input.memory.runs[facts.hex]
+  if (run !== undefined) {
+    const status = statusOfRun(run, facts.rollout.resume)
+    // A lost vote ends the rollout before it starts. Votes that arrive late may reopen it.
+    const isWaiting = status === 'open' && run.phase === 'waiting'
+    return isWaiting && isVotedDown(input, facts.hex, facts.rollout.policy) ? 'ended' : status
+  }
+  const { running } = input.node
+  // The first release has no baseline to compare with, so it has no rollout.
+  if (facts.first && (running === null || equal(running, facts.id))) return 'completed'
+  const reading = input.pool.verdicts(facts.hex)
+  if (reading.tag === 'completed') return 'completed'
+  if (reading.tag === 'halted') return 'halted'
+  return input.pool.isOpen && isPresumedCompleted(facts.known, input.nowMs) ? 'completed' : 'new'
+}
+
+function statusOfRun(run: Run, resume: number): RolloutStatus {
+  if (resume > run.resume && run.phase !== 'completed') return 'resumed'
+  switch (run.phase) {
+    case 'completed':
+      return 'completed'
+    case 'halted':
+      return 'halted'
+    case 'ended':
+      return 'ended'
+    case 'waiting':
+    case 'shadow':
+    case 'filling':
+    case 'baking':
+    case 'hold':
+    case 'pending-halt':
+    case 'stalled':
+      return 'open'
+    default:
+      return unreachable(run.phase)
+  }
+}
+
+/**
+ * The channel's single live rollout, or null. Newer releases wait until it ends. The newest of them
+ * then starts and the others are skipped permanently (S69).
+ */
+export function findLiveRelease(input: DecideInput, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
+  const lastStarted = releases.findLast(({ hex }) => input.memory.runs[hex] !== undefined)
+  const status = lastStarted === undefined ? 'new' : rolloutStatus(input, lastStarted)
+  const current = status === 'open' || status === 'resumed' ? lastStarted : undefined
+  if (current !== undefined && !isIdle(input, current)) return current
+  const candidates = releases.filter(
+    (facts) => facts.equals === 0 && isAbove(input, facts, lastStarted) && rolloutStatus(input, facts) === 'new'
+  )
+  // A node that was offline joins the rollout the fleet has started, even if it is not the newest.
+  const begun = candidates.find(
+    ({ hex }) => input.pool.fold(hex).n > 0 || input.pool.verdicts(hex).voters > 0
+  )
+  return begun ?? candidates[candidates.length - 1] ?? current ?? null
+}
+
+/**
+ * A notify-only release, or one past its `end`, is not installed. It stays live only until a newer
+ * release arrives.
+ */
+function isIdle({ nowMs }: DecideInput, { rollout }: ReleaseFacts): boolean {
+  const { time, how } = rollout.policy
+  return how.level === 'notify' || (time.endAtMs > 0 && nowMs >= time.endAtMs)
+}
+
+export function queuedBehind(
+  input: DecideInput,
+  releases: readonly ReleaseFacts[],
+  live: ReleaseFacts | null
+): readonly ReleaseFacts[] {
+  if (live === null) return []
+  return releases.filter(
+    (facts) =>
+      compareOrder(facts.known.body, live.known.body) > 0 && rolloutStatus(input, facts) === 'new'
+  )
+}
+
+function isAbove(input: DecideInput, facts: ReleaseFacts, lastStarted: ReleaseFacts | undefined): boolean {
+  if (lastStarted !== undefined) return compareOrder(facts.known.body, lastStarted.known.body) > 0
+  const { running } = input.node
+  const known = running === null ? null : findHeldRelease(input.trustState, running)
+  return known === null || compareOrder(facts.known.body, known.body) >= 0
+}
+
+/** Whether a release is newer than the running one. Upgrades never go backwards (S41). */
+export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
+  const { running } = input.node
+  if (running === null) return true
+  const known = findHeldRelease(input.trustState, running)
+  return known === null || compareOrder(facts.known.body, known.body) > 0
+}
+
+/**
+ * Whether the node already runs a newer release, applied manually before this rollout ended. Such a
+ * node belongs to neither arm.
+ */
+export function runsNewerRelease({ node, trustState }: DecideInput, { known }: ReleaseFacts): boolean {
+  const running = node.running === null ? null : findHeldRelease(trustState, node.running)
+  return running !== null && compareOrder(running.body, known.body) > 0
+}

@@ -1,0 +1,83 @@
+import { PPM } from '../../base/units.ts'
+import { toE } from '../../evidence/fixed-point.ts'
+import { evaluateGate } from '../gate/evaluate.ts'
+import type { ReleaseFacts } from './release-facts.ts'
+import type { NextWakeup } from '../stages/context.ts'
+import { hasSucceeded, smallPlanProgress, smallReasons } from '../stages/small-plan.ts'
+import { reasonsToHold, reasonsToWait } from '../stages/hold-reasons.ts'
+import type { RolloutView } from './decision.ts'
+import type { DecideInput } from './input.ts'
+import type { Run } from './memory.ts'
+
+interface ViewOptions {
+  readonly alarm: NextWakeup
+  readonly queued: readonly ReleaseFacts[]
+}
+
+/** Summarizes the live or most recent rollout for `status` and `watch`. */
+export function buildRolloutView(
+  input: DecideInput,
+  live: ReleaseFacts | null,
+  { alarm, queued }: ViewOptions
+): RolloutView {
+  const members = input.pool.members(input.nowMs).length
+  const run = live === null ? undefined : input.memory.runs[live.hex]
+  if (live === null || run === undefined) return { ...emptyView, members }
+  const { rollout } = live
+  const fold = input.pool.fold(live.hex)
+  const small = rollout.bands.small
+  return {
+    ...emptyView,
+    release: live.id,
+    resume: run.resume,
+    phase: run.phase,
+    stage: run.stage,
+    stages: rollout.bands.list.length,
+    widthPpm: small
+      ? Math.min(PPM, Math.floor((fold.n * PPM) / Math.max(1, rollout.policy.plan.members)))
+      : (rollout.bands.list[run.stage - 1]?.reachPpm ?? 0),
+    small,
+    treated: fold.n,
+    controls: fold.controlsEnrolled,
+    failures: fold.failed,
+    controlsFailed: fold.blocks.reduce((sum, { y }) => sum + y, 0),
+    good: small ? input.pool.reporters(live.hex).filter(hasSucceeded).length : fold.done - fold.failed,
+    members,
+    e: toE(evaluateGate(fold, rollout).crashLg),
+    reading: input.pool.verdicts(live.hex),
+    reasons: blockingReasons(input, live, { run, alarm }),
+    queued: queued.map(({ id }) => id)
+  }
+}
+
+function blockingReasons(
+  input: DecideInput,
+  facts: ReleaseFacts,
+  { run, alarm }: { readonly run: Run; readonly alarm: NextWakeup }
+): readonly string[] {
+  const context = { input, facts, alarm }
+  if (facts.rollout.bands.small) return smallReasons(context, smallPlanProgress(context, run))
+  const hard = reasonsToHold(context, run)
+  const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
+  return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard
+}
+
+const emptyView: RolloutView = {
+  release: null,
+  resume: 0,
+  phase: 'none',
+  stage: 0,
+  stages: 0,
+  widthPpm: 0,
+  small: false,
+  treated: 0,
+  controls: 0,
+  failures: 0,
+  controlsFailed: 0,
+  good: 0,
+  members: 0,
+  e: 1,
+  reading: { tag: 'none', voters: 0 },
+  reasons: [],
+  queued: []
+}

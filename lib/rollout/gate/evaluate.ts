@@ -1,0 +1,171 @@
+/** Evaluates a rollout's aggregated reports against the halt, hold and safety thresholds. */
+import type { Policy } from '../../records/authority/policy.ts'
+import { metricsOf } from '../plan/gate-extensions.ts'
+import { log2q, mixq, thresholdq, type Lg } from '../../evidence/fixed-point.ts'
+import type { Rollout } from '../../evidence/rollouts.ts'
+import type { Aggregate, OverdueCounts } from '../../evidence/reports/aggregator.ts'
+import {
+  minEvidence,
+  combine,
+  crashWeight,
+  crashWeightWithMetrics,
+  silenceWeight,
+  type Weighted
+} from './combine.ts'
+import { absolute, liarBudget, relative, share, type Block } from './e-process.ts'
+import { metricEvidenceLg } from './quantile-test.ts'
+import { isSafe, riskPpb } from './step-safety.ts'
+
+type Gate = Policy['gate']
+
+/** The gate's e-values. Nodes with the same evidence get the same result. */
+export interface GateEvaluation {
+  /** Logarithm of Ē without silent nodes. Silence cannot be proven, so it never halts (S62). */
+  readonly haltLg: Lg
+  readonly crashLg: Lg
+  /** Crashes and the metrics of the policy, with their weights. */
+  readonly parts: readonly Weighted[]
+  /** Absolute evidence against the hard ceiling. Guards against controls that fake failures. */
+  readonly ceilingLg: Lg
+}
+
+/** A policy's thresholds, as logarithms. */
+export interface Thresholds {
+  readonly halt: Lg
+  readonly hold: Lg
+  /** A hold ends below this value, a third of `hold`. */
+  readonly holdExit: Lg
+  readonly safe: Lg
+  readonly ceiling: Lg
+}
+
+/** Evaluates aggregated reports. They are immutable, so the result is cached. */
+export function evaluateGate(fold: Aggregate, rollout: Rollout): GateEvaluation {
+  const cached = evaluationCache.get(fold)
+  if (cached !== undefined) return cached
+  const { gate } = rollout.policy
+  const crashLg = crashEvidence(fold, gate)
+  const result = {
+    crashLg,
+    parts: weighted(crashLg, fold, rollout),
+    haltLg: combine(weighted(crashLg, fold, rollout)),
+    ceilingLg: absolute(fold.x, fold.n, share(gate.hardCeilingPpm, 1_000_000))
+  }
+  evaluationCache.set(fold, result)
+  return result
+}
+
+/**
+ * Evidence that treated nodes fail too often. Half the weight goes to the whole fleet and half to
+ * the individual strata, so that a crash on one platform is not diluted by the others.
+ */
+function crashEvidence(fold: Aggregate, gate: Gate): Lg {
+  const overall = compareArms(fold.blocks, fold, gate)
+  const large = fold.strata.filter(({ n }) => n >= stratumMin)
+  if (fold.strata.length < 2 || large.length === 0) return overall
+  const parts = large.map((group) =>
+    compareArms(
+      fold.blocks.filter(({ stratum }) => stratum === group.stratum),
+      group,
+      gate
+    )
+  )
+  const count = BigInt(parts.length)
+  return mixq([count, ...parts.map(() => 1n)], [overall, ...parts], 2n * count)
+}
+
+/** Crashes weigh 900, or 500 if there are metrics, which then share 400 evenly. */
+function weighted(crashLg: Lg, fold: Aggregate, { policy }: Rollout): readonly Weighted[] {
+  const metrics = metricsOf(policy) ?? []
+  if (metrics.length === 0) return [{ weight: crashWeight, lg: crashLg }]
+  const metricWeight = (1_000n - crashWeightWithMetrics - silenceWeight) / BigInt(metrics.length)
+  return [
+    { weight: crashWeightWithMetrics, lg: crashLg },
+    ...metrics.map(({ margin }, i) => ({ weight: metricWeight, lg: metricEvidenceLg(fold.readings(i), margin) }))
+  ]
+}
+
+/** Minimum number of treated nodes for a stratum to be evaluated separately. */
+const stratumMin = 20
+
+function compareArms(
+  blocks: readonly Block[],
+  { x, n }: { readonly x: number; readonly n: number },
+  gate: Gate
+): Lg {
+  // Discount possibly false reports. The operator cap has already been applied (S102).
+  const discounted = liarBudget(x, n, gate.liarBudgetPpm)
+  const rel = relative(blocks, share(gate.rho0, 1_000), discounted)
+  return minEvidence(rel, absolute(x - discounted, n, share(gate.epsilonPpm, 1_000_000)))
+}
+
+const evaluationCache = new WeakMap<Aggregate, GateEvaluation>()
+
+/** Ē including silent nodes. It can hold a rollout locally but never halt it. */
+export function holdLg(fold: Aggregate, rollout: Rollout, nowMs: number): Lg {
+  const { parts, haltLg } = evaluateGate(fold, rollout)
+  const silent = fold.silence(nowMs)
+  if (silent.treated === 0) return haltLg
+  const cached = silenceCache.get(fold)
+  if (cached?.treated === silent.treated && cached.controls === silent.controls) return cached.lg
+  const { gate } = rollout.policy
+  const block = { x: silent.treated, y: silent.controls, nT: fold.n, nC: fold.controlsEnrolled }
+  // Deliberate silence is discounted in the same way as false failure reports.
+  const discounted = liarBudget(block.x, block.nT, gate.liarBudgetPpm)
+  const rel = relative([block], share(gate.rho0, 1_000), discounted)
+  const enrolled = Math.max(block.x, block.nT)
+  const abs = absolute(block.x - discounted, enrolled, share(gate.epsilonPpm, 1_000_000))
+  const lg = combine([...parts, { weight: silenceWeight, lg: minEvidence(rel, abs) }])
+  silenceCache.set(fold, { ...silent, lg })
+  return lg
+}
+
+/** Caches the result for the latest silent counts, which rarely change. */
+const silenceCache = new WeakMap<Aggregate, OverdueCounts & { readonly lg: Lg }>()
+
+/** Whether a step of `stepPpm` stays within the risk budget, with 95 % confidence by default. */
+export function isNextStepSafe(
+  fold: Aggregate,
+  rollout: Rollout,
+  step: { readonly stepPpm: number; readonly nowMs: number }
+): boolean {
+  if (step.stepPpm <= 0) return true
+  const { gate, plan } = rollout.policy
+  const controls = fold.distinctControls()
+  const silent = fold.silence(step.nowMs)
+  // Silence beyond the controls' rate counts as failure: widening is pessimistic, halting is not.
+  const expected =
+    fold.controlsEnrolled === 0 ? 0 : Math.ceil((silent.controls * fold.n) / fold.controlsEnrolled)
+  const missing = Math.max(0, silent.treated - expected)
+  return isSafe(
+    {
+      x: fold.failed + missing,
+      n: fold.done + missing,
+      y: controls.failed,
+      nC: controls.enrolled,
+      stepPpm: step.stepPpm,
+      riskPpb: riskPpb(gate.riskPerStagePpm, plan.nodes),
+      epsilonPpm: gate.epsilonPpm,
+      rho0: gate.rho0
+    },
+    thresholds(rollout).safe
+  )
+}
+
+/** Halt at 1/α, hold at `holdAt`, safe at 1/β. Each is rounded up. */
+export function thresholds(rollout: Rollout): Thresholds {
+  const cached = thresholdCache.get(rollout)
+  if (cached !== undefined) return cached
+  const { gate } = rollout.policy
+  const result = {
+    halt: thresholdq(1_000_000, gate.alphaPpm),
+    hold: thresholdq(gate.holdAt, 1_000),
+    holdExit: log2q(BigInt(gate.holdAt), 3_000n),
+    safe: thresholdq(1_000_000, gate.betaPpm),
+    ceiling: thresholdq(10, 1)
+  }
+  thresholdCache.set(rollout, result)
+  return result
+}
+
+const thresholdCache = new WeakMap<Rollout, Thresholds>()

@@ -1,0 +1,242 @@
+/** Converts a parsed policy file into the policy that is signed with a release. */
+import type { Policy } from '../../records/authority/policy.ts'
+import { withStrata } from '../../records/authority/strata-extension.ts'
+import { readApprovalTerms, withApprovalTerms } from '../approval/read-terms.ts'
+import { defaultPolicy } from './defaults.ts'
+import { withGateExtensions } from './gate-extensions.ts'
+import { readMetrics, readStops, readStrata } from './read-gate-extensions.ts'
+import { readPlan } from './read-stages.ts'
+import { readTime, type TimeParser } from './read-timing.ts'
+import { rejectReleaseLookup, readTargeting } from './read-targeting.ts'
+import { checkPolicy } from './validate-policy.ts'
+import { withRateLimit, readRate } from './rate-limit.ts'
+import { compilePlan, presetFor } from './presets.ts'
+import {
+  oneOf,
+  fixedValue,
+  readCount,
+  readDuration,
+  readFactor,
+  readFlag,
+  readFraction,
+  readList,
+  readOptional,
+  readShare,
+  rejectField,
+  Section,
+  rejectValue,
+  belongsInOtaJson
+} from './field-readers.ts'
+
+/** The policy, and the release fields that a policy file can also set. */
+export interface PolicyFile {
+  readonly policy: Policy
+  /** Null where the file leaves it to the command line. */
+  readonly channel: string | null
+  readonly kind: 'params' | 'code' | 'stateful' | null
+  readonly supersedes: string | null
+  readonly fixes: string | null
+  readonly floor: string | null
+}
+
+/**
+ * Reads a parsed JSON or TOML policy. Missing fields come from the preset or the defaults. Throws
+ * `POLICY_INVALID` with the field's path: an unknown name, a NaN or an ambiguous share must never
+ * widen a rollout (S57).
+ */
+export function readPolicyFile(
+  value: unknown,
+  counted: { readonly nodes: number },
+  find = rejectReleaseLookup,
+  parseTime: TimeParser = () => null
+): PolicyFile {
+  const file = new Section(value, '')
+  const size = file.get<number | null>('nodes', null, readSize)
+  const census = { nodes: size ?? counted.nodes }
+  file.get('policy', 1, (version, path) => (version === 1 ? 1 : rejectField(path, 'must be 1')))
+  const head = {
+    channel: file.get('channel', null, readChannel),
+    kind: file.get<PolicyFile['kind']>('kind', null, readKind),
+    supersedes: file.get('supersedes', null, readOptional),
+    fixes: file.get('fixes', null, readOptional),
+    floor: file.get('floor', null, readOptional)
+  }
+  const presets = ['standard', 'short', 'small', 'urgent', 'custom'] as const
+  const preset = file.get('plan', presetFor(census.nodes), oneOf(presets))
+  const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census)
+  const gateFile = file.section('gate')
+  const metrics = gateFile.get('metrics', [], readMetrics)
+  const strata = gateFile.get('strata', [], readStrata)
+  const control = gateFile.get('control', base.how.control, oneOf(['observe', 'sham-restart']))
+  const gate = readGate(gateFile, base)
+  const stops = file.get('extraStop', [], readStops)
+  const draft = { ...base, how: { ...readHow(file, base), control }, gate }
+  const listed = readPlan(file, draft, {
+    nodes: census.nodes,
+    custom: preset === 'custom',
+    fixes: head.fixes !== null
+  })
+  const policy = withRateLimit(listed, readRate(file))
+  const plain: Policy = {
+    ...policy,
+    halt: readHalt(file, base),
+    others: readOthers(file, base),
+    time: readTime(file, { ...base, gate }, parseTime),
+    who: readTargeting(file, base, find),
+    health: readHealth(file.section('health'), base)
+  }
+  const approval = readApprovalTerms(file, plain.others, plain.plan.nodes)
+  const { selector } = plain.who
+  if (selector !== '' && plain.plan.small) {
+    rejectField('selector', 'plan small asks every member in turn: take plan short, or give `stages`')
+  }
+  if (selector !== '' && size === null) rejectField('selector', 'say in `nodes` how many it chooses')
+  if (plain.plan.small) {
+    const reason = 'plan small has no controls: use plan short, or leave them out'
+    if (strata.length > 0) rejectField('gate.strata', reason)
+    if (metrics.length > 0) rejectField('gate.metrics', reason)
+    if (stops.length > 0)
+      rejectField('extraStop', 'plan small halts at the second failure: leave it out')
+  }
+  const stratified = { ...plain, ext: withStrata(plain.ext, strata) }
+  const complete = withApprovalTerms(withGateExtensions(stratified, { metrics, stops }), approval)
+  readReserved(file)
+  file.end()
+  checkPolicy(complete, head.kind ?? 'code')
+  return { policy: complete, ...head }
+}
+
+/** Channel names follow the same rules as names in signed records. */
+function readChannel(value: unknown, path: string): string | null {
+  const name = readOptional(value, path)
+  if (name === null || /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) return name
+  return rejectValue(name, path, 'small letters, digits, dots and dashes')
+}
+
+const readKind = oneOf<'params' | 'code' | 'stateful'>(['params', 'code', 'stateful'])
+
+function readHow(file: Section, base: Policy): Policy['how'] {
+  const { how } = base
+  const bypass = file.section('bypass')
+  const bit = (key: string, value: number) =>
+    bypass.get(key, (how.bypass & value) !== 0, readFlag) ? value : 0
+  const bits = bit('manual', 1) + bit('critical', 2)
+  bypass.end()
+  return {
+    level: file.get('level', how.level, oneOf(['notify', 'stage', 'auto'])),
+    critical: file.get('critical', how.critical, readFlag),
+    urgent: file.get('urgent', how.urgent, readFlag),
+    consent: file.get('consent', how.consent, oneOf(['none', 'notify', 'ask'])),
+    order: file.get('order', how.order, oneOf(['leastResponsible', 'random'])),
+    bypass: bits,
+    control: how.control
+  }
+}
+
+function readGate(file: Section, base: Policy): Policy['gate'] {
+  const { gate } = base
+  const checkpointsMs = file.get('checkpoints', gate.checkpointsMs, (value, path) =>
+    readList(value, path).map((age, i) => readDuration(age, `${path}[${i}]`))
+  )
+  // The outcome window opens with the first report, so shortened checkpoints shorten it too.
+  const first = checkpointsMs[0] ?? gate.windowsOpenMs
+  const result: Policy['gate'] = {
+    alphaPpm: file.get('alpha', gate.alphaPpm, readFraction),
+    betaPpm: file.get('beta', gate.betaPpm, readFraction),
+    holdAt: file.get('holdAt', gate.holdAt, readFactor),
+    rho0: file.get('rho0', gate.rho0, readFactor),
+    epsilonPpm: file.get('epsilon', gate.epsilonPpm, readFraction),
+    hardCeilingPpm: file.get('hardCeiling', gate.hardCeilingPpm, readShare),
+    riskPerStagePpm: file.get('riskPerStage', gate.riskPerStagePpm, readShare),
+    coveragePpm: file.get('coverage', gate.coveragePpm, readShare),
+    liarBudgetPpm: file.get('liarBudget', gate.liarBudgetPpm, readShare),
+    operatorCapPpm: file.get('operatorCap', gate.operatorCapPpm, readShare),
+    settleMs: file.get('settle', gate.settleMs, readDuration),
+    openHoldMs: file.get('openHold', gate.openHoldMs, readDuration),
+    windowsOpenMs: file.get(
+      'windowsOpen',
+      first,
+      fixedValue(first, readDuration, 'it is the first of `checkpoints`')
+    ),
+    failFast: file.get('failFast', gate.failFast, oneOf(['auto', 'off'])),
+    checkpointsMs
+  }
+  file.get('haltScope', 'release', oneOf(['release']))
+  file.get('history', false, (value, path) => value === false || rejectField(path, unsupported))
+  readReporters(file)
+  file.end()
+  return result
+}
+
+/** Only validates the reporter counts; `readPlan` applies them. */
+function readReporters(file: Section): void {
+  file.get('treated', 0, readCount)
+  file.get('controls', 0, readCount)
+}
+
+function readHalt(file: Section, base: Policy): Policy['halt'] {
+  const { halt } = base
+  return {
+    onHalt: file.get('onHalt', halt.onHalt, oneOf(['undo', 'stop'])),
+    undoUpToPpm: file.get('undoUpTo', halt.undoUpToPpm, readShare),
+    undoSpreadMs: file.get('undoSpread', halt.undoSpreadMs, readDuration)
+  }
+}
+
+function readOthers(file: Section, base: Policy): Policy['others'] {
+  const { others } = base
+  const shadow = file.section('shadow')
+  const result: Policy['others'] = {
+    ...others,
+    shadow: shadow.get('policy', others.shadow, oneOf(['off', 'prefer', 'require'])),
+    first: shadow.get('first', others.first, readCount),
+    failures: shadow.get('failures', others.failures, readCount),
+    waitMs: shadow.get('wait', others.waitMs, readDuration),
+    attest: file.get('attest', others.attest, (value, path) =>
+      value === 'trust' ? 0 : readCount(value, path)
+    )
+  }
+  shadow.end()
+  return result
+}
+
+function readHealth(file: Section, base: Policy): Policy['health'] {
+  const loop = file.section('crashLoop')
+  const { health } = base
+  const { badForMs, crashMax, crashWithinMs, boots } = health
+  const fixedReason = 'three exits within a minute are a crash loop, on every node'
+  const result = {
+    badForMs: file.get('badFor', badForMs, fixedValue(badForMs, readDuration, belongsInOtaJson('health.badFor'))),
+    crashMax: loop.get('max', crashMax, fixedValue(crashMax, readCount, fixedReason)),
+    crashWithinMs: loop.get('within', crashWithinMs, fixedValue(crashWithinMs, readDuration, fixedReason)),
+    boots: file.get('boots', boots, fixedValue(boots, readCount, fixedReason))
+  }
+  file.get('checks', [], (value, path) => readEmptyList(value, path, belongsInOtaJson('health.probe')))
+  loop.end()
+  file.end()
+  return result
+}
+
+const unsupported = 'is not something this version can follow'
+
+/** Reserved fields accept only their default value. */
+function readReserved(file: Section): void {
+  file.get('success', 'trialPassed', oneOf(['trialPassed']))
+  file.get(
+    'weightCap',
+    true,
+    fixedValue(true, readFlag, 'it follows from the weights of invites: give none')
+  )
+  file.get('lateJoiners', 'currentStage', oneOf(['currentStage']))
+  file.get('era', null, (_, path) => rejectField(path, 'an era has a statement of its own'))
+}
+
+function readEmptyList(value: unknown, path: string, hint = unsupported): readonly unknown[] {
+  return readList(value, path).length === 0 ? [] : rejectField(path, hint)
+}
+
+/** Reads the fleet size. With a selector, this is the number of matching nodes. */
+function readSize(value: unknown, path: string): number {
+  const nodes = readCount(value, path)
+  return nodes > 0 ? nodes : rejectField(path, 'is at least 1')
+}

@@ -1,0 +1,88 @@
+/** Reads the fields of a policy file that determine which nodes a release is for. */
+import type { Bytes } from '../../base/bytes.ts'
+import type { OrderBound, Policy, Waypoint } from '../../records/authority/policy.ts'
+import { parseSelector } from './selector.ts'
+import { readCount, readList, readText, rejectField, rejectKeys, Section } from './field-readers.ts'
+
+/** A release that a policy file refers to by label or id. */
+export interface NamedRelease {
+  readonly id: Bytes
+  readonly order: OrderBound
+}
+
+/** Resolves a label or id. Throws `USAGE` if there is no such release. */
+export type FindRelease = (reference: string) => NamedRelease
+
+/** The resolver used when no network is available. It rejects every name. */
+export const rejectReleaseLookup: FindRelease = (reference) =>
+  rejectField('', `names the release "${reference}", and no network is followed here`)
+
+const waypointsMax = 16
+
+/** Reads requirements, selector, `from` range, barriers and dead ends. */
+export function readTargeting(file: Section, base: Policy, find: FindRelease): Policy['who'] {
+  const requires = file.section('requires')
+  const [protoLow, protoHigh] = requires.get('protocol', [1, 255] as const, readRange)
+  const daemon = requires.get('daemon', '', readText)
+  const eras = requires.get('eras', [], readEras)
+  rejectKeys(requires, {
+    schema: 'it belongs to the program: say `state.from` in ota.json',
+    platform: 'a release is for the platforms of its packs'
+  })
+  requires.end()
+  return {
+    selector: file.get('selector', '', (value, path) => {
+      const text = readText(value, path).trim()
+      const isValid = text === '' || parseSelector(text) !== null
+      return isValid ? text : rejectField(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
+    }),
+    from: readFrom(file, find),
+    barriers: file.get('barriers', [], (value, path) => readWaypoints(value, path, find)),
+    deadends: file.get('deadends', [], (value, path) => readWaypoints(value, path, find)),
+    requires: { ...base.who.requires, daemon, protoLow, protoHigh, eras }
+  }
+}
+
+/** Reads `{ min, max }`: the range of releases that may upgrade to this one. */
+function readFrom(file: Section, find: FindRelease): Policy['who']['from'] {
+  const from = file.section('from')
+  const order = (key: 'min' | 'max'): OrderBound | null =>
+    from.get<OrderBound | null>(key, null, (value, path) => find(readText(value, path)).order)
+  const [min, max] = [order('min'), order('max')]
+  from.end()
+  if (min === null && max === null) return null
+  const last = { epoch: Number.MAX_SAFE_INTEGER, seq: 0xffff_ffff }
+  return { min: min ?? { epoch: 0, seq: 0 }, max: max ?? last }
+}
+
+function readWaypoints(value: unknown, path: string, find: FindRelease): readonly Waypoint[] {
+  const list = readList(value, path)
+  if (list.length > waypointsMax) rejectField(path, `at most ${waypointsMax}, have ${list.length}`)
+  return list.map((entry, i) => {
+    const item = new Section(entry, `${path}[${i}]`)
+    const reference = item.get('release', '', readText)
+    const waypoint = { release: find(reference).id, reason: item.get('reason', '', readText) }
+    item.end()
+    return waypoint
+  })
+}
+
+/** Reads the eras that must be active because the release dropped the earlier behaviour. */
+function readEras(value: unknown, path: string): readonly string[] {
+  const names = readList(value, path).map((item) => readText(item, path))
+  const areNames = names.every((name) => /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name))
+  if (names.length > 16 || !areNames) rejectField(path, 'must be up to 16 names of eras')
+  return [...new Set(names)]
+}
+
+/** Lowest and highest protocol version. */
+function readRange(value: unknown, path: string): readonly [number, number] {
+  const [low, high, ...rest] = readList(value, path).map((item) => readCount(item, path))
+  if (low === undefined || high === undefined || rest.length > 0) {
+    return rejectField(path, 'must be the lowest and the highest version')
+  }
+  if (low < 1 || high < low || high > 255) {
+    return rejectField(path, `${low} to ${high} is no range of versions from 1 to 255`)
+  }
+  return [low, high]
+}

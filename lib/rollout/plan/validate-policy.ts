@@ -1,0 +1,206 @@
+/** Validates policies and computes their minimum duration. */
+import { OtaError } from '../../base/errors.ts'
+import { DAY, MINUTE, PPM, SECOND } from '../../base/units.ts'
+import { policyTags } from '../../records/authority/statement-body.ts'
+import type { Policy, Stage } from '../../records/authority/policy.ts'
+import type { Release } from '../../records/authority/release.ts'
+import { strataOf } from '../../records/authority/strata-extension.ts'
+import { findApprovalError } from '../approval/read-terms.ts'
+import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
+import { metricsOf, stopsOf } from './gate-extensions.ts'
+import { parseSelector } from './selector.ts'
+
+const reportersPerStageMax = 3_200
+
+/**
+ * Throws `POLICY_INVALID` with the path of the first invalid or unsupported field. `propose`
+ * rejects such a policy, and nodes hold its release (S57). `kind` is the release's kind.
+ */
+export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): void {
+  checkPlan(policy.plan)
+  checkGate(policy.gate)
+  const { halt, others, time, how } = policy
+  checkRange('halt.undoUpTo', halt.undoUpToPpm, 0, 100_000)
+  checkRange('halt.undoSpread', halt.undoSpreadMs, 0, DAY)
+  checkRange('shadow.first', others.first, 1, 64)
+  checkRange('shadow.failures', others.failures, 1, others.first)
+  checkRange('shadow.wait', others.waitMs, 0, 14 * DAY)
+  checkRange('deadlines.report', time.reportMs, 1, 14 * DAY)
+  checkRange('deadlines.start', time.startMs, 1, DAY)
+  for (const name of ['downloadMs', 'migrateMs', 'shadowMs', 'trialMs'] as const) {
+    checkRange(`deadlines.${name.slice(0, -2)}`, time[name], 0, 14 * DAY)
+  }
+  checkRange('retry.host', time.retryHost, 0, 10)
+  const { protoLow, protoHigh } = policy.who.requires
+  checkRange('requires.protocol', protoLow, 1, protoHigh)
+  if (how.control !== 'observe') {
+    const reason = policy.plan.small ? 'plan small has no controls' : 'a params release does not restart nodes'
+    if (policy.plan.small || kind === 'params') fail('gate.control', reason)
+  }
+  if (time.endAtMs > 0 && time.endAtMs <= time.startAtMs) fail('end', 'comes after `start`')
+  checkReservedFields(policy)
+  time.windows.forEach(({ startMinute, lengthMs }, i) => {
+    checkRange(`windows[${i}].start`, startMinute, 0, 24 * 60 - 1)
+    checkRange(`windows[${i}].length`, lengthMs, 10 * MINUTE, 7 * DAY)
+  })
+  const { selector } = policy.who
+  if (selector !== '' && parseSelector(selector) === null) failUnsupported('selector', selector)
+  checkExtensions(policy)
+}
+
+/**
+ * Rejects non-default values of fields this version does not implement, so that signers never rely
+ * on a setting that is ignored.
+ */
+function checkReservedFields({ time, health }: Policy): void {
+  const known = defaultPolicy
+  const fixed: readonly (readonly [string, unknown, unknown])[] = [
+    ['retry.timedOut', time.retryTimedOut, known.time.retryTimedOut],
+    ['maxParallel', time.maxParallel, known.time.maxParallel],
+    ['endBehavior', time.endBehavior, known.time.endBehavior],
+    ['endOfLife', time.endOfLifeMs, known.time.endOfLifeMs],
+    ['health.badFor', health.badForMs, known.health.badForMs],
+    ['health.crashLoop.max', health.crashMax, known.health.crashMax],
+    ['health.crashLoop.within', health.crashWithinMs, known.health.crashWithinMs],
+    ['health.boots', health.boots, known.health.boots]
+  ]
+  for (const [path, value, supported] of fixed) if (value !== supported) failUnsupported(path, String(value))
+}
+
+/** Every critical extension must be known and fully readable. */
+function checkExtensions(policy: Policy): void {
+  const known: readonly number[] = Object.values(policyTags)
+  const critical = policy.ext.find(({ tag }) => tag < 128 && !known.includes(tag))
+  if (critical !== undefined) failUnsupported('ext', `tag ${critical.tag}`)
+  if (metricsOf(policy) === null) fail('gate.metrics', 'the list cannot be read')
+  if (stopsOf(policy) === null) fail('extraStop', 'the list cannot be read')
+  const strata = strataOf(policy.ext)
+  if (strata === 'unreadable') fail('gate.strata', 'the list cannot be read')
+  const unread = strata === 'none' ? undefined : strata.find((test) => parseSelector(test) === null)
+  if (unread !== undefined) failUnsupported('gate.strata', unread)
+  const error = findApprovalError(policy)
+  if (error !== null) fail(...error)
+  const names = metricsOf(policy)?.map(({ name }) => name) ?? []
+  if (new Set(names).size < names.length) fail('gate.metrics', 'duplicate metric name')
+}
+
+function checkPlan(plan: Policy['plan']): void {
+  checkRange('plan.nodes', plan.nodes, 1, Number.MAX_SAFE_INTEGER)
+  checkRange('plan.stages', plan.stages.length, 1, 64)
+  checkRange('holdBack', plan.holdBackPpm, 0, 100_000)
+  checkRange('jitter', plan.jitter, 0, 1_000)
+  checkRange('prefetch', plan.prefetchMs, 0, 14 * DAY)
+  checkRange('fillWithin', plan.fillWithinMs, 1, 90 * DAY)
+  if (plan.small) {
+    checkRange('plan.members', plan.members, 1, 1_000)
+    if (plan.stages.length !== 1) fail('stages', 'plan small has one entry')
+  } else if (plan.members !== 0) {
+    fail('plan.members', 'only plan small names members')
+  }
+  let total = 0
+  let previous: Stage | null = null
+  plan.stages.forEach((stage, i) => {
+    checkStage(stage, i, plan.small)
+    checkStageOrder(stage, previous, i)
+    total += stage.kT + stage.kC
+    previous = stage
+  })
+  if (total > reportersPerRolloutMax) {
+    fail('stages', `${total} reporters in all, at most ${reportersPerRolloutMax}`)
+  }
+  const last = plan.stages[plan.stages.length - 1]
+  if (last?.sharePpm !== PPM) fail(`stages[${plan.stages.length - 1}].share`, 'the last is 100 %')
+}
+
+function checkStage(stage: Stage, i: number, small: boolean): void {
+  const path = `stages[${i}]`
+  checkRange(`${path}.share`, stage.sharePpm, 1, PPM)
+  checkRange(`${path}.bake`, stage.bakeMs, SECOND, 14 * DAY)
+  checkRange(`${path}.who`, stage.who, 0, 1)
+  checkRange(`${path}.approve`, stage.approve, 0, 2)
+  if (small) {
+    checkRange(`${path}.treated`, stage.kT, 1, 1_000)
+    checkRange(`${path}.controls`, stage.kC, 0, 0)
+    return
+  }
+  checkRange(`${path}.treated`, stage.kT, 25, 2_400)
+  checkRange(`${path}.controls`, stage.kC, 25, 2_400)
+  checkRange(`${path}.treated + controls`, stage.kT + stage.kC, 50, reportersPerStageMax)
+  checkRange(`${path}.qT`, stage.qT, 0, stage.kT)
+  checkRange(`${path}.qC`, stage.qC, 0, stage.kC)
+}
+
+/** Shares must rise within a cohort. The fixed release's cohort comes first and ends at 100 %. */
+function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void {
+  if (previous === null) return
+  const path = `stages[${i}].share`
+  if (previous.who === stage.who) {
+    if (stage.sharePpm <= previous.sharePpm) {
+      fail(path, `shares rise, ${stage.sharePpm} ppm follows ${previous.sharePpm} ppm`)
+    }
+    return
+  }
+  if (previous.who < stage.who) fail(`stages[${i}].who`, 'the nodes of the fixed release come first')
+  if (previous.sharePpm !== PPM) fail(path, 'the entries before end at 100 %')
+}
+
+function checkGate(gate: Policy['gate']): void {
+  checkRange('gate.alpha', gate.alphaPpm, 1_000, 50_000)
+  checkRange('gate.beta', gate.betaPpm, 1_000, 200_000)
+  checkRange('gate.holdAt', gate.holdAt, 2_000, 100_000)
+  checkRange('gate.rho0', gate.rho0, 1_000, 3_000)
+  checkRange('gate.epsilon', gate.epsilonPpm, 100, 50_000)
+  checkRange('gate.hardCeiling', gate.hardCeilingPpm, 1_000, 500_000)
+  checkRange('gate.riskPerStage', gate.riskPerStagePpm, 100, 100_000)
+  checkRange('gate.coverage', gate.coveragePpm, 900_000, PPM)
+  checkRange('gate.liarBudget', gate.liarBudgetPpm, 0, 100_000)
+  checkRange('gate.operatorCap', gate.operatorCapPpm, 0, PPM)
+  checkRange('gate.settle', gate.settleMs, 100, DAY)
+  checkRange('gate.openHold', gate.openHoldMs, 0, 7 * DAY)
+  checkRange('gate.windowsOpen', gate.windowsOpenMs, 0, DAY)
+  if (gate.checkpointsMs.length !== 5) fail('gate.checkpoints', 'exactly five ages')
+  gate.checkpointsMs.forEach((age, i) => {
+    checkRange(`gate.checkpoints[${i}]`, age, 1, 90 * DAY)
+    const previous = gate.checkpointsMs[i - 1] ?? 0
+    if (age <= previous) fail(`gate.checkpoints[${i}]`, 'ages rise')
+  })
+}
+
+/** The minimum duration of a plan in ms, assuming no holds. */
+export function minPlanDurationMs(policy: Policy): number {
+  const { plan, gate } = policy
+  if (!plan.small) return plan.stages.reduce((total, stage) => total + stage.bakeMs, 0)
+  const step = (gate.checkpointsMs[1] ?? 15 * MINUTE) + gate.settleMs
+  return smallPlanSteps(plan.members) * step + (gate.checkpointsMs[2] ?? 0)
+}
+
+/** The number of steps in a small plan: three single nodes, a pair, then quarters. */
+export function smallPlanSteps(members: number): number {
+  let good = 0
+  let steps = 0
+  while (good < members) {
+    good += smallWidth(good, members)
+    steps++
+  }
+  return steps
+}
+
+/** Concurrent upgrades in a small plan: 1 until three succeed, 2 until five, then a quarter. */
+export function smallWidth(good: number, members: number): number {
+  if (good < 3) return 1
+  return good < 5 ? 2 : Math.ceil(members / 4)
+}
+
+function checkRange(path: string, value: number, low: number, high: number): void {
+  // Written as a positive test so that NaN fails.
+  if (Number.isSafeInteger(value) && value >= low && value <= high) return
+  fail(path, `${value} is not a whole number between ${low} and ${high}`)
+}
+
+function failUnsupported(path: string, value: string): never {
+  return fail(path, `${value} is not something this version can follow`)
+}
+
+function fail(path: string, reason: string): never {
+  throw new OtaError('POLICY_INVALID', `policy ${path}: ${reason}`, { facts: { path } })
+}

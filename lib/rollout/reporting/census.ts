@@ -1,0 +1,197 @@
+/** Decides when this node publishes a census entry, and builds it. */
+import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import { censusCutoff, censusSalt, censusTicket } from '../../evidence/draws.ts'
+import { log2q } from '../../evidence/fixed-point.ts'
+import { censusInterval, censusMax, hourly, tenMinutes, censusTtlMs } from '../../evidence/census/census-set.ts'
+import type { EvidenceDraft } from '../../records/evidence/types.ts'
+import { wireVersions } from '../../records/frames/version-exchange.ts'
+import { draw64 } from '../../trust/draw.ts'
+import type { ReleaseFacts } from '../decide/release-facts.ts'
+import { canMigrateSchema } from '../decide/upgrade-path.ts'
+import type { NextWakeup } from '../stages/context.ts'
+import type { DecideInput } from '../decide/input.ts'
+import type { CensusMemory, EraSignalMemory } from '../decide/memory.ts'
+import { isFutureInterval, absenceStateAt } from './absence.ts'
+
+/** A census encodes the platform as its index here plus 1, or 0 for any other. */
+export const censusPlatforms = [
+  'linux-x64',
+  'linux-arm64',
+  'darwin-x64',
+  'darwin-arm64',
+  'win32-x64',
+  'win32-arm64'
+]
+
+/** Short, because a publisher may be waiting for the result. */
+const eraDelayMsMax = 10 * SECOND
+
+/** The maximum delay before publishing. A shorter `settle` in the plan lowers it. */
+const delayMsMax = MINUTE
+
+/**
+ * Builds this node's census entry hourly and whenever the anchor changes. The anchor is the release
+ * with an open rollout, or else the network id.
+ */
+export function takeCensus(
+  input: DecideInput,
+  open: ReleaseFacts | null,
+  options: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
+): { readonly memory: CensusMemory | null; readonly say: readonly EvidenceDraft[] } {
+  const { nowMs, memory, self, trustState } = input
+  if (!self.member) return { memory: memory.census, say: [] }
+  const { alarm, newest } = options
+  const anchor = open?.id ?? trustState.network
+  const name = open?.hex ?? toHex(anchor)
+  const interval = censusInterval(nowMs)
+  alarm.reached((interval + 1) * HOUR)
+  const stored = memory.census
+  const isSame = stored !== null && stored.anchor === name && stored.interval === interval
+  const settleMs = newest?.rollout.policy.gate.settleMs ?? delayMsMax
+  // An anchor can recur within the hour when a rollout ends. Report each only once.
+  const reported = stored !== null && stored.interval === interval ? stored.told : []
+  const windowMs = Math.min(delayMsMax, settleMs)
+  const delayMs = fleetSize(input, newest) === 0 ? delayByTicket : uniformDelay
+  const due: CensusMemory = isSame
+    ? stored
+    : {
+        anchor: name,
+        interval,
+        dueMs: nowMs + delayMs(input, anchor, { interval, windowMs }),
+        said: reported.includes(name),
+        told: reported,
+        ...absenceStateAt(input, interval)
+      }
+  // Wait until this node's membership is known; the entry would not count without it.
+  const isReady = alarm.reached(due.dueMs) && input.pool.seatOf(self.nodeKey) !== null
+  if (due.said || !isReady) return { memory: due, say: [] }
+  // Small fleets are counted in full, including nodes that have just returned.
+  const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
+  if (isQuiet) return { memory: due, say: [] }
+  const sampled = isSampled(input, anchor, { interval, newest })
+  const updated = { ...due, said: true, told: [...due.told, due.anchor] }
+  return { memory: updated, say: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : [] }
+}
+
+/**
+ * While an era is upcoming, a node also reports its era support every ten minutes. The anchor is
+ * the running release, which determines that support, so the node can report again right after an
+ * upgrade.
+ */
+export function takeEraCensus(
+  input: DecideInput,
+  { alarm, newest }: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
+): { readonly memory: EraSignalMemory | null; readonly say: readonly EvidenceDraft[] } {
+  const { nowMs, memory, self, trustState, pool } = input
+  const stored = memory.eraWord ?? null
+  if (!self.member || self.eras?.ahead !== true) return { memory: null, say: [] }
+  const seat = pool.seatOf(self.nodeKey)
+  if (seat === null) return { memory: stored, say: [] }
+  const anchor = eraAnchor(input, seat.issuedMs)
+  const interval = censusInterval(nowMs, tenMinutes)
+  alarm.reached((interval + 1) * tenMinutes.everyMs)
+  const name = toHex(anchor)
+  const reported = stored !== null && stored.interval === interval ? stored.told : []
+  const isSame = stored !== null && stored.anchor === name && stored.interval === interval
+  const windowMs = eraDelayMsMax
+  const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, { interval, windowMs })
+  const isReported = reported.includes(name)
+  if (isReported || !alarm.reached(dueMs)) {
+    return { memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported }, say: [] }
+  }
+  const sampled = isSampled(input, trustState.network, { interval, newest })
+  const after = { anchor: name, interval, dueMs, told: [...reported, name] }
+  return { memory: after, say: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : [] }
+}
+
+/** The running release if this node may submit evidence about it, otherwise the network id. */
+function eraAnchor({ node, pool, trustState }: DecideInput, issuedMs: number): Bytes {
+  const rollout = node.running === null ? null : pool.rollout(toHex(node.running))
+  const isAccepted = rollout !== null && issuedMs < rollout.votersBeforeMs
+  return isAccepted ? rollout.id : trustState.network
+}
+
+interface DelayWindow {
+  readonly interval: number
+  readonly windowMs: number
+}
+
+function uniformDelay({ self }: DecideInput, anchor: Bytes, { interval, windowMs }: DelayWindow): number {
+  const u = draw64('census-delay', [anchor, interval, self.nodeKey])
+  return Number((BigInt(Math.floor(windowMs)) * u) >> 64n)
+}
+
+/** The number of doublings that covers a fleet of up to a million nodes. */
+const levels = 20n
+
+/**
+ * The delay used when the fleet size is unknown. The smallest tickets publish first, and the
+ * eligible share doubles every twentieth of the window. A small fleet finishes within the window;
+ * in a large one the census fills up early and pools accept no more.
+ */
+function delayByTicket(
+  { trustState, self }: DecideInput,
+  anchor: Bytes,
+  { interval, windowMs }: DelayWindow
+): number {
+  const ticket = censusTicket(censusSalt(trustState.network, anchor, interval), self.nodeKey)
+  const below = (128n << 32n) - log2q(ticket + 1n, 1n)
+  const left = (levels << 32n) - below
+  return left <= 0n ? 0 : Number((BigInt(Math.floor(windowMs)) * left) / (levels << 32n))
+}
+
+/** The larger of the last census count and the newest plan's size; 0 if unknown. */
+function fleetSize({ pool, nowMs }: DecideInput, newest: ReleaseFacts | null): number {
+  return Math.max(pool.census(nowMs).nodes, newest?.rollout.bands.nodes ?? 0)
+}
+
+/** Up to 1,250 nodes, all are sampled. Above that, only those with the smallest tickets. */
+function isSampled(
+  input: DecideInput,
+  anchor: Bytes,
+  { interval, newest }: { readonly interval: number; readonly newest: ReleaseFacts | null }
+): boolean {
+  const { pool, trustState, self } = input
+  const seat = pool.seatOf(self.nodeKey)
+  if (seat === null) return false
+  const isFirst = equal(anchor, trustState.network)
+  const rollout = isFirst ? null : pool.rollout(toHex(anchor))
+  if (rollout !== null && seat.issuedMs >= rollout.votersBeforeMs) return false
+  const ticket = censusTicket(censusSalt(trustState.network, anchor, interval), self.nodeKey)
+  return ticket < censusCutoff(censusMax, fleetSize(input, newest))
+}
+
+function draftCensus(
+  { self, node, pool }: DecideInput,
+  anchor: Bytes,
+  { interval, seq }: { readonly interval: number; readonly seq: 0 | 1 }
+): EvidenceDraft {
+  const { running } = node
+  const policy = pool.rollout(toHex(anchor))?.policy
+  const flags =
+    (self.hold ? 1 : 0) +
+    (self.pinned === null ? 0 : 2) +
+    (node.quarantine.length > 0 ? 4 : 0) +
+    (node.quarantine.some(({ cannotBuild }) => cannotBuild === true) ? 8 : 0) +
+    (self.level === 'auto' ? 0 : 16)
+  return {
+    subject: anchor.slice(0, 16),
+    stage: 0,
+    interval,
+    seq,
+    ttlS: censusTtlMs(seq === 0 ? hourly : tenMinutes) / 1_000,
+    body: {
+      tag: 'census',
+      census: {
+        running: running === null ? alloc(8) : running.slice(0, 8),
+        protoLow: wireVersions.low,
+        protoHigh: wireVersions.high,
+        eraBits: self.eras?.bits ?? 0,
+        migratable: policy === undefined || canMigrateSchema(policy, node.schema ?? null),
+        platform: censusPlatforms.indexOf(self.platform) + 1,
+        flags
+      }
+    }
+  }
+}

@@ -1,0 +1,354 @@
+/** Builds the evidence this node publishes about a rollout: enrolments, outcomes and verdicts. */
+import { toHex } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import { armOf, populationOf, type Arm } from '../../evidence/stage-bands.ts'
+import { reporterRank, verdictCutoff, verdictRank } from '../../evidence/draws.ts'
+import { stageLag } from '../../evidence/rollouts.ts'
+import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
+import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
+import { metricsOf } from '../plan/gate-extensions.ts'
+import { restartsControls } from '../stages/control-restart.ts'
+import { checkpointMs, isCovered, isSettled, type RolloutContext, type RolloutPosition } from '../stages/context.ts'
+import { runsNewerRelease } from '../decide/release-queue.ts'
+import type { Treatment } from '../decide/input.ts'
+import type { OwnEnrolment, Run } from '../decide/memory.ts'
+
+/** Evidence to publish, and the updated run that prevents publishing it twice. */
+export interface EvidenceUpdate {
+  readonly run: Run
+  readonly say: readonly EvidenceDraft[]
+}
+
+export interface EnrolmentRequest {
+  readonly arm: Arm
+  readonly stage: number
+  readonly standing: RolloutPosition
+}
+
+/**
+ * Enrols this node in one arm of a stage. The enrolment is always recorded, but published only if
+ * the node was drawn as a reporter and the pool lacks k better-ranked reports.
+ */
+export function enrol(context: RolloutContext, run: Run, { arm, stage, standing }: EnrolmentRequest): EvidenceUpdate {
+  const { input } = context
+  if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, say: [] }
+  const { stratum } = standing
+  const role = reporterRole(context, { arm, stage, standing })
+  const publishes = role === 'reporter'
+  const dataMask = baselineMask(context)
+  const isRestarted = arm === 'control' && role !== 'none' && restartsControls(context)
+  const base: OwnEnrolment = {
+    ...(dataMask === 0 ? {} : { dataMask }),
+    arm,
+    stage,
+    stratum,
+    enrolMs: input.nowMs,
+    speaks: publishes,
+    seq: 0,
+    over: role === 'none',
+    ...(isRestarted ? { restarts: true as const } : {})
+  }
+  const enrolled = role === 'reserve' ? { ...base, reserve: true } : base
+  const say = publishes ? [draftEnrolment(context, enrolled)] : []
+  return { run: { ...run, mine: [...run.mine, enrolled] }, say }
+}
+
+/** Bit mask of the policy's metrics for which this node has a baseline. */
+function baselineMask({ input, facts }: RolloutContext): number {
+  const metrics = input.node.metrics ?? null
+  if (metrics === null) return 0
+  const count = metricsOf(facts.rollout.policy)?.length ?? 0
+  return metrics.before & ((1 << count) - 1)
+}
+
+/** Captures the metrics once, at the last checkpoint within the bake. */
+function captureMetrics(context: RolloutContext, enrolled: OwnEnrolment, seq: number): Pick<OwnEnrolment, 'metrics'> {
+  const { dataMask = 0, stage } = enrolled
+  if (dataMask === 0) return {}
+  if (enrolled.metrics !== undefined) return { metrics: enrolled.metrics }
+  const { rollout } = context.facts
+  const last = checkpointsInBake(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)
+  if (seq < last) return {}
+  const buckets = context.input.node.metrics?.buckets ?? []
+  const metrics = Array.from({ length: 5 }, (_, metric) => metric)
+    .filter((metric) => ((dataMask >> metric) & 1) === 1 && buckets[metric] !== undefined)
+    // A metric whose readings stopped gets the worst value, in either arm.
+    .map((metric) => ({ checkpoint: last - 1, metric, bucket: clamp(buckets[metric] ?? 32_767) }))
+  return { metrics }
+}
+
+function clamp(bucket: number): number {
+  return Math.max(-32_766, Math.min(32_767, bucket))
+}
+
+function draftEnrolment(context: RolloutContext, { arm, stage, stratum, dataMask = 0 }: OwnEnrolment): EvidenceDraft {
+  const body: EvidenceBody = { tag: 'enrol', enrol: { arm, stratum, dataMask } }
+  return draftEvidence(context, { stage, seq: 0, body })
+}
+
+/** Whether a node would report on a stage, or be in reserve for it, if it enrolled now. */
+export function isReporter(context: RolloutContext, options: EnrolmentRequest): boolean {
+  return reporterRole(context, options) !== 'none'
+}
+
+/** Whether the node is one of the k reporters, a reserve, or neither. */
+function reporterRole(context: RolloutContext, options: EnrolmentRequest): 'reporter' | 'reserve' | 'none' {
+  const { arm, stage, standing } = options
+  const { facts, input } = context
+  const band = facts.rollout.bands.list[stage - 1]
+  if (band === undefined || !mayReport(context, options)) return 'none'
+  const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
+  const place = { stage, arm, stratum: standing.stratum, rank }
+  const isBelow = rank < (arm === 'treated' ? band.lineT : band.lineC)
+  if (isBelow && input.pool.lacksReport(facts.hex, place)) return 'reporter'
+  const [k, more] = arm === 'treated' ? [band.kT, band.moreT] : [band.kC, band.moreC]
+  const isReserve = more > k && rank < (arm === 'treated' ? band.lineMoreT : band.lineMoreC)
+  return isReserve ? 'reserve' : 'none'
+}
+
+function mayReport(context: RolloutContext, { arm, stage, standing }: EnrolmentRequest): boolean {
+  const { input, facts } = context
+  const { rollout } = facts
+  const { nodeKey, member } = input.self
+  const { seat, u, stratum } = standing
+  if (!member || seat === null) return false
+  if (rollout.excluded.has(toHex(nodeKey))) return false
+  if (seat.issuedMs >= rollout.reportersBeforeMs) return false
+  // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
+  return armOf(rollout.bands, stage, { u, who: populationOf(stratum), lag: stageLag(rollout, seat) }) === arm
+}
+
+/** Builds the due outcomes for all of this node's enrolments in the rollout. */
+export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdate {
+  const isQuiet = ({ over, reserve, speaks: publishes }: OwnEnrolment) =>
+    over && (reserve !== true || publishes || run.calledUp !== true)
+  if (run.mine.every(isQuiet)) return { run, say: [] }
+  let next = run
+  const say: EvidenceDraft[] = []
+  run.mine.forEach((enrolled, i) => {
+    const update = enrolled.over ? null : nextOutcome(context, next, enrolled)
+    if (update !== null) next = applyUpdate(next, i, update)
+    const current = next.mine[i] ?? enrolled
+    const called = callUp(context, next, current)
+    if (called !== null) next = applyUpdate(next, i, called)
+    // Reserve reporters record outcomes without publishing them.
+    say.push(...(called?.say ?? (current.speaks ? (update?.say ?? []) : [])))
+  })
+  return { run: next, say }
+}
+
+function nextOutcome(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
+  return enrolled.arm === 'treated' ? treatedOutcome(context, run, enrolled) : controlOutcome(context, enrolled)
+}
+
+function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
+  const enrolled = run.mine.map((existing, j) => (i === j ? update.mine : existing))
+  return { ...run, ...update.run, mine: enrolled }
+}
+
+/** During a hold, a reserve reporter publishes its earlier enrolment and latest outcome. */
+function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
+  if (run.calledUp !== true || enrolled.reserve !== true || enrolled.speaks) return null
+  const { arm, stage, stratum, seq, failed } = enrolled
+  if (stage !== run.stage) return null
+  const { input, facts } = context
+  const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
+  const place = { stage, arm, stratum, rank, calledUp: true }
+  if (!input.pool.lacksReport(facts.hex, place)) return null
+  const say = [draftEnrolment(context, enrolled)]
+  const result = failed === undefined ? 'ok' : 'fail'
+  const { cause, tries } = failed ?? { cause: 'none' as const, tries: 0 }
+  if (seq > 0) say.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
+  return { mine: { ...enrolled, speaks: true }, say }
+}
+
+interface OutcomeUpdate {
+  readonly mine: OwnEnrolment
+  readonly say: readonly EvidenceDraft[]
+  readonly run?: Partial<Run>
+}
+
+function treatedOutcome(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
+  const { treatment } = context.input.node
+  const { facts } = context
+  if (treatment === null || toHex(treatment.release) !== facts.hex) return null
+  const isOwn = treatment.resume === run.resume
+  if (treatment.state === 'failed') {
+    return isOwn ? failedUpgradeOutcome(context, run, { mine: enrolled, treatment }) : null
+  }
+  // After a resume, age counts from the new enrolment and earlier attempts are ignored.
+  const sinceMs = isOwn ? treatment.startedMs : enrolled.enrolMs
+  return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? treatment.tries : 0 })
+}
+
+function reserveFailure({ reserve }: OwnEnrolment, cause: Cause, tries: number): Pick<OwnEnrolment, 'failed'> {
+  return reserve === true ? { failed: { cause, tries } } : {}
+}
+
+/** Allows one retry where a single node is decisive: small plans and first stages of up to four. */
+function failedUpgradeOutcome(
+  context: RolloutContext,
+  run: Run,
+  { mine: enrolled, treatment }: { readonly mine: OwnEnrolment; readonly treatment: Treatment }
+): OutcomeUpdate | null {
+  const { input, facts } = context
+  const tries = Math.max(1, treatment.tries)
+  if (run.failedTries >= tries) return null
+  const ownKey = toHex(input.self.nodeKey)
+  const others = input.pool
+    .reporters(facts.hex)
+    .reduce((sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries), 0)
+  const memory = { failedMs: input.nowMs, failedTries: tries }
+  const isFirst = tries === 1 && others === 0 && enrolled.seq === 0 && allowsRetry(context)
+  if (isFirst) {
+    // An `ok` at checkpoint 0 is not a success. It means "one attempt failed, still alive".
+    const say = [draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })]
+    return { mine: { ...enrolled, seq: 1 }, say, run: memory }
+  }
+  const age = input.nowMs - treatment.startedMs
+  const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
+  return { ...recordFailure(context, enrolled, { seq, cause: treatment.cause, tries }), run: memory }
+}
+
+/** Whether a treated node retries its first failure before it counts. */
+function allowsRetry({ facts }: RolloutContext): boolean {
+  const { bands, policy } = facts.rollout
+  if (bands.small) return true
+  const first = bands.list[0]
+  if (first === undefined || policy.gate.failFast === 'off') return false
+  return Math.min(first.kT * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
+}
+
+function controlOutcome(context: RolloutContext, enrolled: OwnEnrolment): OutcomeUpdate | null {
+  const { running } = context.input.node
+  const hasSwitched = running !== null && toHex(running) === context.facts.hex
+  if (hasSwitched || runsNewerRelease(context.input, context.facts))
+    return { mine: { ...enrolled, over: true }, say: [] }
+  if (enrolled.restarts) return restartOutcome(context, enrolled)
+  return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
+}
+
+/** A restarted control's age counts from the restart, and a failed restart is a failure. */
+function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): OutcomeUpdate | null {
+  const { restarted = null } = context.input.node
+  const isOwn = restarted !== null && restarted.atMs === (enrolled.sinceMs ?? restarted.atMs)
+  if (isOwn && restarted.atMs >= enrolled.enrolMs && restarted.state === 'failed') {
+    const age = context.input.nowMs - restarted.atMs
+    const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
+    return recordFailure(context, enrolled, { seq, cause: restarted.cause, tries: 1 })
+  }
+  if (enrolled.sinceMs !== undefined) return checkpointOutcome(context, enrolled, { sinceMs: enrolled.sinceMs, tries: 0 })
+  if (restarted === null || restarted.atMs < enrolled.enrolMs) return null
+  const since = { ...enrolled, sinceMs: restarted.atMs }
+  const update = checkpointOutcome(context, since, { sinceMs: since.sinceMs, tries: 0 })
+  return update ?? { mine: since, say: [] }
+}
+
+/**
+ * Reports only the latest checkpoint passed, which implies the earlier ones. In both arms, a crash
+ * loop is reported immediately and bad health at the next checkpoint.
+ */
+function checkpointOutcome(
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
+  { sinceMs, tries }: { readonly sinceMs: number; readonly tries: number }
+): OutcomeUpdate | null {
+  const { input, facts, alarm } = context
+  const { loopedMs = null, isBad = false } = input.node.health ?? {}
+  const seq = checkpointsPassed(context, input.nowMs - sinceMs)
+  if (loopedMs !== null && loopedMs > sinceMs) {
+    const next = Math.min(5, Math.max(enrolled.seq, seq) + 1)
+    return recordFailure(context, enrolled, { seq: next, cause: 'crash-loop', tries: tries + 1 })
+  }
+  for (let c = seq; c < 5; c++) alarm.reached(sinceMs + checkpointMs(context, c))
+  // Small plans reserve checkpoint 0 for announcing a retry.
+  if (seq <= enrolled.seq || (facts.rollout.bands.small && seq < 2)) return null
+  if (isBad) return recordFailure(context, enrolled, { seq, cause: 'health', tries: tries + 1 })
+  const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
+  const say = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
+  return { mine: { ...current, seq, over: seq >= 5 }, say }
+}
+
+/** A failure is a node's final outcome in a stage. */
+function recordFailure(
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
+  { seq, cause, tries }: { readonly seq: number; readonly cause: Cause; readonly tries: number }
+): OutcomeUpdate {
+  const say = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
+  return { mine: { ...enrolled, seq, over: true, ...reserveFailure(enrolled, cause, tries) }, say }
+}
+
+function checkpointsPassed(context: RolloutContext, ageMs: number): number {
+  let count = 0
+  while (count < 5 && checkpointMs(context, count) <= ageMs) count++
+  return count
+}
+
+function draftOutcome(
+  context: RolloutContext,
+  { arm, stage, stratum, dataMask = 0, metrics = [] }: OwnEnrolment,
+  options: {
+    readonly seq: number
+    readonly result: 'ok' | 'fail'
+    readonly cause: Cause
+    readonly tries: number
+  }
+): EvidenceDraft {
+  const { result, cause, tries, seq } = options
+  const body: EvidenceBody = {
+    tag: 'outcome',
+    outcome: { arm, stratum, dataMask, result, cause, tries, metrics }
+  }
+  return draftEvidence(context, { stage, seq, body })
+}
+
+function draftEvidence(
+  { facts }: RolloutContext,
+  {
+    stage,
+    seq,
+    body
+  }: { readonly stage: number; readonly seq: number; readonly body: EvidenceBody }
+): EvidenceDraft {
+  const { id, resume } = facts.rollout
+  return { subject: id.slice(0, 16), stage, interval: resume, seq, ttlS: 0, body }
+}
+
+/** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do (S105). */
+export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
+  const due = dueVerdict(run, context)
+  const unchanged = { run, say: [] }
+  if (due === null || run.away) return unchanged
+  const { input, facts } = context
+  const { nodeKey, member } = input.self
+  const { rollout } = facts
+  const seat = input.pool.seatOf(nodeKey)
+  const isVoter =
+    member &&
+    !input.pool.isOpen &&
+    seat !== null &&
+    seat.issuedMs < rollout.votersBeforeMs &&
+    !rollout.excluded.has(toHex(nodeKey)) &&
+    verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
+  const updated: Run = { ...run, saidStage: due.stage, saidWord: due.word }
+  if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
+    return { run: updated, say: [] }
+  }
+  if (!isSettled(context, run.seenMs) || !isCovered(context, run)) return unchanged
+  const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
+  return { run: updated, say: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })] }
+}
+
+function dueVerdict(
+  run: Run,
+  { facts }: RolloutContext
+): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
+  const last = facts.rollout.bands.list.length
+  // A node publishes at most one final verdict.
+  if (run.saidWord === 'halted' || run.saidWord === 'completed') return null
+  if (run.phase === 'halted') return { word: 'halted', stage: run.haltStage ?? 1 }
+  if (run.phase === 'completed') return { word: 'completed', stage: last }
+  if (run.phase !== 'filling' || run.stage <= run.saidStage) return null
+  return { word: 'widen-to', stage: run.stage }
+}

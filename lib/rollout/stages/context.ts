@@ -1,0 +1,280 @@
+/** The context in which a rollout is evaluated, and the queries shared by all plan types. */
+import { equal, toHex } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import { armShares, noTiers, stageOf, populationOf, type Band } from '../../evidence/stage-bands.ts'
+import { drawPosition, type U64 } from '../../evidence/draws.ts'
+import type { PoolSeat } from '../../evidence/membership/pool-seat.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
+import { countAssignedNodes } from './stage-size.ts'
+import { checkEndorsement, endorsementExpiryMs } from '../approval/endorsement.ts'
+import { checkVotes, nextVoteChangeMs } from '../approval/vote-result.ts'
+import { checkAttestations, checkBrake, formatTimeSpan, checkTrustState, type AuthorityCheckInput } from '../decide/authority-checks.ts'
+import { firstMatchingSelector, type Labels } from '../plan/selector.ts'
+import { exposedPpm, channelReleases, type ReleaseFacts } from '../decide/release-facts.ts'
+import { rolloutStatus } from '../decide/release-queue.ts'
+import type { DecideInput } from '../decide/input.ts'
+import type { Run } from '../decide/memory.ts'
+
+/** The earliest of the times a decision depends on, so that a node can sleep until then. */
+export class NextWakeup {
+  readonly #nowMs: number
+  #untilMs = Infinity
+
+  constructor(nowMs: number) {
+    this.#nowMs = nowMs
+  }
+
+  /** Whether `atMs` has passed. If not, it is recorded as a time to wake up. */
+  reached(atMs: number): boolean {
+    if (atMs <= this.#nowMs) return true
+    this.#untilMs = Math.min(this.#untilMs, atMs)
+    return false
+  }
+
+  get untilMs(): number | null {
+    return this.#untilMs === Infinity ? null : this.#untilMs
+  }
+}
+
+/** One rollout as seen by one node at one point in time. */
+export interface RolloutContext {
+  readonly input: DecideInput
+  readonly facts: ReleaseFacts
+  readonly alarm: NextWakeup
+}
+
+/** The initial run. It waits until two anti-entropy rounds have finished. */
+export function newRun(resume: number, nowMs: number): Run {
+  return {
+    resume,
+    phase: 'waiting',
+    stage: 0,
+    seenMs: nowMs,
+    startMs: nowMs,
+    bakeMs: null,
+    bakeTimes: 1,
+    enrolledAtBake: 0,
+    held: false,
+    heldSinceMs: null,
+    stood: null,
+    lapsedMs: null,
+    solo: false,
+    away: false,
+    crossedMs: null,
+    haltStage: null,
+    learnedMs: null,
+    mine: [],
+    saidStage: 1,
+    saidWord: 'none',
+    nextMs: null,
+    front: {},
+    late: [],
+    doubled: false,
+    failedMs: null,
+    failedTries: 0
+  }
+}
+
+/** Age of checkpoint `c` in ms. */
+export function checkpointMs({ facts }: RolloutContext, c: number): number {
+  return facts.rollout.policy.gate.checkpointsMs[c] ?? Infinity
+}
+
+/** A stage of this expected size is empty in one of 150 fleets, and smaller ones more often. */
+export const tinyNodes = 5
+
+/** Whether evidence was synced with peers since `sinceMs`. Always true for a fleet of one. */
+export function isSettled(context: RolloutContext, sinceMs: number): boolean {
+  const { input, facts } = context
+  if (facts.rollout.policy.plan.nodes <= 1) return true
+  return input.network.settledSince(sinceMs) || scheduleRecheck(context)
+}
+
+/** Sync progress raises no event, so poll again within the settle period. */
+function scheduleRecheck({ input, facts, alarm }: RolloutContext): false {
+  alarm.reached(input.nowMs + Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4)))
+  return false
+}
+
+/** Shares of the fleet in both arms of a stage, tiers taken into account, in ppm. */
+export function armsAt({ input, facts }: RolloutContext, band: Band): ReturnType<typeof armShares> {
+  const { bands, policy } = facts.rollout
+  return armShares(bands, band, policy.how.order === 'random' ? noTiers : input.pool.tiers())
+}
+
+/** Whether local evidence is nearly complete, by peers' listings and by expected stage sizes. */
+export function isCovered(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { rollout } = facts
+  const need = rollout.policy.gate.coveragePpm
+  if (rollout.policy.plan.nodes <= 1) return true
+  if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
+  if (rollout.bands.small) return true
+  const fold = input.pool.fold(facts.hex)
+  const nodes = Math.min(rollout.bands.nodes, input.pool.census(input.nowMs).nodes || Infinity)
+  return rollout.bands.list.every((band) => {
+    // A partitioned node sees only part of the reports of finished stages (S63).
+    if (band.stage >= run.stage) return true
+    const have = fold.stages[band.stage]
+    const { treatedPpm, controlsPpm } = armsAt(context, band)
+    if (have === undefined) return nodes * treatedPpm <= tinyNodes * PPM
+    const expected = Math.min(band.kT, (nodes * treatedPpm) / PPM)
+    return (
+      (isFilled(have.treated, need, expected) ||
+        isFilled(have.treated, need, countAssignedNodes(input, rollout, band.stage) ?? expected)) &&
+      isFilled(have.controls, need, Math.min(band.kC, (nodes * controlsPpm) / PPM))
+    )
+  })
+}
+
+function isFilled(have: number, needPpm: number, of: number): boolean {
+  // Arm sizes are random, so allow two standard deviations.
+  const expected = Math.max(0, of - 2 * Math.sqrt(of))
+  return have * PPM >= Math.floor(expected) * needPpm
+}
+
+export function authorityCheckInput({ trustState, pool, nowMs, network, self }: DecideInput): AuthorityCheckInput {
+  const { clockSkewMs } = network
+  return { trustState, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
+}
+
+export interface SuspensionCause {
+  readonly text: string
+  /** True for a brake or pause. */
+  readonly byPeople: boolean
+}
+
+/** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
+export function suspensionCause({ input, facts, alarm }: RolloutContext): SuspensionCause | null {
+  if (facts.paused) return { text: 'paused by the signers', byPeople: true }
+  const checkInput = authorityCheckInput(input)
+  const brake = checkBrake(checkInput, facts)
+  if (!brake.ok) {
+    const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
+    if (untilMs !== null) alarm.reached(untilMs)
+    return { text: brake.text, byPeople: true }
+  }
+  const text = unmetPrecondition({ input, facts, alarm }, checkInput)
+  return text === null ? null : { text, byPeople: false }
+}
+
+export function suspensionReason(context: RolloutContext): string | null {
+  return suspensionCause(context)?.text ?? null
+}
+
+/** The text of the first missing approval, or null. Schedules a wakeup for when it may change. */
+function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, alarm: NextWakeup) {
+  const { policy } = known.body
+  const changeTimes = [nextVoteChangeMs(input, hex, policy), endorsementExpiryMs(input, hex)]
+  for (const atMs of changeTimes) if (atMs !== null) alarm.reached(atMs)
+  const results = [checkVotes(input, hex, policy), checkEndorsement(input, hex, policy)]
+  return results.find(({ ok }) => !ok)?.text ?? null
+}
+
+function unmetPrecondition({ input, facts, alarm }: RolloutContext, checkInput: AuthorityCheckInput): string | null {
+  if (facts.invalid !== null) return facts.invalid
+  const trust = checkTrustState(checkInput, false)
+  if (!trust.ok) return trust.text
+  const attested = checkAttestations(checkInput, facts)
+  if (!attested.ok) return attested.text
+  const approval = missingApproval(input, facts, alarm)
+  if (approval !== null) return approval
+  const { time } = facts.rollout.policy
+  if (time.startAtMs > 0 && !alarm.reached(time.startAtMs)) {
+    return `it starts in ${formatTimeSpan(time.startAtMs - input.nowMs)}`
+  }
+  const isOver = time.endAtMs > 0 && alarm.reached(time.endAtMs)
+  return isOver ? 'the time of the rollout is over' : null
+}
+
+/** A node's position in the rollout order of a release. */
+export interface RolloutPosition {
+  readonly u: U64
+  readonly seat: PoolSeat | null
+  readonly stratum: number
+  readonly stage: number | null
+}
+
+/** Derives this node's position from its key hash, its tier and its running version. */
+export function rolloutPosition(context: RolloutContext): RolloutPosition {
+  const { input, facts } = context
+  const { nodeKey } = input.self
+  const u = drawPosition(facts.rollout.lottery.seed, nodeKey)
+  const seat = input.pool.seatOf(nodeKey)
+  const stratum = stratumOf(context)
+  const random = facts.rollout.policy.how.order === 'random'
+  // A local tier above the certified one only delays the node, whose reports then do not count.
+  const lag = random ? 0 : Math.max(seat?.lag ?? 0, input.self.tier)
+  const stage = stageOf(facts.rollout.bands, { u, who: populationOf(stratum), lag })
+  return { u, seat, stratum, stage }
+}
+
+/**
+ * The stage this node must wait for because of its weight: 0 for none, Infinity for the end of the
+ * rollout. Nodes on a broken release never wait.
+ */
+export function stageByWeight(context: RolloutContext): number {
+  const { input, facts } = context
+  if (facts.rollout.bands.small) return 0
+  const held = input.pool.heldByWeight(facts.hex)
+  if (held.size === 0) return 0
+  const stage = held.get(toHex(input.self.nodeKey)) ?? 0
+  return stage === 0 || populationOf(stratumOf(context)) === 1 ? 0 : stage
+}
+
+/** The comparison group: previous version in the low nibble, platform and label in the high one. */
+function stratumOf(context: RolloutContext): number {
+  const { platforms, strata } = context.facts.rollout
+  const platformIndex = platforms.length < 2 ? 0 : Math.max(0, platforms.indexOf(context.input.self.platform))
+  const label = strata.length === 0 ? 0 : 1 + firstMatchingSelector(strata, nodeLabels(context.input))
+  return versionBefore(context) + 16 * Math.min(15, platformIndex * (strata.length + 1) + label)
+}
+
+/** This node's labels. The invite overrides the operator, and `platform` overrides both. */
+export function nodeLabels({ self, pool }: DecideInput): Labels {
+  return { ...self.labels, ...pool.seatOf(self.nodeKey)?.labels, platform: self.platform }
+}
+
+/** Classifies the running release: 1 last completed, 2 fixed by this one, 3 superseded, else 0. */
+function versionBefore({ input, facts }: RolloutContext): number {
+  const { running } = input.node
+  if (running === null) return 0
+  const { fixes, supersedes } = facts.known.body
+  if (fixes !== null && equal(running, fixes)) return 2
+  if (supersedes !== null && equal(running, supersedes)) return 3
+  const last = channelReleases(input.trustState, input.self.channel).findLast(
+    (other) =>
+      compareOrder(other.known.body, facts.known.body) < 0 && rolloutStatus(input, other) === 'completed'
+  )
+  return last !== undefined && equal(running, last.id) ? 1 : 0
+}
+
+/** The band of a stage, numbered from 1. */
+export function bandAt({ facts }: RolloutContext, stage: number): Band | undefined {
+  return facts.rollout.bands.list[stage - 1]
+}
+
+/** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
+export function haltStageOf({ input, facts }: RolloutContext): number {
+  if (facts.rollout.bands.small) return 1
+  const { stages } = input.pool.fold(facts.hex)
+  let highest = 1
+  for (const band of facts.rollout.bands.list) {
+    const need = Math.max(1, Math.floor(band.qT / 4))
+    if ((stages[band.stage]?.treated ?? 0) >= need) highest = band.stage
+  }
+  return highest
+}
+
+/**
+ * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort (S64, S102).
+ */
+export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
+  const { policy, bands } = facts.rollout
+  if (policy.halt.onHalt !== 'undo') return false
+  if (bands.small) {
+    const treated = input.pool.reporters(facts.hex).length
+    return treated * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
+  }
+  return exposedPpm(facts.rollout, haltStage) <= policy.halt.undoUpToPpm
+}

@@ -1,0 +1,62 @@
+/**
+ * Sham restarts: controls restart their current version, so that failures caused by restarting
+ * alone are not blamed on the release.
+ */
+import { firstOperatorBlock } from '../decide/operator-conditions.ts'
+import { channelReleases } from '../decide/release-facts.ts'
+import { findLiveRelease, rolloutStatus } from '../decide/release-queue.ts'
+import type { DecideInput } from '../decide/input.ts'
+import type { OwnEnrolment, Run } from '../decide/memory.ts'
+import { NextWakeup, suspensionReason, type RolloutContext } from './context.ts'
+
+export function restartsControls({ facts }: Pick<RolloutContext, 'facts'>): boolean {
+  return facts.rollout.policy.how.control === 'sham-restart'
+}
+
+/** Why this node is excluded from both arms, or null. Decided before any treatment. */
+function exclusionReason({ input, facts }: RolloutContext): string | null {
+  // Small plans have no comparison, and every node reports.
+  if (facts.rollout.bands.small) return null
+  if (input.node.health?.isBad === true) return 'the running version is unhealthy'
+  const refuses = restartsControls({ facts }) && input.self.refusesRestart === true
+  return refuses ? 'control restarts are disabled' : null
+}
+
+export function isExcludedFromArms(context: RolloutContext): boolean {
+  return exclusionReason(context) !== null
+}
+
+/** The control enrolment whose restart is still pending. */
+function dueRestart({ mine }: Run): OwnEnrolment | undefined {
+  return mine.find(({ restarts, sinceMs, over }) => restarts && sinceMs === undefined && !over)
+}
+
+/** Whether a pending restart may begin. A suspension blocks it just as it blocks an upgrade. */
+export function mayRestartNow(context: RolloutContext, run: Run): boolean {
+  if (dueRestart(run) === undefined || run.stood) return false
+  return context.input.node.busy === null && suspensionReason(context) === null
+}
+
+/**
+ * The reason the restart is blocked, or null. Checked again just before restarting, because a
+ * window may have closed during the shadow run.
+ */
+export function findRestartBlock(input: DecideInput): string | null {
+  const facts = findLiveRelease(input, channelReleases(input.trustState, input.self.channel))
+  const run = facts === null ? undefined : input.memory.runs[facts.hex]
+  if (facts === null || run === undefined || rolloutStatus(input, facts) !== 'open') return noRollout
+  const context = { input, facts, alarm: new NextWakeup(input.nowMs) }
+  if (dueRestart(run) === undefined) return noRollout
+  return suspensionReason(context) ?? firstOperatorBlock(context)?.text ?? null
+}
+
+const noRollout = 'no rollout asks for it any more'
+
+/** A suffix for the `place` condition that describes an exclusion or restart; otherwise empty. */
+export function armText(context: RolloutContext, run: Run): string {
+  const reason = exclusionReason(context)
+  if (reason !== null) return `; excluded from the comparison: ${reason}`
+  if (dueRestart(run) !== undefined) return '; a control, which first restarts what it runs'
+  const isDone = run.mine.some(({ restarts, sinceMs }) => restarts && sinceMs !== undefined)
+  return isDone ? '; a control, which has restarted what it runs' : ''
+}

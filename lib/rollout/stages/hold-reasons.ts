@@ -1,0 +1,91 @@
+/** Lists the reasons why a staged rollout cannot advance. */
+import { isNextStepSafe, evaluateGate, thresholds } from '../gate/evaluate.ts'
+import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
+import type { Run } from '../decide/memory.ts'
+import { soloStallReason } from './solo-canary.ts'
+import { armsAt, bandAt, suspensionReason, type RolloutContext } from './context.ts'
+
+/** Soft reasons, which block the next stage while the current one keeps filling. */
+export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
+  const { input, facts } = context
+  const { rollout } = facts
+  const fold = input.pool.fold(facts.hex)
+  const band = bandAt(context, run.stage)
+  const next = bandAt(context, run.stage + 1)
+  const soloReason = soloStallReason(context, run)
+  if (soloReason !== null) return [soloReason]
+  if (run.bakeMs === null && band !== undefined) {
+    const { treated = 0, controls = 0 } = fold.stages[run.stage] ?? {}
+    return [`${treated} of ${band.qT} treated nodes and ${controls} of ${band.qC} controls report`]
+  }
+  const reasons: string[] = []
+  const isHoldExpired = isOpenHoldOver(context, run)
+  const done = fold.stages[run.stage]?.treatedDone ?? 0
+  // Require 90 % of the nodes that were enrolled when the bake began.
+  const need = Math.ceil((run.enrolledAtBake * 9) / 10)
+  if (done < need && !isHoldExpired)
+    reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
+  const stepPpm = nextStepPpm(context, run)
+  // Skip the safety test for nodes on a broken release: staying is no safer.
+  const needsSafetyTest = band?.who !== 1 && !isHoldExpired
+  if (needsSafetyTest && !isNextStepSafe(fold, rollout, { stepPpm, nowMs: input.nowMs })) {
+    reasons.push('too few reports to be sure of the next step')
+  }
+  if (next?.approve === 1 && facts.widenTo < next.stage) {
+    reasons.push(`stage ${next.stage} needs a widen by the signers`)
+  }
+  const census = input.pool.census(input.nowMs)
+  if (census.before > 0 && census.nodes * 10 < census.before * 7) {
+    reasons.push(`the fleet has shrunk from ${census.before} to ${census.nodes} nodes`)
+  }
+  return reasons
+}
+
+/** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */
+function nextStepPpm(context: RolloutContext, { stage }: Run): number {
+  const next = bandAt(context, stage + 1)
+  if (next !== undefined) return Math.round(armsAt(context, next).treatedPpm)
+  const band = bandAt(context, stage)
+  return band === undefined ? 0 : Math.round(armsAt(context, band).controlsPpm)
+}
+
+/** Hard reasons: time, trust, clock, pause, and the evidence. */
+export function reasonsToHold(context: RolloutContext, run: Run): readonly string[] {
+  const suspension = suspensionReason(context)
+  return [...(suspension === null ? [] : [suspension]), ...evidenceToHold(context, run)]
+}
+
+/** Reasons from reports: worse than the controls, above the ceiling, or above a fixed threshold. */
+export function evidenceToHold(context: RolloutContext, run: Run): readonly string[] {
+  if (isOpenHoldOver(context, run)) return []
+  const reasons: string[] = []
+  if (run.held) reasons.push('treated nodes fail more often than controls')
+  const { ceilingLg } = evaluateGate(context.input.pool.fold(context.facts.hex), context.facts.rollout)
+  if (ceilingLg >= thresholds(context.facts.rollout).ceiling) {
+    reasons.push('more treated nodes fail than the ceiling allows, whatever controls say')
+  }
+  return [...reasons, ...exceededStops(context)]
+}
+
+/**
+ * With open membership anyone can create keys, so evidence holds a release for at most `openHold`
+ * in total. After that each node relies on its local checks (S61).
+ */
+export function isOpenHoldOver({ input, facts, alarm }: RolloutContext, { openHeldMs }: Run): boolean {
+  if (!input.pool.isOpen || openHeldMs === undefined) return false
+  return alarm.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)
+}
+
+/** Describes the policy's fixed thresholds that are exceeded. */
+function exceededStops({ input, facts }: RolloutContext): readonly string[] {
+  const stops = stopsOf(facts.rollout.policy) ?? []
+  if (stops.length === 0) return []
+  const fold = input.pool.fold(facts.hex)
+  return stops.flatMap((stop) => {
+    const silent = () => fold.silence(input.nowMs).treated
+    const bad = stop.what === 'failed' ? fold.failed : silent()
+    if (!exceedsStop(stop, { bad, of: fold.n })) return []
+    const bound = stop.sharePpm === null ? `${stop.count}` : `${stop.sharePpm / 10_000} %`
+    return [`${bad} of ${fold.n} treated nodes ${stop.what}, more than ${bound}`]
+  })
+}

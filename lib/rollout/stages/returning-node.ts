@@ -1,0 +1,52 @@
+/** Delays the reports of a node that returns after more than a week offline (S45). */
+import { PPM } from '../../base/units.ts'
+import { formatTimeSpan } from '../decide/authority-checks.ts'
+import type { Run } from '../decide/memory.ts'
+import { quietMs, reportsFromMs } from '../reporting/absence.ts'
+import { isReporter } from '../reporting/own-evidence.ts'
+import { armsAt, bandAt, tinyNodes, type RolloutContext, type RolloutPosition } from './context.ts'
+
+/**
+ * When the node may report on the current stage, in either arm, or null for no delay. There is none
+ * in small plans, which need every node, in tiny stages, which would be skipped, or with a short
+ * fill deadline, which would stall.
+ */
+function quietEndMs(context: RolloutContext, run: Run): number | null {
+  const fromMs = reportsFromMs(context.input)
+  const band = fromMs === null ? undefined : bandAt(context, run.stage)
+  if (band === undefined) return null
+  const { bands, policy } = context.facts.rollout
+  const isTiny = bands.nodes * armsAt(context, band).treatedPpm <= tinyNodes * PPM
+  const isBrief = policy.plan.fillWithinMs <= 2 * quietMs
+  return bands.small || isTiny || isBrief ? null : fromMs
+}
+
+/** Whether the node is still in its quiet period and so belongs to no arm. */
+export function isInQuietPeriod(context: RolloutContext, run: Run): boolean {
+  const fromMs = quietEndMs(context, run)
+  return fromMs !== null && !context.alarm.reached(fromMs)
+}
+
+/** The stage's effective start for this node: no earlier than it may report. */
+export function effectiveStartMs(context: RolloutContext, run: Run): number {
+  return Math.max(run.startMs, quietEndMs(context, run) ?? 0)
+}
+
+/**
+ * Whether a quota or a solo canary needs this node's report. If so, it postpones its upgrade until
+ * it may report; otherwise a fleet that was entirely offline would upgrade unreported and stall.
+ * Other nodes, including those leaving a broken release, do not wait.
+ */
+export function isReportNeeded(context: RolloutContext, run: Run, standing: RolloutPosition): boolean {
+  if (run.solo) return true
+  const quota = bandAt(context, run.stage)?.qT ?? 0
+  return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, standing })
+}
+
+/** Describes the quiet period for `why`, or returns null. */
+export function describeQuietPeriod(context: RolloutContext, run: Run): string | null {
+  const { input } = context
+  if (!isInQuietPeriod(context, run)) return null
+  const left = formatTimeSpan((quietEndMs(context, run) ?? input.nowMs) - input.nowMs)
+  return `away for more than a week, it reports nothing for ${left} yet`
+}

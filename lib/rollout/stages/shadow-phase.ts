@@ -1,0 +1,139 @@
+/** The shadow phase: a few nodes of stage 1 test the release before any node cuts over (S115). */
+import { toHex } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'
+import type { Rollout } from '../../evidence/rollouts.ts'
+import type { EvidenceDraft } from '../../records/evidence/types.ts'
+import type { Run } from '../decide/memory.ts'
+import { applySuspension } from './suspension.ts'
+import { bandAt, rolloutPosition, suspensionReason, type RolloutContext, type RolloutPosition } from './context.ts'
+
+/** With at least this many operators, failures must come from two different ones. */
+const operatorsMin = 5
+
+type ShadowState = 'open' | 'failed' | 'passed' | 'unchecked'
+
+/**
+ * The combined result of the shadows. By default two failures halt the rollout. If none passes in
+ * time the result is `unchecked`, and a solo canary goes first.
+ */
+function shadowState(context: RolloutContext, run: Run): ShadowState {
+  const { input, facts, alarm } = context
+  const { others } = facts.rollout.policy
+  const results = input.pool.shadows(facts.hex)
+  if (isFailed(context, results)) return 'failed'
+  const finished = results.ok + results.failed
+  if (results.ok > 0 && finished >= requiredShadows(context)) return 'passed'
+  if (!alarm.reached(run.startMs + others.waitMs)) return 'open'
+  return results.ok > 0 ? 'passed' : 'unchecked'
+}
+
+/** Whether enough shadows failed to halt the rollout. */
+export function hasFailedShadows(context: RolloutContext): boolean {
+  return isFailed(context, context.input.pool.shadows(context.facts.hex))
+}
+
+/** Moves to the next phase, or stays while shadows are still running. */
+export function leaveShadow(
+  context: RolloutContext,
+  previous: Run,
+  fill: (run: Run, stage: number, nowMs: number) => Run
+): Run {
+  const { input, facts, alarm } = context
+  const { nowMs } = input
+  const run = applySuspension(context, previous)
+  if (suspensionReason(context) !== null) return run
+  const { others, gate } = facts.rollout.policy
+  const state = shadowState(context, run)
+  if (state === 'failed') {
+    // With open membership, evidence only holds for a limited time and never halts (S61).
+    if (!input.pool.isOpen) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
+    if (!alarm.reached(run.startMs + gate.openHoldMs)) return run
+    return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
+  }
+  if (state === 'passed') return fill(run, 1, nowMs)
+  // A late node may find that others have already started stage 1.
+  const isBegun = input.pool.fold(facts.hex).n > 0
+  if (!isBegun && (state === 'open' || others.shadow === 'require')) return run
+  return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
+}
+
+/**
+ * Whether this node should run a shadow now. The range of eligible positions doubles every
+ * `settle`, so that offline or incapable nodes do not block the rollout.
+ */
+export function isShadowTurn(context: RolloutContext, run: Run, { u, seat, stage }: RolloutPosition): boolean {
+  const { input, facts, alarm } = context
+  const { rollout, hex } = facts
+  if (run.phase !== 'shadow' || run.stood || stage !== 1 || run.toldShadow === true) return false
+  if (!input.self.member || seat === null || seat.issuedMs >= rollout.reportersBeforeMs)
+    return false
+  if (rollout.excluded.has(toHex(input.self.nodeKey))) return false
+  const ticks = shadowTicks(rollout, u)
+  if (!alarm.reached(run.startMs + ticks * rollout.policy.gate.settleMs)) return false
+  return input.pool.lacksShadow(hex, u)
+}
+
+/** The number of settle periods until position `u` becomes eligible. */
+export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>, u: bigint) {
+  let bound = (BigInt(policy.others.first) << 64n) / BigInt(bands.nodes)
+  let ticks = 0
+  for (; bound <= u; bound *= 2n) ticks++
+  return ticks
+}
+
+/** Reports this node's shadow result, once per resume. */
+export function reportShadow(
+  context: RolloutContext,
+  run: Run
+): { readonly run: Run; readonly say: readonly EvidenceDraft[] } {
+  const { input, facts } = context
+  const found = input.node.shadowed ?? null
+  const { id, resume } = facts.rollout
+  const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
+  if (!isOwn || run.toldShadow === true) return { run, say: [] }
+  const updated = { ...run, toldShadow: true }
+  const { u, stratum } = rolloutPosition(context)
+  if (!input.self.member || !input.pool.lacksShadow(facts.hex, u)) return { run: updated, say: [] }
+  const { result, cause } = found
+  const outcome = {
+    arm: 'treated',
+    stratum,
+    dataMask: 0,
+    result,
+    cause,
+    tries: 0,
+    metrics: []
+  } as const
+  const body = { tag: 'outcome', outcome } as const
+  const subject = id.slice(0, 16)
+  return { run: updated, say: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }] }
+}
+
+/** Describes the shadow results for `why`. */
+export function shadowText({ input, facts }: RolloutContext, run: Run): string {
+  const { ok, failed, unable, causes } = input.pool.shadows(facts.hex)
+  const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
+  const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not look`
+  if (facts.rollout.policy.others.shadow === 'off') return 'no shadows asked for'
+  if (run.phase === 'shadow') return `first shadows: ${results}`
+  if (run.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadows are over'
+  return `unchecked, which is no pass: ${results}${run.solo ? '; one node goes first, alone' : ''}`
+}
+
+function isFailed(context: RolloutContext, results: ShadowSummary): boolean {
+  const { input, facts } = context
+  if (results.failed < facts.rollout.policy.others.failures) return false
+  if (results.operators >= 2) return true
+  const operators = new Set(
+    input.pool.members(input.nowMs).map(({ key }) => input.pool.seatOf(key)?.operator)
+  )
+  return operators.size < operatorsMin
+}
+
+/** The number of shadows the policy requires, capped at the expected size of stage 1. */
+function requiredShadows(context: RolloutContext): number {
+  const { bands, policy } = context.facts.rollout
+  const expected = Math.round((bands.nodes * (bandAt(context, 1)?.widthPpm ?? PPM)) / PPM)
+  return Math.max(1, Math.min(policy.others.first, expected))
+}

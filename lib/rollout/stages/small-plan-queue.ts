@@ -1,0 +1,52 @@
+/** Tracks whose turn it is in a small plan, and skips nodes that do not take theirs. */
+import { toHex } from '../../base/bytes.ts'
+import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { checkpointMs, type RolloutContext } from './context.ts'
+import type { Run } from '../decide/memory.ts'
+
+/** The waiting nodes in order, and how many may start now. */
+interface Queue {
+  readonly waiting: readonly CensusMember[]
+  readonly free: number
+}
+
+/**
+ * Records since when each node has been next, and moves those that time out to the back. A node
+ * applies this to itself too, or it would upgrade together with those that skipped it.
+ */
+export function updateQueue(context: RolloutContext, run: Run, { waiting, free }: Queue): Run {
+  const { input, alarm } = context
+  const { nowMs } = input
+  const ownKey = toHex(input.self.nodeKey)
+  const front: Record<string, number> = {}
+  let late = run.late
+  const next = waiting.slice(0, free)
+  // No node needs to be skipped if all may start at once.
+  const hasBacklog = waiting.length > next.length
+  for (const { hex } of next) {
+    const sinceMs = (hex === ownKey ? run.nextMs : run.front[hex]) ?? nowMs
+    if (hasBacklog && alarm.reached(sinceMs + turnTimeoutMs(context, hex === ownKey))) {
+      late = [...late.filter((other) => other !== hex), hex]
+    } else front[hex] = sinceMs
+  }
+  const { [ownKey]: nextMs = null, ...others } = front
+  const same = nextMs === run.nextMs && late === run.late && equalFront(others, run.front)
+  return same ? run : { ...run, nextMs, front: others, late }
+}
+
+/**
+ * How long a node has to take its turn. It gives up two settle periods before its peers skip it, so
+ * that they learn of a last-moment start in time.
+ */
+function turnTimeoutMs(context: RolloutContext, isSelf: boolean): number {
+  const { settleMs } = context.facts.rollout.policy.gate
+  return 2 * (checkpointMs(context, 1) + (isSelf ? 0 : settleMs))
+}
+
+function equalFront(
+  a: Readonly<Record<string, number>>,
+  b: Readonly<Record<string, number>>
+): boolean {
+  const keys = Object.keys(a)
+  return keys.length === Object.keys(b).length && keys.every((key) => a[key] === b[key])
+}

@@ -1,0 +1,74 @@
+/** If no shadow passed, a single node upgrades before the first stage opens (S115). */
+import type { U64 } from '../../evidence/draws.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import type { Run } from '../decide/memory.ts'
+import { checkpointMs, type RolloutContext } from './context.ts'
+
+/** The maximum number of solo canaries, tried one after another. */
+const canariesMax = 2
+
+interface SoloProgress {
+  /** Canaries that failed or did not report in time. */
+  readonly lost: number
+  readonly isUnderWay: boolean
+  /** The earliest time for the next canary. */
+  readonly nextMs: number
+}
+
+function soloProgress({ input, facts, alarm }: RolloutContext, run: Run): SoloProgress {
+  const { time } = facts.rollout.policy
+  const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
+  const bakeMs = checkpointMs({ input, facts, alarm }, 1)
+  let lost = 0
+  let isUnderWay = false
+  let nextMs = run.startMs
+  for (const reporter of input.pool.reporters(facts.hex)) {
+    if (reporter.arm !== 'treated') continue
+    const hasFailed = reporter.live.result === 'fail'
+    const untilMs = reporter.heardMs + bakeMs + (hasFailed ? 0 : graceMs)
+    if (hasFailed || alarm.reached(untilMs)) lost++
+    else isUnderWay = true
+    nextMs = Math.max(nextMs, untilMs)
+  }
+  return { lost, isUnderWay, nextMs }
+}
+
+/**
+ * Opens the stage once a canary reports success at checkpoint 1. In an open network anyone can
+ * create keys, so silent canaries delay the others for at most `openHold` (S61).
+ */
+export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
+  const { input, facts, alarm } = context
+  if (!run.solo) return run
+  const { openHoldMs } = facts.rollout.policy.gate
+  const isExpired = input.pool.isOpen && alarm.reached(run.startMs + openHoldMs)
+  const mayOpen = isExpired || input.pool.reporters(facts.hex).some(hasBaked)
+  return mayOpen ? { ...run, solo: false, startMs: input.nowMs } : run
+}
+
+function hasBaked({ live }: Reporter): boolean {
+  return live.result === 'ok' && live.seq >= 2
+}
+
+/** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
+export function soloStallReason(context: RolloutContext, run: Run): string | null {
+  if (!run.solo || context.input.pool.isOpen) return null
+  const { lost } = soloProgress(context, run)
+  if (lost < canariesMax) return null
+  return `${lost} nodes went alone, and none of them reported success`
+}
+
+/**
+ * Whether this node is the next canary. The lowest position goes first: the bound doubles every
+ * `settle` until a node falls below it.
+ */
+export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
+  const { input, facts, alarm } = context
+  if (run.mine.some(({ arm }) => arm === 'treated')) return true
+  const { lost, isUnderWay, nextMs } = soloProgress(context, run)
+  if (lost >= canariesMax || isUnderWay || !alarm.reached(nextMs)) return false
+  const { settleMs } = facts.rollout.policy.gate
+  const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
+  alarm.reached(nextMs + (ticks + 1) * settleMs)
+  return u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(facts.rollout.bands.nodes)
+}

@@ -1,0 +1,283 @@
+/** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
+import { unreachable } from '../../base/assert.ts'
+import { PPM } from '../../base/units.ts'
+import type { Band } from '../../evidence/stage-bands.ts'
+import { jitterMs } from '../../evidence/draws.ts'
+import { holdLg, evaluateGate, thresholds } from '../gate/evaluate.ts'
+import { treatedQuota } from '../plan/presets.ts'
+import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
+import { countAssignedNodes } from './stage-size.ts'
+import { applySuspension } from './suspension.ts'
+import { evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
+import { hasFailedShadows, leaveShadow } from './shadow-phase.ts'
+import {
+  NextWakeup,
+  armsAt,
+  bandAt,
+  checkpointMs,
+  isCovered,
+  isSettled,
+  suspensionReason,
+  tinyNodes,
+  type RolloutContext
+} from './context.ts'
+import type { Run } from '../decide/memory.ts'
+
+/** A hold becomes a stall after this many bake periods. */
+const stallBakes = 3
+/** Smaller fleets may continue without passing the safety test, provided no node failed. */
+const smallSampleNodes = 2_000
+/** Stages with at most this many treated nodes halt at the second failure. */
+const failFastMax = 4
+
+/**
+ * One pure transition. The caller repeats it until the run stops changing, so a node that was
+ * offline catches up within one decision.
+ */
+export function stepStaged(context: RolloutContext, run: Run): Run {
+  switch (run.phase) {
+    case 'waiting':
+      return leaveWaiting(context, run)
+    case 'shadow':
+      return leaveShadow(context, run, startStage)
+    case 'filling':
+    case 'baking':
+    case 'hold':
+      return stepActive(context, applySuspension(context, run))
+    case 'pending-halt':
+      return confirmHalt(context, run)
+    case 'stalled':
+      return haltWhileStalled(context, run) ?? widenByQuorum(context, run) ?? run
+    case 'halted':
+    case 'completed':
+    case 'ended':
+      return run
+    default:
+      return unreachable(run.phase)
+  }
+}
+
+function leaveWaiting(context: RolloutContext, run: Run): Run {
+  const { input, facts } = context
+  const { policy } = facts.rollout
+  if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
+  if (bandAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
+  const reading = input.pool.verdicts(facts.hex)
+  if (reading.tag === 'stage' && reading.stage > 1) {
+    return { ...startStage(run, reading.stage, input.nowMs), away: true }
+  }
+  // A params release has no new program to run in a shadow.
+  const isSkipped = policy.others.shadow === 'off' || facts.known.body.kind === 'params'
+  if (isSkipped) return startStage(run, 1, input.nowMs)
+  return { ...run, phase: 'shadow', startMs: input.nowMs }
+}
+
+function startStage(run: Run, stage: number, nowMs: number): Run {
+  return {
+    ...run,
+    phase: 'filling',
+    stage,
+    startMs: nowMs,
+    bakeMs: null,
+    bakeTimes: 1,
+    heldSinceMs: null,
+    lapsedMs: null,
+    calledUp: false
+  }
+}
+
+/** Checks the halt threshold, then the hold threshold (with hysteresis), then the phase's exit. */
+function stepActive(context: RolloutContext, run: Run): Run {
+  const { input, facts } = context
+  const fold = input.pool.fold(facts.hex)
+  const bounds = thresholds(facts.rollout)
+  // With open membership evidence never halts, or Sybil nodes could freeze the fleet (S61).
+  if (!input.pool.isOpen && hasHaltEvidence(context)) {
+    return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
+  }
+  const lg = holdLg(fold, facts.rollout, input.nowMs)
+  const held = run.held ? lg >= bounds.holdExit : lg >= bounds.hold
+  const next = endSoloIfPassed(context, held === run.held ? run : { ...run, held })
+  const widened = widenByQuorum(context, next)
+  if (widened !== null) return widened
+  return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
+}
+
+/** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
+function hasHaltEvidence(context: RolloutContext): boolean {
+  const { input, facts } = context
+  const { haltLg } = evaluateGate(input.pool.fold(facts.hex), facts.rollout)
+  return haltLg >= thresholds(facts.rollout).halt || failFast(context) || hasFailedShadows(context)
+}
+
+/**
+ * In tiny first stages, a second failed attempt is enough to halt. Controls are ignored because
+ * they run the old version. In larger stages the rule would let the first reporters decide alone.
+ */
+function failFast({ input, facts }: RolloutContext): boolean {
+  const { policy, bands } = facts.rollout
+  if (policy.gate.failFast === 'off') return false
+  const isTiny = (stage: number) => {
+    const band = bands.list[stage - 1]
+    return (
+      band !== undefined &&
+      Math.min(band.kT * PPM, bands.nodes * band.widthPpm) <= failFastMax * PPM
+    )
+  }
+  if (!isTiny(1)) return false
+  const tries = input.pool
+    .reporters(facts.hex)
+    .filter(({ arm, stage }) => arm === 'treated' && isTiny(stage))
+    .reduce((sum, { live }) => sum + live.tries, 0)
+  return tries >= 2
+}
+
+/**
+ * Applies a signed `widen`. It skips waiting, but never the first bake or evidence for a halt, even
+ * an unconfirmed one, and cannot exceed the signed stages (S66).
+ */
+function widenByQuorum(context: RolloutContext, run: Run): Run | null {
+  const { input, facts } = context
+  if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
+  if (hasHaltEvidence(context)) return null
+  const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.bakeTimes
+  const baked = run.stage > 1 || (run.bakeMs !== null && input.nowMs >= run.bakeMs + firstMs)
+  return baked ? startStage(run, facts.widenTo, input.nowMs) : null
+}
+
+function leaveFilling(context: RolloutContext, run: Run): Run {
+  const { input, facts, alarm } = context
+  const band = bandAt(context, run.stage)
+  if (band === undefined) return followMajority(context, run)
+  const fold = input.pool.fold(facts.hex)
+  const counts = fold.stages[run.stage]
+  const treated = counts?.treated ?? 0
+  const controls = counts?.controls ?? 0
+  const { nowMs } = input
+  const { nodes } = facts.rollout.bands
+  const { treatedPpm } = armsAt(context, band)
+  // Signed quotas assume tier 0. Nodes of higher tiers are missing from the first stages.
+  const isReduced = treatedPpm < band.widthPpm
+  const qT = isReduced ? Math.min(band.qT, treatedQuota(band.kT, (nodes * treatedPpm) / PPM)) : band.qT
+  if (!run.solo && treated >= effectiveQuota(context, run.stage, { qT, treated }) && controls >= band.qC) {
+    return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
+  }
+  if (run.stood) return run
+  if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
+  // Skip a tiny stage that the draw left empty. Silence in a larger stage is not chance.
+  const isTiny = nodes * treatedPpm <= tinyNodes * PPM
+  if (treated === 0 && isTiny && alarm.reached(run.startMs + band.bakeMs / 2)) {
+    return bandAt(context, run.stage + 1) === undefined ? run : startStage(run, run.stage + 1, nowMs)
+  }
+  if (!alarm.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
+    return followMajority(context, run)
+  }
+  const isHalfFilled = !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && fold.failed === 0
+  return isHalfFilled
+    ? { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
+    : { ...run, phase: 'stalled' }
+}
+
+/** Caps the quota at half the nodes actually assigned to the stage, if that number is known. */
+function effectiveQuota(
+  { input, facts }: RolloutContext,
+  stage: number,
+  { qT, treated }: { readonly qT: number; readonly treated: number }
+): number {
+  const drawn = treated >= qT ? null : countAssignedNodes(input, facts.rollout, stage)
+  return drawn === null ? qT : Math.min(qT, Math.max(1, Math.ceil(drawn / 2)))
+}
+
+function leaveBaking(context: RolloutContext, run: Run): Run {
+  const { input, facts, alarm } = context
+  const band = bandAt(context, run.stage)
+  if (band === undefined || run.bakeMs === null) return run
+  if (run.stood) return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
+  const jumped = followMajority(context, run)
+  if (jumped !== run) return jumped
+  const hard = evidenceToHold(context, run)
+  const isBaked = alarm.reached(run.bakeMs + effectiveBakeMs(context, run, band) * run.bakeTimes)
+  const soft = isBaked ? reasonsToWait(context, run) : []
+  if (hard.length === 0 && soft.length === 0) {
+    const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
+    if (!isBaked) return baking
+    if (bandAt(context, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
+    return startStage(baking, run.stage + 1, input.nowMs)
+  }
+  const since = run.heldSinceMs ?? input.nowMs
+  // Waiting alone may never decide, so call up the reserve reporters after one more bake.
+  const calledUp = run.calledUp === true || alarm.reached(since + band.bakeMs)
+  const isSame = run.phase === 'hold' && run.heldSinceMs === since && run.calledUp === calledUp
+  const open = input.pool.isOpen ? { openHeldMs: run.openHeldMs ?? since } : {}
+  const held: Run = isSame ? run : { ...run, ...open, phase: 'hold', heldSinceMs: since, calledUp }
+  if (input.pool.isOpen && !isOpenHoldOver(context, held)) return held
+  if (!alarm.reached(since + stallBakes * band.bakeMs)) return held
+  const hasNoFailures = hard.length === 0 && input.pool.fold(facts.hex).failed === 0
+  const next = bandAt(context, run.stage + 1)
+  // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
+  if (hasNoFailures && next !== undefined && next.approve === 0 && isSmallSample(context)) {
+    return { ...startStage(run, run.stage + 1, input.nowMs), bakeTimes: 2 }
+  }
+  return { ...held, phase: 'stalled' }
+}
+
+/** The first non-empty stage bakes at least as long as stage 1, which tiers may leave empty. */
+function effectiveBakeMs({ input, facts }: RolloutContext, { stage }: Run, { bakeMs }: Band): number {
+  const { stages } = input.pool.fold(facts.hex)
+  const isFirst = stages.slice(0, stage).every((counts) => counts.treated === 0)
+  return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
+}
+
+function isSmallSample({ facts }: RolloutContext): boolean {
+  return facts.rollout.bands.nodes < smallSampleNodes
+}
+
+/** A node that was offline jumps to the stage reported by the majority of voters. */
+function followMajority({ input, facts }: RolloutContext, run: Run): Run {
+  if (!run.away) return run
+  const reading = input.pool.verdicts(facts.hex)
+  return reading.tag === 'stage' && reading.stage > run.stage
+    ? startStage(run, reading.stage, input.nowMs)
+    : run
+}
+
+/**
+ * A stalled rollout can still halt. Nodes may fail later, or reports may arrive when a partition
+ * heals, and only a halt rolls back the others (S63).
+ */
+function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
+  const { input, alarm } = context
+  if (input.pool.isOpen || !hasHaltEvidence(context)) return null
+  // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
+  alarm.reached(input.nowMs + checkpointMs(context, 1))
+  const isComplete = isCovered({ ...context, alarm: new NextWakeup(input.nowMs) }, run)
+  return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
+}
+
+/** A subset of reports can mislead, so halt only on synced, nearly complete evidence (S63). */
+function confirmHalt(context: RolloutContext, run: Run): Run {
+  const { input, facts, alarm } = context
+  const { nowMs } = input
+  const crossedMs = run.crossedMs ?? nowMs
+  if (!hasHaltEvidence(context)) {
+    if (run.stage === 0) return { ...run, phase: 'shadow', crossedMs: null }
+    return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs, held: true }
+  }
+  const { settleMs } = facts.rollout.policy.gate
+  const isOver = alarm.reached(crossedMs + settleMs)
+  if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) {
+    return { ...run, phase: 'halted' }
+  }
+  const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
+  const timeoutMs = Math.max(bakeMs, 4 * settleMs)
+  return alarm.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
+}
+
+/** The time of this node's turn: the local start of the stage plus its jitter delay. */
+export function turnMs({ input, facts }: RolloutContext, run: Run, stage: number): number {
+  const { lottery, policy } = facts.rollout
+  const bakeMs =
+    facts.rollout.bands.list[stage - 1]?.bakeMs ?? checkpointMs({ input, facts } as RolloutContext, 1)
+  const windowMs = (bakeMs * policy.plan.jitter) / 1_000
+  return run.startMs + jitterMs({ lottery, stage, nodeKey: input.self.nodeKey }, windowMs)
+}

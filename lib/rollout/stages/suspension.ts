@@ -1,0 +1,56 @@
+import type { Run } from '../decide/memory.ts'
+import { longAbsenceMs } from '../reporting/absence.ts'
+import { suspensionCause, type RolloutContext } from './context.ts'
+
+/**
+ * Suspends or resumes a run. While it is suspended, measuring continues but stages do not advance.
+ * After a brake or pause the bake restarts (S104); after other causes, such as stale beacons, it
+ * continues (S37). Suspended time never counts towards a stall.
+ */
+export function applySuspension(context: RolloutContext, run: Run): Run {
+  const { nowMs } = context.input
+  const cause = suspensionCause(context)
+  const suspension = run.stood ?? null
+  if (cause !== null) {
+    const bySigners = cause.byPeople || suspension?.byPeople === true
+    if (suspension?.byPeople === bySigners) return run
+    const sinceMs = suspension?.sinceMs ?? nowMs
+    return { ...run, stood: { sinceMs, byPeople: bySigners }, heldSinceMs: null, nextMs: null }
+  }
+  if (suspension !== null) {
+    return suspension.byPeople ? restartStage(context, run, nowMs) : continueStage(run, suspension.sinceMs, nowMs)
+  }
+  const { lastEndMs } = context.input.pool.brakes(context.facts.hex, nowMs)
+  // A brake began and ended while this node was offline.
+  const isMissed = lastEndMs !== null && lastEndMs <= nowMs && lastEndMs > timerStartMs(run)
+  return isMissed ? restartStage(context, run, lastEndMs) : run
+}
+
+/**
+ * Excludes an absence of more than a week from the stage's time. Otherwise a fleet that was
+ * entirely offline would miss the fill deadline and stall (S45).
+ */
+export function discountAbsence({ input }: RolloutContext, run: Run): Run {
+  const awayMs = longAbsenceMs(input)
+  return awayMs === 0 ? run : continueStage(run, input.nowMs - awayMs, input.nowMs)
+}
+
+/** Restarts the bake, or the jitter delays if the stage was still filling. */
+function restartStage({ input, facts }: RolloutContext, run: Run, atMs: number): Run {
+  const reset = { stood: null, lapsedMs: atMs, heldSinceMs: null, nextMs: null, front: {} }
+  if (run.bakeMs === null) return { ...run, ...reset, startMs: atMs }
+  const enrolledAtBake = input.pool.fold(facts.hex).stages[run.stage]?.treated ?? 0
+  return { ...run, ...reset, bakeMs: atMs, enrolledAtBake }
+}
+
+/** Shifts the stage's timer by the suspended time, but never backwards if the clock jumps (S47). */
+function continueStage(run: Run, sinceMs: number, nowMs: number): Run {
+  const shift = (ms: number) => ms + Math.max(0, nowMs - Math.max(ms, sinceMs))
+  const reset = { stood: null, heldSinceMs: null, nextMs: null, front: {} }
+  if (run.bakeMs === null) return { ...run, ...reset, startMs: shift(run.startMs) }
+  return { ...run, ...reset, bakeMs: shift(run.bakeMs) }
+}
+
+function timerStartMs({ bakeMs, startMs }: Run): number {
+  return bakeMs ?? startMs
+}

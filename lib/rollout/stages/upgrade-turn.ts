@@ -1,0 +1,159 @@
+/** Determines whether it is this node's turn to upgrade in a live rollout. */
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import { jitterDraw, type U64 } from '../../evidence/draws.ts'
+import type { Aggregate } from '../../evidence/reports/aggregator.ts'
+import { isSoloTurn } from './solo-canary.ts'
+import { checkpointMs, stageByWeight, type RolloutContext, type RolloutPosition } from './context.ts'
+import { describeQuietPeriod, isReportNeeded, isInQuietPeriod, effectiveStartMs } from './returning-node.ts'
+import { armText } from './control-restart.ts'
+import { isSmallPlanTurn, smallPlanProgress } from './small-plan.ts'
+import { evidenceToHold } from './hold-reasons.ts'
+import { turnMs } from './staged-plan.ts'
+import type { Run } from '../decide/memory.ts'
+
+/** It is the node's turn when `place`, `shadow` and `jitter` are all true. */
+export interface Turn {
+  readonly place: boolean
+  readonly shadow: boolean
+  readonly jitter: boolean
+  /** The explanation for `why`. Lazy, because it is rarely read. */
+  readonly text: () => string
+  /** The reason for a delay beyond the normal jitter, if any. */
+  readonly delay?: string
+  /** The node upgrades in its assigned stage, so its reports count. */
+  readonly counted: boolean
+  /** The node may upgrade despite a hold, to provide the evidence that resolves it. */
+  readonly underHold: boolean
+}
+
+const manualText = () => 'applied by hand, out of turn; reports of it count nowhere'
+
+export function evaluateTurn(context: RolloutContext, run: Run, standing: RolloutPosition): Turn {
+  const { input, facts } = context
+  if ((input.self.appliedNow ?? []).some((id) => equal(id, facts.id))) {
+    const text = manualText
+    return { place: true, shadow: true, jitter: true, text, counted: false, underHold: false }
+  }
+  return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, standing)
+}
+
+function smallTurn(context: RolloutContext, run: Run): Turn {
+  const base = { shadow: true, jitter: true, counted: !run.away, underHold: false }
+  const enrolment = run.mine.find(({ arm }) => arm === 'treated')
+  if (run.failedTries > 0 && run.failedMs !== null) {
+    const isOver = context.alarm.reached(run.failedMs + checkpointMs(context, 0))
+    return {
+      ...base,
+      place: isOver && run.phase === 'filling',
+      text: () => 'waits to try once more'
+    }
+  }
+  if (enrolment !== undefined)
+    return { ...base, place: run.phase === 'filling', text: () => 'its turn has come' }
+  if (run.phase === 'waiting')
+    return { ...base, place: false, text: () => 'syncing with the fleet' }
+  const progress = smallPlanProgress(context, run)
+  const ownKey = toHex(context.input.self.nodeKey)
+  const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
+  const text = () =>
+    index < 0
+      ? 'this node is no member yet: its census has not been heard'
+      : index < progress.free
+        ? 'next in order, confirming with peers'
+        : `${index} before it, ${progress.inFlight} on their way, ${progress.good} good`
+  return { ...base, place: isSmallPlanTurn(context, run), text }
+}
+
+function stagedTurn(context: RolloutContext, run: Run, standing: RolloutPosition): Turn {
+  const { stage, u } = standing
+  const text = () => placeText(context, run, standing)
+  const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
+  const place = isOpen && stage !== null && stage <= run.stage
+  // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.
+  const isOwn = stage === run.stage
+  const hasJitter = isOwn || stageByWeight(context) === run.stage
+  // A node back from a long absence may have to postpone its turn.
+  const isLater = place && isOwn && effectiveStartMs(context, run) > run.startMs
+  const waits = isLater && isReportNeeded(context, run, standing)
+  const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
+  const jitter = place && (!hasJitter || context.alarm.reached(turnMs(context, opened, run.stage)))
+  const shadow = !run.solo || isSoloTurn(context, run, u)
+  const counted = isOwn && !run.away && !isInQuietPeriod(context, run)
+  const underHold = counted && jitter && mayUpgradeUnderHold(context, run)
+  const turn = { place, shadow, jitter, text, counted, underHold }
+  const delay = waits ? describeQuietPeriod(context, run) : null
+  return delay === null ? turn : { ...turn, delay }
+}
+
+function placeText(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): string {
+  const share = Number((u * 1_000n) >> 64n) / 10
+  const reach = (context.facts.rollout.bands.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
+  const where =
+    stage === null
+      ? `place ${share.toFixed(1)} %, kept as control until the last bake ends`
+      : `place ${share.toFixed(1)} %, stage ${stage}; ${run.stage} reaches ${reach.toFixed(1)} %`
+  const quietPeriod = describeQuietPeriod(context, run)
+  return `${where}${armText(context, run)}${quietPeriod === null ? '' : `; ${quietPeriod}`}`
+}
+
+/**
+ * Two early failures cause a hold, which could never halt or clear without more evidence. So nodes
+ * keep upgrading one at a time in jitter order, each after the previous report is due, up to the
+ * stage's number of reporters (S68).
+ */
+function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
+  const { input, facts, alarm } = context
+  const { rollout } = facts
+  const band = rollout.bands.list[run.stage - 1]
+  const fold = input.pool.fold(facts.hex)
+  if (band === undefined || evidenceToHold(context, run).length === 0) return false
+  // After a brake or pause, continue only once the evidence has cleared (S104).
+  if ((run.lapsedMs ?? null) !== null) return false
+  const maxTreated = run.calledUp === true ? band.moreT : band.kT
+  if ((fold.stages[run.stage]?.treated ?? 0) >= maxTreated) return false
+  if (run.mine.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
+  const last = lastSwitched(context, run.stage)
+  if (last === null) return true
+  const openMs = last.heardMs + checkpointMs(context, 0)
+  if (!alarm.reached(openMs)) return false
+  const { settleMs } = rollout.policy.gate
+  // The eligible range doubles every `settle`, because the next nodes may be offline.
+  const arm = Math.max(1, Math.floor((rollout.bands.nodes * band.widthPpm) / PPM))
+  const behind = delayOf(context, run.stage, input.self.nodeKey) - last.delay
+  let ticks = 0
+  while (ticks < 64 && ((1n << 64n) << BigInt(ticks)) / BigInt(arm) < behind) ticks++
+  return alarm.reached(openMs + ticks * settleMs)
+}
+
+interface Switched {
+  readonly heardMs: number
+  readonly delay: U64
+}
+
+/** The latest enrolment time and the largest jitter draw among a stage's treated nodes. */
+function lastSwitched(context: RolloutContext, stage: number): Switched | null {
+  const fold = context.input.pool.fold(context.facts.hex)
+  const byStage = cache.get(fold) ?? new Map<number, Switched | null>()
+  cache.set(fold, byStage)
+  const cached = byStage.get(stage)
+  if (cached !== undefined) return cached
+  const last = context.input.pool
+    .reporters(context.facts.hex)
+    .filter((reporter) => reporter.arm === 'treated' && reporter.stage === stage)
+    .map((reporter): Switched => ({ heardMs: reporter.heardMs, delay: delayOf(context, stage, reporter.key) }))
+    .reduce<Switched | null>(mergeLatest, null)
+  byStage.set(stage, last)
+  return last
+}
+
+function mergeLatest(a: Switched | null, b: Switched): Switched {
+  if (a === null) return b
+  return { heardMs: Math.max(a.heardMs, b.heardMs), delay: a.delay > b.delay ? a.delay : b.delay }
+}
+
+const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()
+
+function delayOf({ facts }: RolloutContext, stage: number, nodeKey: Bytes): U64 {
+  return jitterDraw({ lottery: facts.rollout.lottery, stage, nodeKey })
+}

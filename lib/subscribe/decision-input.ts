@@ -1,0 +1,69 @@
+import type { Bytes } from '../base/bytes.ts'
+import type { Pool } from '../evidence/pool.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import type { Identity } from '../replica/identity.ts'
+import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
+import { absentFor } from '../rollout/reporting/absence.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { fromZ32 } from '../trust/z32.ts'
+import type { SubscriptionState } from './state-file.ts'
+import { toTreatment } from './trial-state.ts'
+
+interface DecisionState {
+  readonly identity: Identity
+  readonly trustState: TrustState
+  readonly pool: Pool
+  readonly wire: GossipNetwork
+  readonly remembered: SubscriptionState
+  readonly staged: Bytes | null
+  readonly eras: EraFacts
+  readonly platform: string
+  readonly channel: string
+  readonly trustSettled: boolean
+}
+
+/** Builds the input for a subscription's rollout decision. */
+export function buildSubscriptionInput(
+  state: DecisionState,
+  { nowMs, steadyMs }: { readonly nowMs: number; readonly steadyMs: number }
+): DecideInput {
+  const { identity, trustState, pool, wire, remembered, eras } = state
+  const { running, previous, failed, rollout } = remembered
+  const { key } = identity.pair
+  return {
+    nowMs,
+    trustState,
+    pool,
+    self: {
+      nodeKey: key,
+      // An app with no running release has nothing to report.
+      member: identity.membership !== null && running !== null && pool.seatOf(key) !== null,
+      platform: state.platform,
+      channel: state.channel,
+      tier: 0,
+      level: 'auto',
+      hold: false,
+      pinned: null,
+      skipped: [],
+      applied: [],
+      absentFor: absentFor(rollout, nowMs),
+      eras
+    },
+    node: {
+      running: running === null ? null : fromZ32(running),
+      previous: previous === null ? null : fromZ32(previous),
+      quarantine: failed.map((name) => ({ release: fromZ32(name), why: 'own', retryAtMs: null })),
+      staged: state.staged,
+      busy: null,
+      treatment: toTreatment(remembered)
+    },
+    network: {
+      peers: wire.peers().length,
+      settledSince: (sinceMs) => wire.settled(steadyMs - (nowMs - sinceMs)),
+      coverage: (release, resume) => wire.coverage(release, resume),
+      clockSkewMs: wire.clockSkewMs(),
+      trustSettled: state.trustSettled
+    },
+    memory: rollout
+  }
+}

@@ -1,0 +1,128 @@
+import { fromText, toText, type Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
+import { inBackground } from '../base/resource.ts'
+import { SerialQueue } from '../base/queue.ts'
+import type { PersistedRecord } from '../evidence/roles/types.ts'
+import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
+import { noEras, type EraMemory } from '../rollout/eras/state-machine.ts'
+import { fromZ32, toZ32 } from '../trust/z32.ts'
+import type { ParamsByRelease } from './release-params.ts'
+import type { Trial } from './trial-state.ts'
+import * as json from '../records/json-format.ts'
+import { rolloutMemoryFormat, treatmentFormat } from '../rollout/decide/memory-format.ts'
+import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
+
+/** The subscription state that survives restarts. */
+export interface SubscriptionState {
+  /** The z32 ids of the running and previous releases. */
+  readonly running: string | null
+  readonly previous: string | null
+  /** The result of the app's latest upgrade; null before the first. */
+  readonly trial: Trial | null
+  /** The z32 ids of releases that failed here, newest last. They get no further `turn` event. */
+  readonly failed: readonly string[]
+  /** Parameters of the most recently fetched releases. */
+  readonly params: ParamsByRelease
+  /** Active and upcoming eras. */
+  readonly eras: EraMemory
+  /** State carried between rollout decisions. */
+  readonly rollout: RolloutMemory
+  /** Evidence stored here by earlier versions; moved to the `evidence` file at start. */
+  readonly kept: readonly PersistedRecord[]
+}
+
+const emptyState: SubscriptionState = {
+  running: null,
+  previous: null,
+  trial: null,
+  failed: [],
+  params: {},
+  eras: noEras,
+  rollout: emptyMemory,
+  kept: []
+}
+
+/** `fromName` throws for an invalid id. */
+const release = json.converted(
+  json.string,
+  (name) => toZ32(fromZ32(name)),
+  (name) => name
+)
+const evidence = json.converted<[Bytes, number], PersistedRecord>(
+  json.tuple(json.hex, json.number),
+  ([wire, receivedMs]): PersistedRecord => ({ wire, receivedMs }),
+  ({ wire, receivedMs }) => [wire, receivedMs]
+)
+
+const fileFormat = json.object<SubscriptionState>(
+  {
+    running: ['running', json.nullable(release)],
+    previous: ['previous', json.nullable(release)],
+    trial: ['trial', json.withDefault(json.nullable(treatmentFormat), null)],
+    failed: ['failed', json.withDefault(json.array(release), [])],
+    params: ['params', json.withDefault(json.record(json.string), {})],
+    eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],
+    rollout: ['rollout', rolloutMemoryFormat],
+    kept: ['kept', json.withDefault(json.array(evidence), [])]
+  },
+  { v: 1 }
+)
+
+/**
+ * Manages `memory.json`. Losing it repeats a stage's evaluation but never admits a wrong release.
+ */
+export class SubscriptionStateFile {
+  readonly #disk: Disk
+  readonly #path: string
+  #value: SubscriptionState
+  /** The file's content; null after a failed write. */
+  #text: string | null
+  readonly #queue = new SerialQueue()
+
+  private constructor(disk: Disk, path: string, value: SubscriptionState) {
+    this.#disk = disk
+    this.#path = path
+    this.#value = value
+    this.#text = json.stringify(fileFormat, value)
+  }
+
+  /** Loads the file. Invalid content is logged and replaced with the empty state. */
+  static async open(disk: Disk, log: Log, folder: string): Promise<SubscriptionStateFile> {
+    const path = `${folder}/memory.json`
+    const bytes = await disk.read(path)
+    if (bytes === null) return new SubscriptionStateFile(disk, path, emptyState)
+    try {
+      return new SubscriptionStateFile(disk, path, json.parse(fileFormat, toText(bytes), path))
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      log('subscribe.memory-lost', { file: path })
+      return new SubscriptionStateFile(disk, path, emptyState)
+    }
+  }
+
+  get value(): SubscriptionState {
+    return this.#value
+  }
+
+  /** Updates the state and saves it in the background. Writes are serialized. */
+  set(change: Partial<SubscriptionState>): void {
+    this.#value = { ...this.#value, ...change }
+    this.flush().catch(inBackground)
+  }
+
+  /** Resolves once the current value is on disk, retrying a failed write; rejects otherwise. */
+  async flush(): Promise<void> {
+    await this.#queue.run(async () => {
+      const text = json.stringify(fileFormat, this.#value)
+      if (text === this.#text) return
+      this.#text = null
+      await this.#disk.writeDurable(this.#path, fromText(text))
+      this.#text = text
+    })
+  }
+
+  async close(): Promise<void> {
+    await this.flush().catch(inBackground)
+  }
+}

@@ -1,0 +1,362 @@
+import type { Bytes } from '../base/bytes.ts'
+import { errorMessage, isOtaError, OtaError } from '../base/errors.ts'
+import { MINUTE } from '../base/units.ts'
+import { inBackground, Resource } from '../base/resource.ts'
+import { Authority } from '../authority/authority.ts'
+import { OwnEvidenceLog } from '../authority/own-evidence-log.ts'
+import { Pool } from '../evidence/pool.ts'
+import type { ReleaseStore } from '../feed/release-store.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import { EvidenceStore } from '../replica/evidence-store.ts'
+import { FirstInstallCheck } from '../replica/first-install.ts'
+import { openIdentity, type Identity } from '../replica/identity.ts'
+import { Participant } from '../replica/participant.ts'
+import { Replication, trackAuthority } from '../replica/replication.ts'
+import { SearchTrigger } from '../replica/search-trigger.ts'
+import type { VoteChoice } from '../rollout/approval/draft-vote.ts'
+import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import type { KnownRelease } from '../trust/state/known-statement.ts'
+import { admittedReleases } from '../trust/state/release-order.ts'
+import { parseJoin } from '../trust/join-string.ts'
+import { toZ32, fromZ32 } from '../trust/z32.ts'
+import { resumeNumber } from '../trust/queries/release-permission.ts'
+import { signedDateMs } from '../trust/queries/signed-date.ts'
+import { SubscriptionEras } from './subscription-eras.ts'
+import type { EventStream } from './event-stream.ts'
+import { createProgressReporter } from './progress-reporter.ts'
+import { toReleaseInfo, requireArtifact } from './release-info.ts'
+import { buildSubscriptionInput } from './decision-input.ts'
+import { SubscriptionStateFile } from './state-file.ts'
+import { currentFreshness, EvidenceEvents } from './evidence-events.ts'
+import { readParams, parseStoredParams, withParams, type ReleaseParams } from './release-params.ts'
+import { createSubscriptionStore, createSubscriptionNetwork, type SubscriptionIo } from './components.ts'
+import { peerInfo, PeerEvents } from './peer-events.ts'
+import { requirePermitted } from './fetch-permission.ts'
+import { CoalescingTimer } from './coalescing-timer.ts'
+import { DecisionEvents } from './decision-events.ts'
+import { afterFailed, afterRunning } from './trial-state.ts'
+import type {
+  EraInfo,
+  FailureCause,
+  FetchOptions,
+  Freshness,
+  PeerInfo,
+  ReleaseInfo,
+  SubscribeOptions
+} from './subscribe-types.ts'
+
+/** Delay that coalesces a burst of events into one reconcile. */
+const debounceMs = 200
+/** Longest time between reconciles, since time alone can change a decision. */
+const maxIntervalMs = MINUTE
+/** Delay before `turn` is emitted again after a failed fetch. */
+const fetchRetryMs = MINUTE
+
+/** Components that exist once the subscription is open. */
+interface Components {
+  readonly identity: Identity
+  readonly memory: SubscriptionStateFile
+  readonly authority: Authority
+  readonly pool: Pool
+  readonly store: ReleaseStore
+  readonly wire: GossipNetwork
+  readonly participant: Participant
+  readonly search: SearchTrigger
+}
+
+/**
+ * The node behind a subscription. It replicates statements and evidence and makes the same rollout
+ * decisions as a daemon, but emits events instead of installing. It reports its results to the
+ * fleet only if it has an invite.
+ */
+export class SubscriptionNode extends Resource {
+  readonly #io: SubscriptionIo
+  readonly #options: SubscribeOptions
+  readonly #platform: string
+  readonly #events: EventStream
+  readonly #firstInstall = new FirstInstallCheck()
+  readonly #decisionEvents: DecisionEvents
+  readonly #evidenceEvents: EvidenceEvents
+  readonly #peerEvents: PeerEvents
+  readonly #eras: SubscriptionEras
+  #components: Components | null = null
+  #staged: Bytes | null = null
+  #halted: readonly Bytes[] = []
+  readonly #timer: CoalescingTimer
+
+  constructor(io: SubscriptionIo, options: SubscribeOptions, deps: SubscriptionNodeDeps) {
+    super()
+    this.#io = io
+    this.#options = options
+    this.#platform = deps.platform
+    this.#events = deps.events
+    this.#decisionEvents = new DecisionEvents(deps.events, deps.platform)
+    this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
+    this.#peerEvents = new PeerEvents(deps.events)
+    this.#eras = new SubscriptionEras(deps.events, options.eras ?? [])
+    this.#timer = new CoalescingTimer(io.clock, () => this.#reconcile())
+  }
+
+  protected override async start(): Promise<void> {
+    const { clock, random, disk, log } = this.#io
+    const { folder, network, running, invite, slot } = this.#options
+    for (const name of ['', '/trusted', '/pending']) await disk.makeFolder(folder + name, 0o700)
+    const identity = await openIdentity({ disk, random, nowMs: clock.wallMs() }, folder, {
+      format: 'raw',
+      invite,
+      slot
+    })
+    const memory = this.own(await SubscriptionStateFile.open(disk, log, folder))
+    if (running !== undefined && memory.value.running === null) memory.set({ running })
+    const nowMs = (): number => clock.wallMs()
+    const authority = await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs })
+    const pool = new Pool(authority.trustState, { channel: this.#channel, own: identity.pair.key })
+    this.own(trackAuthority(pool, authority))
+    const evidence = await this.#openEvidence(pool, memory)
+    const store = this.own(createSubscriptionStore(this.#io, this.#options))
+    await store.ready()
+    const replica = { authority, pool, identity, running: () => memory.value.running }
+    const wire = this.own(createSubscriptionNetwork(this.#io, this.#options, replica))
+    const { pair } = identity
+    const said = await OwnEvidenceLog.open(disk, `${folder}/said`, {
+      network: authority.trustState.network,
+      pair
+    })
+    const persist = async (rollout: RolloutMemory): Promise<void> => {
+      memory.set({ rollout })
+      await Promise.all([evidence.write(), memory.flush()])
+    }
+    const participant = new Participant({ authority, pool, said, wire, nodeKey: pair.key, persist })
+    this.own(participant).republish()
+    const search = new SearchTrigger(pool, wire)
+    this.#components = { identity, memory, authority, pool, store, wire, participant, search }
+    this.own(this.#timer)
+    await this.#connect(this.#components)
+    this.#scheduleReconcile(0)
+  }
+
+  /** Runs before any peer connects, so that a brake keeps its original receipt time (S104). */
+  async #openEvidence(pool: Pool, memory: SubscriptionStateFile): Promise<EvidenceStore> {
+    const { clock, disk, log } = this.#io
+    const nowMs = clock.wallMs()
+    const path = `${this.#options.folder}/evidence`
+    const evidence = this.own(await EvidenceStore.open(disk, log, { path, pool, nowMs }))
+    pool.restore(memory.value.kept, nowMs)
+    if (await evidence.write()) memory.set({ kept: [] })
+    return evidence
+  }
+
+  async #connect({ authority, pool, store, wire }: Components): Promise<void> {
+    const replication = new Replication(
+      { clock: this.#io.clock, authority, pool, store, wire },
+      {
+        onChange: () => this.#scheduleReconcile(debounceMs),
+        sourceName: (feed) => `feed ${toZ32(feed)}`,
+        onFeedStatement: (feed, id) => this.#firstInstall.fromFeed(feed, id)
+      }
+    )
+    await this.own(replication).ready()
+    await wire.ready()
+  }
+
+  releases(): readonly ReleaseInfo[] {
+    if (this.#components === null) return []
+    return this.#admitted().map((known) => toReleaseInfo(known, this.#platform))
+  }
+
+  eras(): readonly EraInfo[] {
+    return this.#eras.list
+  }
+
+  count(counter: string, value: number): void {
+    this.#eras.count(counter, value)
+    this.#scheduleReconcile(0)
+  }
+
+  /** Returns false if it repeats the current vote. Throws as `draftVote`. */
+  async vote(release: string, choice: VoteChoice, reason: string): Promise<boolean> {
+    const { participant } = this.#requireOpen()
+    return await participant.vote({ release: fromZ32(release), choice, reason }, this.#nowMs())
+  }
+
+  runs(): string | null {
+    return this.#components?.memory.value.running ?? null
+  }
+
+  peers(): readonly PeerInfo[] {
+    return this.#components === null ? [] : this.#components.wire.peers().map(peerInfo)
+  }
+
+  params(): ReleaseParams {
+    const state = this.#components?.memory.value
+    return parseStoredParams(state?.params[state.running ?? ''])
+  }
+
+  /** Suspends or resumes all network activity. */
+  async setSuspended(isSuspended: boolean): Promise<void> {
+    const { wire } = this.#requireOpen()
+    await (isSuspended ? wire.suspend() : wire.resume())
+  }
+
+  freshness(): Freshness {
+    if (this.#components === null) return { state: 'none', ageMs: null, withheld: false }
+    return currentFreshness(this.#components.pool, this.#nowMs())
+  }
+
+  /** Records the running release. Throws `USAGE` for an invalid id. */
+  running(release: string | null): void {
+    if (release !== null) fromZ32(release)
+    const { memory } = this.#requireOpen()
+    if (release === memory.value.running) return
+    memory.set(afterRunning(memory.value, release, this.#trialContext(release)))
+    this.#decisionEvents.resetTurn(null)
+    this.#scheduleReconcile(0)
+  }
+
+  /** Records that a release failed. Throws `USAGE` for an invalid id. */
+  failed(release: string, cause: FailureCause): void {
+    const { memory } = this.#requireOpen()
+    const id = fromZ32(release)
+    memory.set(afterFailed(memory.value, { release, cause }, this.#trialContext(release)))
+    this.#decisionEvents.resetTurn(id)
+    this.#scheduleReconcile(0)
+  }
+
+  #trialContext(release: string | null): { readonly nowMs: number; readonly resume: number } {
+    const { trustState } = this.#requireOpen().authority
+    const resume = release === null ? 0 : resumeNumber(trustState, fromZ32(release))
+    return { nowMs: this.#nowMs(), resume }
+  }
+
+  async fetch(name: string, folder: string, options: FetchOptions): Promise<void> {
+    const { authority, store } = this.#requireOpen()
+    const { trustState } = authority
+    const context = { trustState, admitted: this.#admitted(), halted: this.#halted }
+    const known = requirePermitted(name, context)
+    const artifact = requireArtifact(known, this.#platform)
+    const { signal, reuse } = options
+    try {
+      await store.fetchTree(artifact, {
+        into: folder,
+        reuse: reuse ?? [],
+        onProgress: createProgressReporter(this.#io.clock, this.#events, toReleaseInfo(known, this.#platform)),
+        ...(signal === undefined ? {} : { signal })
+      })
+      await this.#readParams(name, folder)
+    } catch (error) {
+      this.#decisionEvents.resetTurn(known.id)
+      this.#scheduleReconcile(fetchRetryMs)
+      throw error
+    }
+    this.#events.emit({ tag: 'fetched', release: toReleaseInfo(known, this.#platform), folder })
+    // Start seeding from the fetched files in the background.
+    store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
+  }
+
+  /** Stores the release's parameters. Removes the tree if they are invalid, so it cannot be run. */
+  async #readParams(release: string, folder: string): Promise<void> {
+    const { memory } = this.#requireOpen()
+    const { disk } = this.#io
+    const { params, running } = memory.value
+    try {
+      const text = await readParams(disk, folder, params[running ?? ''] ?? null)
+      memory.set({ params: withParams(memory.value.params, release, text) })
+    } catch (error) {
+      await disk.remove(folder)
+      throw error
+    }
+  }
+
+  #seedingFailed(release: string, error: unknown): void {
+    const text = errorMessage(error)
+    if (!this.closing) this.#io.log('subscribe.not-seeding', { release, text })
+    if (!isOtaError(error)) inBackground(error)
+  }
+
+  #writeFailed(error: unknown): void {
+    if (!isOtaError(error)) return inBackground(error)
+    this.#io.log('subscribe.write-failed', { code: error.code, text: error.message })
+  }
+
+  #admitted(): readonly KnownRelease[] {
+    const { authority } = this.#requireOpen()
+    return admittedReleases(authority.trustState, this.#channel)
+  }
+
+  get #channel(): string {
+    return this.#options.channel ?? 'stable'
+  }
+
+  #requireOpen(): Components {
+    if (this.#components === null || this.closing) {
+      throw new OtaError('USAGE', 'the subscription is not open', {
+        hint: 'await ready() first, and do not use the subscription after close()'
+      })
+    }
+    return this.#components
+  }
+
+  #scheduleReconcile(delayMs: number): void {
+    if (this.#components !== null && !this.closing) this.#timer.schedule(delayMs)
+  }
+
+  #reconcile(): void {
+    if (this.closing) return
+    const nowMs = this.#nowMs()
+    const { authority, memory, pool, wire, participant, search } = this.#requireOpen()
+    const { trustState } = authority
+    const clockSkewMs = wire.clockSkewMs()
+    const isSettled = wire.settled(0)
+    const eras = this.#eras.update(memory, { trustState, pool, clockSkewMs, isSettled, nowMs })
+    const { decision, published } = participant.step(this.#input(nowMs, eras.facts))
+    // Events do not wait for the write: the app must learn of an abort even on a full disk.
+    published.catch((error: unknown) => this.#writeFailed(error))
+    this.#halted = decision.halted
+    this.#evidenceEvents.update(pool, this.#admitted(), nowMs)
+    this.#peerEvents.update(wire.peers())
+    search.update(nowMs)
+    const { previous } = memory.value
+    this.#decisionEvents.update(decision, this.#admitted(), { nowMs, previous })
+    const { act } = decision
+    if (act.tag === 'fetch') {
+      // The app fetches on `turn`, so treat the release as already staged.
+      this.#staged = act.release
+      return this.#scheduleReconcile(0)
+    }
+    const actMs = act.tag === 'undo' ? act.atMs : (decision.untilMs ?? nowMs + maxIntervalMs)
+    const untilMs = Math.min(actMs, eras.untilMs ?? Infinity)
+    this.#scheduleReconcile(Math.min(maxIntervalMs, Math.max(debounceMs, untilMs - nowMs)))
+  }
+
+  /** Wall time, never earlier than the newest quorum-signed date (S47). */
+  #nowMs(): number {
+    const { authority } = this.#requireOpen()
+    return Math.max(this.#io.clock.wallMs(), signedDateMs(authority.trustState))
+  }
+
+  #input(nowMs: number, eras: EraFacts): DecideInput {
+    const { identity, memory, authority, pool, wire } = this.#requireOpen()
+    const { trustState } = authority
+    const steadyMs = this.#io.clock.steadyMs()
+    const observed = { peers: wire.peers(), isInstalled: memory.value.running !== null }
+    const state = {
+      identity,
+      trustState,
+      pool,
+      wire,
+      remembered: memory.value,
+      staged: this.#staged,
+      eras,
+      platform: this.#platform,
+      channel: this.#channel,
+      trustSettled: this.#firstInstall.leftMs(trustState, observed, steadyMs) === 0
+    }
+    return buildSubscriptionInput(state, { nowMs, steadyMs })
+  }
+}
+
+export interface SubscriptionNodeDeps {
+  readonly platform: string
+  readonly events: EventStream
+}

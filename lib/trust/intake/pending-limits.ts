@@ -1,0 +1,35 @@
+import { compare, toHex } from '../../base/bytes.ts'
+import { pendingPerKeyMax } from '../../base/limits.ts'
+import type { HeldStatement } from '../state/trust-state.ts'
+import { countUnderCurrent } from '../state/evaluate-statement.ts'
+import type { Ledger } from '../state/ledger.ts'
+import { issuedMs } from './eviction.ts'
+
+/**
+ * Hex ids of the pending statements to discard: those now refused, not signed by any current key of
+ * their role, or not among the 16 newest of any signer (S99). Keeping the newest ensures that
+ * abandoned drafts never block a new one.
+ */
+export function excessPending(ledger: Ledger): ReadonlySet<string> {
+  const { trust } = ledger
+  const drop = new Set<string>(ledger.waiting)
+  const byKey = new Map<string, HeldStatement[]>()
+  for (const hex of ledger.waiting) {
+    const entry = ledger.held.get(hex)
+    if (entry === undefined || entry.status.tag === 'refused' || trust === null) continue
+    for (const { key } of countUnderCurrent(entry.parsed, trust).signers) {
+      const list = byKey.get(toHex(key)) ?? []
+      byKey.set(toHex(key), [...list, entry])
+    }
+  }
+  for (const list of byKey.values()) {
+    for (const { parsed } of list.toSorted(newestFirst).slice(0, pendingPerKeyMax)) {
+      drop.delete(toHex(parsed.known.id))
+    }
+  }
+  return drop
+}
+
+function newestFirst(a: HeldStatement, b: HeldStatement): number {
+  return issuedMs(b.parsed) - issuedMs(a.parsed) || compare(a.parsed.known.id, b.parsed.known.id)
+}

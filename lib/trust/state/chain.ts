@@ -1,0 +1,183 @@
+/** Follows the chain of trust statements to the newest valid one and detects forks. */
+import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { trustStepsMax } from '../../base/limits.ts'
+import { hasUnknownCritical } from '../../records/authority/statement-body.ts'
+import type { KnownTrust } from './known-statement.ts'
+import { countSigners, hasQuorum, type QuorumCount } from './quorum.ts'
+
+/** A trust pinned from outside the chain, by the join string or by earlier adoption. */
+export interface Checkpoint {
+  readonly version: number
+  readonly id: Bytes
+}
+
+export interface TrustChain {
+  /** The adopted trust, or null if it has not arrived. */
+  readonly current: KnownTrust | null
+  /** This node's branch, ascending by version. */
+  readonly path: readonly KnownTrust[]
+  /** Conflicting valid successors of one trust. An unresolved fork stops installs. */
+  readonly fork: readonly KnownTrust[]
+}
+
+/** Root signatures under the previous trust and the new one. Both must suffice (S14, S18). */
+export interface RotationCounts {
+  readonly before: QuorumCount
+  readonly own: QuorumCount
+}
+
+export function countRotationSigners(previous: KnownTrust, next: KnownTrust): RotationCounts {
+  return {
+    before: countSigners(previous.body, 'root', next),
+    own: countSigners(next.body, 'root', next)
+  }
+}
+
+/**
+ * Whether `next` is a valid successor: it has a higher version, the same name and no lower epoch,
+ * and meets the root thresholds of both trusts. Versions may be skipped (S16).
+ */
+export function isSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
+  const cached = successorCache.get(previous)?.get(next)
+  if (cached !== undefined) return cached
+  const result = checkSuccessor(previous, next)
+  const results = successorCache.get(previous) ?? new WeakMap<KnownTrust, boolean>()
+  successorCache.set(previous, results.set(next, result))
+  return result
+}
+
+// Trusts are immutable and the chain is walked again for each new one, so cache the results.
+const successorCache = new WeakMap<KnownTrust, WeakMap<KnownTrust, boolean>>()
+
+function checkSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
+  if (next.body.version <= previous.body.version) return false
+  if (next.body.name !== previous.body.name || next.body.epoch < previous.body.epoch) return false
+  const counts = countRotationSigners(previous, next)
+  return hasQuorum(counts.before) && hasQuorum(counts.own)
+}
+
+/** Whether this version supports all of the trust's critical extensions (S10). */
+export function isSupportedTrust({ body }: KnownTrust): boolean {
+  return !hasUnknownCritical({ tag: 'trust', trust: body })
+}
+
+export interface ChainInput {
+  readonly trusts: readonly KnownTrust[]
+  readonly network: Bytes
+  /** Id of the starting trust: trust 1 or a checkpoint. */
+  readonly start: Bytes
+  readonly checkpoint: Checkpoint | null
+}
+
+/**
+ * Walks from `start` towards the newest trust, at most 256 steps per call (S20). `current` is null
+ * if the starting trust is not held.
+ */
+export function walkChain(input: ChainInput): TrustChain {
+  const trusts = input.trusts.filter(isSupportedTrust).toSorted(newestFirst)
+  const start = trusts.find((trust) => equal(trust.id, input.start) && isSelfSigned(trust))
+  const first = trusts.find(({ id }) => equal(id, input.network))
+  if (start === undefined) return { current: null, path: first ? [first] : [], fork: [] }
+  let current = start
+  for (let step = 0; step < trustStepsMax; step++) {
+    const next = findSuccessor(current, trusts)
+    if (next === null) break
+    current = next
+  }
+  const path = pathTo(current, first ?? start, trusts)
+  return { current, path, fork: findFork(current, { path, trusts, checkpoint: input.checkpoint }) }
+}
+
+/** A trust known by its id alone must still be signed by its own roots. */
+function isSelfSigned(trust: KnownTrust): boolean {
+  return hasQuorum(countSigners(trust.body, 'root', trust))
+}
+
+function newestFirst(a: KnownTrust, b: KnownTrust): number {
+  return b.body.version - a.body.version || compare(a.id, b.id)
+}
+
+/** The newest successor with no rival of the same version, or one that resolves a fork (S17). */
+function findSuccessor(current: KnownTrust, trusts: readonly KnownTrust[]): KnownTrust | null {
+  const above = trusts.filter(({ body }) => body.version > current.body.version)
+  const successors = above.filter((trust) => isSuccessor(current, trust))
+  for (const trust of successors) {
+    const rivals = successors.filter(({ body }) => body.version === trust.body.version)
+    if (rivals.length === 1) return trust
+    const resolver = above.find((candidate) => rivals.every((rival) => isSuccessor(rival, candidate)))
+    if (resolver !== undefined && isSoleResolver(resolver, above, rivals)) return resolver
+  }
+  return null
+}
+
+function isSoleResolver(
+  resolver: KnownTrust,
+  above: readonly KnownTrust[],
+  rivals: readonly KnownTrust[]
+): boolean {
+  return !above.some(
+    (other) =>
+      other !== resolver &&
+      other.body.version === resolver.body.version &&
+      rivals.every((rival) => isSuccessor(rival, other))
+  )
+}
+
+/** All trusts that are reachable from `first` and lead to `current`. */
+function pathTo(
+  current: KnownTrust,
+  first: KnownTrust,
+  trusts: readonly KnownTrust[]
+): readonly KnownTrust[] {
+  const ascending = trusts.toReversed().filter(({ body }) => body.version < current.body.version)
+  const reached: KnownTrust[] = ascending.includes(first) ? [first] : []
+  for (const trust of ascending) {
+    if (trust !== first && reached.findLast((previous) => isSuccessor(previous, trust))) reached.push(trust)
+  }
+  const leading: KnownTrust[] = [current]
+  for (const trust of reached.toReversed()) {
+    if (leading.findLast((next) => isSuccessor(trust, next))) leading.push(trust)
+  }
+  return leading.toReversed()
+}
+
+interface ForkContext {
+  readonly path: readonly KnownTrust[]
+  readonly trusts: readonly KnownTrust[]
+  readonly checkpoint: Checkpoint | null
+}
+
+/**
+ * Finds conflicting successors at or above the current version. Older forks are ignored, so that
+ * keys retired since then cannot stop the node (S17).
+ */
+function findFork(current: KnownTrust, { path, trusts, checkpoint }: ForkContext): readonly KnownTrust[] {
+  const isCheckpoint = checkpoint !== null && equal(checkpoint.id, current.id)
+  const previous = path.findLast((trust) => trust !== current && isSuccessor(trust, current))
+  const siblings = trusts.filter(
+    (trust) =>
+      !isCheckpoint &&
+      trust !== current &&
+      previous !== undefined &&
+      trust.body.version === current.body.version &&
+      isSuccessor(previous, trust)
+  )
+  if (siblings.length > 0) return [current, ...siblings].toSorted(newestFirst)
+  // Only rivals can remain above the current trust: a sole successor would have been adopted.
+  const above = trusts.filter((trust) => isSuccessor(current, trust))
+  const rivals = above.filter(({ body }) => body.version === above[0]?.body.version)
+  return rivals.length > 1 ? rivals : []
+}
+
+export function findTrust(trusts: readonly KnownTrust[], id: Bytes): KnownTrust | null {
+  if (trusts.length <= 8) {
+    for (const trust of trusts) if (equal(trust.id, id)) return trust
+    return null
+  }
+  const cached = indexCache.get(trusts) ?? new Map(trusts.map((trust) => [toHex(trust.id), trust]))
+  indexCache.set(trusts, cached)
+  return cached.get(toHex(id)) ?? null
+}
+
+// Trust lists are immutable and searched for every statement, so index them.
+const indexCache = new WeakMap<readonly KnownTrust[], ReadonlyMap<string, KnownTrust>>()

@@ -1,0 +1,163 @@
+/** The rules that decide whether a statement is admitted, kept, pending or refused. */
+import { unreachable } from '../../base/assert.ts'
+import { toHex } from '../../base/bytes.ts'
+import { hasUnknownCritical } from '../../records/authority/statement-body.ts'
+import type { Head } from '../../records/authority/common-fields.ts'
+import { STATEMENT, type Body } from '../../records/authority/statement.ts'
+import { findTrust } from './chain.ts'
+import { checkDraws } from './release-draw.ts'
+import { evaluateTrust } from './evaluate-trust.ts'
+import type { ParsedStatement, KnownControl, KnownOther, KnownRelease, KnownTrust } from './known-statement.ts'
+import { countSigners, hasQuorum, type QuorumCount } from './quorum.ts'
+import {
+  admitted,
+  trustGap,
+  belowThreshold,
+  unsupported,
+  type StatementItem,
+  type EvaluationContext,
+  type StatementStatus
+} from './statement-status.ts'
+
+/** Evaluates one statement under the current chain. Independent of the clock. */
+export function evaluateStatement(item: StatementItem, context: EvaluationContext): StatementStatus {
+  const { parsed } = item
+  if (parsed.tag === 'trust') return evaluateTrust(parsed.known, item.settled, context)
+  const current = context.chain.current
+  if (current === null) return trustGap({ have: 0, need: 1 }, 'no trust has been received yet')
+  if (parsed.tag === 'other') return evaluateUnsupported(parsed.known, current)
+  const head = parsed.known.body.head
+  const count = countUnderCurrent(parsed, current)
+  const failure = checkTrustReference(head, count, context)
+  if (failure !== null) return failure
+  switch (parsed.tag) {
+    case 'release':
+      return evaluateRelease(parsed.known, { count, current }, context)
+    case 'control':
+      return evaluateControl(parsed.known, item.settled, context)
+    case 'era':
+      return evaluateByQuorum(count, `era "${parsed.known.body.name}"`, { tag: 'era', era: parsed.known.body })
+    case 'revoke':
+      return evaluateByQuorum(count, 'revoke', { tag: 'revoke', revoke: parsed.known.body })
+    default:
+      return unreachable(parsed)
+  }
+}
+
+/**
+ * Counts the signatures valid under the current trust. A pending statement needs one to be kept.
+ */
+export function countUnderCurrent(parsed: ParsedStatement, current: KnownTrust): QuorumCount {
+  switch (parsed.tag) {
+    case 'trust':
+      return countSigners(current.body, 'root', parsed.known)
+    case 'revoke':
+      return countSigners(current.body, 'enrol', parsed.known)
+    case 'other':
+      return countUnsupported(parsed.known, current)
+    case 'release':
+    case 'control':
+    case 'era':
+      return countSigners(current.body, 'release', parsed.known)
+    default:
+      return unreachable(parsed)
+  }
+}
+
+/** For an unsupported statement, only the signatures can be checked. */
+function countUnsupported(known: KnownOther, current: KnownTrust): QuorumCount {
+  const role = known.body.type === STATEMENT.trust ? 'root' : 'release'
+  return countSigners(current.body, role, known)
+}
+
+function evaluateUnsupported(known: KnownOther, current: KnownTrust): StatementStatus {
+  const count = countUnsupported(known, current)
+  const { type, code } = known.body
+  if (!hasQuorum(count)) return belowThreshold(count, `statement of type ${type}`)
+  if (type >= 128) return admitted
+  return { ...unsupported(`statement of type ${type}`), code }
+}
+
+/** A statement that references an unknown trust is never admitted (S96). */
+function checkTrustReference(head: Head, count: QuorumCount, { chain }: EvaluationContext): StatementStatus | null {
+  const named = findTrust(chain.path, head.trustId)
+  if (named === null) return trustGap(count, `refers to unknown trust ${head.trustVersion}`)
+  if (named.body.version === head.trustVersion) return null
+  const message = `refers to trust ${head.trustVersion} by the id of trust ${named.body.version}`
+  return { tag: 'refused', code: 'BAD_TRUST', message }
+}
+
+interface Quorum {
+  readonly count: QuorumCount
+  readonly current: KnownTrust
+}
+
+function evaluateRelease(known: KnownRelease, { count, current }: Quorum, context: EvaluationContext): StatementStatus {
+  const { body } = known
+  const { epoch } = current.body
+  // Only the root role raises the epoch, which invalidates all earlier releases (S23, S96).
+  if (body.epoch < epoch) {
+    const message = `${describe(known)} is below epoch ${epoch} of trust ${current.body.version}`
+    return { tag: 'refused', code: 'WRONG_EPOCH', message }
+  }
+  if (body.epoch > epoch) {
+    const message = `${describe(known)} needs a trust of epoch ${body.epoch}, have epoch ${epoch}`
+    return { tag: 'pending', code: 'WRONG_EPOCH', message, have: count.have, need: count.need }
+  }
+  const named = findTrust(context.chain.path, body.head.trustId)
+  const draws = named === null ? null : checkDraws(known, named.body)
+  if (draws?.tag === 'invalid') {
+    return { tag: 'refused', code: 'DRAW_INVALID', message: `${describe(known)}: ${draws.reason}` }
+  }
+  if (!hasQuorum(count)) return belowThreshold(count, describe(known))
+  if (draws?.tag === 'incomplete') {
+    const { have, need } = draws
+    const message = `${describe(known)} has ${have} of ${need} draw values`
+    return { tag: 'pending', code: 'DRAW_INCOMPLETE', message, have, need }
+  }
+  return hasUnknownCritical({ tag: 'release', release: body }) ? unsupported(describe(known)) : admitted
+}
+
+/** Names a release in error messages. */
+function describe({ body }: KnownRelease): string {
+  return `release ${body.channel} ${body.epoch}.${body.seq}`
+}
+
+function evaluateControl(known: KnownControl, settled: boolean, context: EvaluationContext): StatementStatus {
+  const { body } = known
+  const subject = `${body.action} of release ${toHex(body.release).slice(0, 8)}`
+  // Pause and abort count under the trust they reference, others under the current one (S92).
+  const isRefusal = body.action === 'pause' || body.action === 'abort'
+  const trust = isRefusal ? findTrust(context.chain.path, body.head.trustId) : context.chain.current
+  const count =
+    trust === null ? { have: 0, need: 1, signers: [] } : countSigners(trust.body, 'release', known)
+  // A resume that once reached its quorum stays in force, as lifting is permanent (S65).
+  const isPermanent = body.action === 'resume' && settled
+  if (!isPermanent && !hasQuorum(count)) return belowThreshold(count, subject)
+  if (body.action === 'widen' && !isInPlan(known, context)) {
+    const message = `${subject} to stage ${body.stage}, which its signed plan does not allow`
+    return { tag: 'refused', code: 'CONTROL_OUT_OF_BOUNDS', message }
+  }
+  return hasUnknownCritical({ tag: 'control', control: body }) ? unsupported(subject) : admitted
+}
+
+/**
+ * Whether a widen targets a valid stage, counting from 1. Stage 1 normally needs no approval and
+ * its bake is never skipped (S66), so it is a valid target only in a small plan, which has no other
+ * stage, or if the plan requires quorum approval for it.
+ */
+function isInPlan({ body }: KnownControl, { items }: EvaluationContext): boolean {
+  const release = items.get(toHex(body.release))?.parsed
+  if (release?.tag !== 'release') return body.stage > 0 && body.stage <= maxStages
+  const { small, stages } = release.known.body.policy.plan
+  const minStage = small || stages[0]?.approve === 1 ? 1 : 2
+  return body.stage >= minStage && body.stage <= stages.length
+}
+
+/** The codec's limit on stages, used when a widen arrives before its release. */
+const maxStages = 64
+
+function evaluateByQuorum(count: QuorumCount, subject: string, body: Body): StatementStatus {
+  if (!hasQuorum(count)) return belowThreshold(count, subject)
+  return hasUnknownCritical(body) ? unsupported(subject) : admitted
+}

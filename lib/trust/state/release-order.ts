@@ -1,0 +1,41 @@
+/** Ordering of releases within a channel. */
+import { equal } from '../../base/bytes.ts'
+import type { Release } from '../../records/authority/release.ts'
+import type { TrustState } from './trust-state.ts'
+import type { KnownRelease } from './known-statement.ts'
+import { lowerBound } from './sorted-list.ts'
+
+type Numbered = Pick<Release, 'epoch' | 'seq'>
+
+/** Compares by (epoch, seq). Two different releases that compare equal are equivocation (S42). */
+export function compareOrder(a: Numbered, b: Numbered): number {
+  return a.epoch - b.epoch || a.seq - b.seq
+}
+
+/** The releases of a channel that are admitted now, newest first. */
+export function admittedReleases(trustState: TrustState, channel: string): readonly KnownRelease[] {
+  return trustState.releases.filter(({ body }) => body.channel === channel)
+}
+
+/**
+ * Other admitted releases with the same channel and number. There is no tie-break: none of them is
+ * installed, nodes already running one keep it, and any higher number ends the conflict (S42).
+ */
+export function conflictingReleases(trustState: TrustState, release: KnownRelease): readonly KnownRelease[] {
+  const { releases } = trustState
+  const found: KnownRelease[] = []
+  for (let i = lowerBound(releases, release, byNumber); i < releases.length; i++) {
+    const other = releases[i]
+    if (other === undefined || byNumber(other, release) !== 0) break
+    if (!equal(other.id, release.id)) found.push(other)
+  }
+  return found
+}
+
+type WithBody = Pick<KnownRelease, 'body'>
+
+/** Sorts by channel name, then newest first. */
+export function byNumber(a: WithBody, b: WithBody): number {
+  if (a.body.channel !== b.body.channel) return a.body.channel < b.body.channel ? -1 : 1
+  return compareOrder(b.body, a.body)
+}

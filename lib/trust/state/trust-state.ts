@@ -1,0 +1,59 @@
+/** The trust state: all signed statements a node holds, and which of them are in force. */
+import type { Bytes } from '../../base/bytes.ts'
+import type { Checkpoint } from './chain.ts'
+import type {
+  ParsedStatement,
+  KnownControl,
+  KnownEra,
+  KnownRelease,
+  KnownRevoke,
+  KnownTrust
+} from './known-statement.ts'
+import type { StatementItem, StatementStatus } from './statement-status.ts'
+
+/** A statement this node holds, with its current status. */
+export interface HeldStatement {
+  readonly parsed: ParsedStatement
+  /**
+   * True once it has reached its quorum on this node. Past effects are permanent: a resume's lifts
+   * stay lifted and a proof stays a proof. Permission to install is still recounted.
+   */
+  readonly settled: boolean
+  readonly status: StatementStatus
+}
+
+/** The persisted inputs from which a trust state is derived. */
+export interface TrustStateInput {
+  readonly network: Bytes
+  /** The minimum trust, from the join string (S93). */
+  readonly checkpoint: Checkpoint | null
+  /** The newest trust this node has adopted, across restarts. Never decreases. */
+  readonly adopted: Checkpoint | null
+  /** Keyed by hex id. */
+  readonly items: ReadonlyMap<string, StatementItem>
+}
+
+/**
+ * An immutable snapshot. It is independent of arrival order, except for which side of a trust fork
+ * was adopted first (S17).
+ */
+export interface TrustState {
+  readonly network: Bytes
+  readonly checkpoint: Checkpoint | null
+  readonly adopted: Checkpoint | null
+  /** The current trust, or null if it has not arrived. */
+  readonly trust: KnownTrust | null
+  /** This node's branch of the chain, ascending: the trusts a statement may reference. */
+  readonly trusts: readonly KnownTrust[]
+  /** Valid trusts that conflict. While there are any, nothing may be installed (S17). */
+  readonly fork: readonly KnownTrust[]
+  /** Admitted releases by channel, newest first. Two may share a number (S42). */
+  readonly releases: readonly KnownRelease[]
+  readonly controls: readonly KnownControl[]
+  readonly eras: readonly KnownEra[]
+  readonly revokes: readonly KnownRevoke[]
+  /** Hex ids lifted by a resume. Lifting is permanent (S65). */
+  readonly lifted: ReadonlySet<string>
+  /** All statements by hex id, including those pending or kept as proof. */
+  readonly held: ReadonlyMap<string, HeldStatement>
+}

@@ -1,0 +1,93 @@
+import { appendFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isOtaError } from '../../../lib/base/errors.ts'
+import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
+import { callDaemon } from '../../../lib/control/client.ts'
+import type { Shell } from '../install/shell.ts'
+import { reservePort } from '../../support/ports.ts'
+
+export interface ClusterNode {
+  readonly home: string
+  readonly port: number
+  status: NodeStatus | null
+}
+
+const stepTimeoutMs = 600_000
+
+/** A publisher and three nodes, all run with the installed commands. */
+export class Cluster {
+  readonly nodes: ClusterNode[] = []
+  readonly shell: Shell
+  readonly #network: readonly string[]
+  readonly #packFlags: readonly string[]
+
+  constructor(shell: Shell, bootstrap: string, packFlags: readonly string[]) {
+    this.#packFlags = packFlags
+    this.shell = shell
+    this.#network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
+  }
+
+  async start(appUser: string | null): Promise<void> {
+    const { shell } = this
+    await shell.createNetwork()
+    for (const slot of ['0', '1', '2']) {
+      const home = join(shell.folder, `n${slot}`)
+      const port = await reservePort()
+      await shell.run('ota-node', 'join', 'fleet.invite', '--slot', slot, '--home', home)
+      const user = appUser === null ? '' : `user = "${appUser}"\n`
+      const config = `[app]\nlisten = ["main=tcp:127.0.0.1:${port}"]\n${user}`
+      await appendFile(join(home, 'ota-node.toml'), config)
+      await shell.start(`n${slot}`, 'ota-node', 'run', '--home', home, ...this.#network)
+      this.nodes.push({ home, port, status: null })
+    }
+  }
+
+  /** The default plan with shorter timers; a node must be healthy for `bake` before the next goes. */
+  async writePlan(bake: string): Promise<void> {
+    const gate = { checkpoints: ['2s', bake, '3m', '5m', '10m'], settle: '1s' }
+    const plan = { policy: 1, plan: 'small', prefetch: '1s', undoSpread: '1s', gate }
+    await writeFile(join(this.shell.folder, 'plan.json'), JSON.stringify(plan))
+  }
+
+  /** Publishes a folder; returns the release id. */
+  async release(tree: string, label: string, ...flags: readonly string[]): Promise<string> {
+    const pack = `${label}.pack`
+    await this.shell.run('ota-publish', 'pack', tree, ...this.#packFlags, '-o', pack)
+    const propose = ['propose', pack, '--kind', 'code', '--plan', 'plan.json', '--nodes', '3']
+    return String((await this.#publish(label, [...propose, ...flags]))['release'])
+  }
+
+  async abort(release: string): Promise<void> {
+    await this.#publish('abort', ['abort', release, '--reason', 'acceptance test'])
+  }
+
+  /** Polls the control sockets, which serve what `status --json` prints at a fraction of its cost. */
+  async until(what: string, condition: () => boolean): Promise<void> {
+    const deadline = performance.now() + stepTimeoutMs
+    for (;;) {
+      for (const node of this.nodes) node.status = await readStatus(node.home)
+      if (condition()) return
+      if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`)
+      await sleep(500, undefined, { signal: this.shell.signal })
+    }
+  }
+
+  async #publish(name: string, draft: readonly string[]): Promise<Record<string, unknown>> {
+    const [request, signature] = [`${name}.req`, `${name}.sig`]
+    await this.shell.run('ota-publish', ...draft, '-o', request)
+    await this.shell.withKey('sign', request, '-o', signature)
+    const commit = ['commit', request, signature, '--yes', ...this.#network]
+    return (await this.shell.run('ota-publish', ...commit)).at(-1)?.data ?? {}
+  }
+}
+
+async function readStatus(home: string): Promise<NodeStatus | null> {
+  try {
+    const socket = join(home, 'run', 'ctl.sock')
+    return (await callDaemon(socket, { method: 'GET', path: '/status' })) as NodeStatus
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
+}

@@ -1,0 +1,81 @@
+// Upgrades and rolls back real services under load, with Upswell installed from its tarball.
+import { execFileSync } from 'node:child_process'
+import { chown } from 'node:fs/promises'
+import { userInfo } from 'node:os'
+import { join, resolve } from 'node:path'
+import createTestnet from '@hyperswarm/testnet'
+import {
+  matrixFlags,
+  runMatrix,
+  select,
+  usageError,
+  type Case,
+  type CaseContext
+} from '../install/matrix.ts'
+import { installInProject, packTarball } from '../install/package.ts'
+import { Shell } from '../install/shell.ts'
+import { readFlags } from '../../support/flags.ts'
+import { Cluster } from './cluster.ts'
+import { Scenario } from './scenario.ts'
+import { services } from './services.ts'
+import { runVerdaccio } from './verdaccio/scenario.ts'
+
+const isRoot = userInfo().uid === 0
+const { values: flags } = readFlags({
+  options: {
+    scenario: { type: 'string', default: Object.keys(services).join() },
+    user: { type: 'string', default: isRoot ? 'root,ordinary' : 'ordinary' },
+    tarball: { type: 'string' },
+    bin: { type: 'string' },
+    'no-patches': { type: 'boolean', default: false },
+    ...matrixFlags
+  }
+})
+const scenarios = select(flags.scenario, [...Object.keys(services), 'verdaccio'])
+const users = select(flags.user, ['root', 'ordinary'])
+if (users.includes('root') && !isRoot) usageError('--user root must be run as root')
+
+/** Exists on every distribution, and differs from `nobody`, which the jail uses. */
+const unprivileged = isRoot ? 'daemon' : userInfo().username
+const idOf = (flag: string): number => Number(execFileSync('id', [flag, unprivileged]))
+const [uid, gid] = [idOf('-u'), idOf('-g')]
+
+const testnet = await createTestnet(3)
+const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
+let installed: Promise<string> | undefined
+
+async function install(root: string): Promise<string> {
+  if (flags.bin !== undefined) return resolve(flags.bin)
+  const tarball = flags.tarball ?? (await packTarball(join(root, 'package')))
+  return await installInProject(join(root, 'install'), [resolve(tarball)])
+}
+
+async function runService(
+  { root, folder, signal, log }: CaseContext,
+  create: (typeof services)[string],
+  user: string
+): Promise<void> {
+  const bin = await (installed ??= install(root))
+  const account = isRoot && user === 'ordinary' ? { uid, gid } : undefined
+  if (account !== undefined) await chown(folder, uid, gid)
+  const shell = new Shell({ folder, bin, account, signal })
+  try {
+    const service = await create(shell)
+    const cluster = new Cluster(shell, bootstrap, flags['no-patches'] ? ['--no-patches'] : [])
+    await cluster.start(user === 'root' ? unprivileged : null)
+    await new Scenario({ cluster, service, appUid: uid, log }).run()
+  } finally {
+    await shell.close()
+  }
+}
+
+const cases = scenarios.flatMap((name): Case[] => {
+  const create = services[name]
+  if (create === undefined) return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
+  return users.map((user) => ({
+    name: `${name}-${user}`,
+    run: (context) => runService(context, create, user)
+  }))
+})
+await runMatrix(cases, flags)
+await testnet.destroy()

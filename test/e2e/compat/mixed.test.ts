@@ -1,0 +1,61 @@
+import { cpSync, rmSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'brittle'
+import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { current, released } from './builds.ts'
+import { at, Workspace } from './workspace.ts'
+
+test(
+  'an old node and a new daemon under an old launcher complete a rollout',
+  { timeout: 540_000 },
+  async (t) => {
+    const old = await released()
+    const w = new Workspace()
+    t.teardown(() => w.close())
+    for (const name of ['dist', 'package.json']) {
+      cpSync(join(old.root, name), w.path(`package/${name}`), { recursive: true })
+    }
+    symlinkSync(join(current.root, 'node_modules'), w.path('package/node_modules'))
+    await w.init(old)
+    await w.release(old, 1)
+    const homes = ['old', 'new']
+    for (const [slot, home] of homes.entries()) {
+      await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
+      w.setPolicy(home, 'off')
+      await w.node(old, `import @r1.bundle --home @${home}`)
+    }
+    await w.start(w.path('package'), 'new', ['--peers', await w.start(old.root, 'old')])
+    for (const home of homes) {
+      await w.settled(home, { 'running.label': '1.0.0' })
+      await w.app(home, '/1', home)
+    }
+
+    // Upgrade the package in place. The running launcher starts its next daemon from the new files.
+    const pidOf = (name: string): number | null => livingPid(w.path('new/run/pids'), name)
+    const [app, daemon] = [pidOf('a'), pidOf('daemon')]
+    if (app === null || daemon === null) throw new Error('the pid files are unreadable')
+    rmSync(w.path('package/dist'), { recursive: true })
+    symlinkSync(join(current.root, 'dist'), w.path('package/dist'))
+    process.kill(daemon, 'SIGKILL')
+    await w.until('the new daemon is ready', () => w.events('new', 'ready').length === 2)
+    await w.settled('new', { peers: 1 })
+    t.is(pidOf('a'), app, 'the new daemon adopts the running app')
+
+    // Each node gets one release only from the other.
+    // With `hold`, the old launcher starts the new proxy.
+    const handover = { class: 'exclusive', proxy: 'hold', warm: 0.5, observe: 0.5, linger: 0.2 }
+    for (const [n, publisher, entry] of [
+      [2, current, 'new'],
+      [3, old, 'old']
+    ] as const) {
+      await w.release(publisher, n, { handover, shadow: { policy: 'off' } })
+      await w.node(old, `import @r${n}.bundle --home @${entry}`)
+      for (const home of homes) {
+        await w.settled(home, { 'running.label': `${n}.0.0` })
+        await w.completed(home)
+        t.is(await w.app(home, '/1'), home, `the ${home} node runs ${n}.0.0 with its data`)
+      }
+    }
+    t.is(at(await w.node(old, 'status --home @new'), '0.data.running.label'), '3.0.0', 'old client')
+  }
+)

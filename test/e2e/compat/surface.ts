@@ -1,0 +1,62 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Build } from './builds.ts'
+import { Observations, type Contract } from '../../support/compat/contract.ts'
+
+/** Public methods and accessors of an object, including inherited ones. */
+export function methodsOf(value: unknown): string[] {
+  if (typeof value !== 'object' || value === null || value === Object.prototype) return []
+  const own = Object.getOwnPropertyNames(value).filter((name) => !/^_|^constructor$/.test(name))
+  return [...own, ...methodsOf(Object.getPrototypeOf(value))]
+}
+
+/** Exported values, their methods, and exported type names of both entry points. */
+export async function exportsOf({ root, library }: Build): Promise<Contract> {
+  const seen = new Observations()
+  for (const entry of ['index', 'app/index']) {
+    const module = (await import(join(root, 'dist', 'lib', `${entry}.js`))) as object
+    for (const [name, value] of Object.entries(module) as [string, unknown][]) {
+      const members = methodsOf(typeof value === 'function' ? value.prototype : value)
+      if (name === 'ota')
+        members.push(...methodsOf((value as (...args: object[]) => object)({}, {})))
+      seen.addNames(`${entry} ${name}`, [`:${typeof value}`, ...members])
+    }
+    const source = readFileSync(join(root, 'lib', `${entry}.ts`), 'utf8')
+    for (const [list] of source.matchAll(/^export (?:type )?\{[^}]*\}/gm)) {
+      seen.addNames(entry, list.match(/\w+(?=\s*[,}])/g) ?? [])
+    }
+  }
+  seen.add('exit codes', library.EXIT, 'values')
+  return seen.contract()
+}
+
+/**
+ * Names and fields in calls such as `log('event', { a, b })`, read from the source. This covers the
+ * log events and `--json` tags of error paths that the scenario does not reach. Fields that come
+ * from a spread or a variable are not seen.
+ */
+export function emittedNames({ root }: Build, callee = ''): Contract {
+  const seen = new Observations()
+  const call = new RegExp(`${callee}\\(\\s*'([a-z][a-z.-]*)'\\s*(,\\s*\\{|[,)])`, 'g')
+  for (const file of readdirSync(join(root, 'lib'), { recursive: true, encoding: 'utf8' })) {
+    if (!file.endsWith('.ts')) continue
+    const source = readFileSync(join(root, 'lib', file), 'utf8')
+    for (const { 0: head, 1: name = '', index } of source.matchAll(call)) {
+      seen.addNames(name, head.endsWith('{') ? keysOf(source.slice(index + head.length)) : [])
+    }
+  }
+  return seen.contract()
+}
+
+/** Top-level keys of the object literal whose opening brace precedes `source`. */
+function keysOf(source: string): string[] {
+  let depth = 0
+  let topLevel = ','
+  for (const [token] of source.matchAll(/\/\/.*|'[^'\n]*'|"[^"\n]*"|`[^`]*`|\S/g)) {
+    if ('{[('.includes(token)) depth++
+    else if ('}])'.includes(token)) depth--
+    else if (depth === 0 && token.length === 1) topLevel += token
+    if (depth < 0) break
+  }
+  return topLevel.match(/(?<=,)\w+(?=[:,]|$)/g) ?? []
+}

@@ -1,0 +1,83 @@
+// End-to-end upgrades of an app that holds an exclusive lock on its state.
+import { cp, mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
+import type { CutoverState } from '../../../lib/cutover/state.ts'
+import { noLocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { Launcher } from '../../../lib/host/launcher/launcher.ts'
+import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
+import { httpGet, startLoad } from '../../support/host/http-load.ts'
+import { later, makeTree } from '../../support/host/launcher-rig.ts'
+
+const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+
+interface Upgraded {
+  readonly conductor: TestDaemon
+  readonly port: number
+  readonly before: number | null | undefined
+}
+
+async function installed(t: TestContext, warm: number): Promise<Upgraded> {
+  const folder = await t.tmp()
+  const apps = join(folder, 'root', 'fixtures', 'apps')
+  await cp('fixtures/apps', apps, { recursive: true })
+  const off = { shadow: { policy: 'off' }, network: { policy: 'off' } }
+  for (const [appFolder, name, warmSeconds] of [
+    ['good', 'old', 0.5],
+    ['slow', 'new', warm]
+  ] as const) {
+    const handover = { warm: warmSeconds, observe: 0.5, linger: 0.1 }
+    const start = ['node', 'server.mjs', name]
+    await makeTree(join(apps, appFolder), 'store', { ...off, handover, start })
+  }
+  const path = join(folder, 'home')
+  await mkdir(path, { mode: 0o700 })
+  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
+  await launcher.start()
+  t.teardown(async () => await launcher.stop(), { order: 10 })
+  const here = process.cwd()
+  const env = { MODULES: join(here, 'node_modules') }
+  const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off', env } as const
+  process.chdir(join(folder, 'root'))
+  const conductor = await TestDaemon.open(path, { local }).finally(() => process.chdir(here))
+  t.teardown(async () => await conductor.close(), { order: 1 })
+  await conductor.upgrade('good')
+  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
+  const { listens, slots, routed } = await conductor.deployer.view()
+  const port = Number(listens['http']?.split(':').at(-1))
+  return { conductor, port, before: slots[routed ?? 'a']?.pid }
+}
+
+function isUpgraded({ op, pointer }: CutoverState): boolean {
+  return op === null && pointer?.release === releases.slow
+}
+
+test('the new version loads, then takes the lock, with no connection refused', async (t) => {
+  const { conductor, port } = await installed(t, 1)
+  const load = startLoad(port)
+  await conductor.upgrade('slow')
+  await conductor.until(isUpgraded)
+  await load.answered('new')
+  await load.stop()
+  t.comment(`${load.sent()} requests, ${load.lost()} lost, ${[...load.answers].join(' ')}`)
+  t.is(await httpGet(port), 'new')
+  t.ok((load.answers.get('old') ?? 0) > 0 && (load.answers.get('new') ?? 0) > 0)
+  const { slots } = await conductor.deployer.view()
+  t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old one is gone')
+})
+
+test('S74 a crash on trial returns the lock to the old process', async (t) => {
+  const { conductor, port, before } = await installed(t, 30)
+  await conductor.upgrade('slow')
+  await conductor.until(({ op }) => op?.state === 'trial' && op.warm)
+  while ((await httpGet(port).catch(String)) !== 'new') await later(20)
+  const { slots, routed } = await conductor.deployer.view()
+  process.kill(slots[routed ?? 'b']?.pid ?? 0, 'SIGKILL')
+  const state = await conductor.until(({ op }) => op === null)
+  t.is(state.pointer?.release, releases.good)
+  t.ok(isQuarantined(state, releases.slow))
+  while ((await httpGet(port).catch(String)) !== 'old') await later(20)
+  const after = await conductor.deployer.view()
+  t.is(after.slots[after.routed ?? 'b']?.pid, before, 'its process never stopped')
+})

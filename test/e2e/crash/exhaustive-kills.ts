@@ -1,0 +1,63 @@
+/** Kills the simulated daemon at every point of a scenario and checks its recovery. */
+import { installed } from '../../support/cutover/upgrades.ts'
+import { Killed, releaseA, releaseB, type SimulatedHost } from '../../support/cutover/simulated-host.ts'
+import { checkFinalState, playScenario, type UpgradeScenario } from '../../support/crash/upgrade-scenarios.ts'
+
+export interface CrashTally {
+  runs: number
+  half: number
+  readonly faults: string[]
+}
+
+export interface KillOptions {
+  /** Variants to run: true kills only the daemon, false the whole machine. */
+  readonly alive: readonly boolean[]
+  /** Points into recovery at which to kill again, one run each; `Infinity` for no second kill. */
+  readonly again: readonly number[]
+}
+
+/** Counts the kill points (journal writes and commands) of an uninterrupted scenario. */
+export function countKillPoints(scenario: UpgradeScenario): number {
+  const sim = installed(releaseA, scenario.rules)
+  playScenario(sim, scenario)
+  const failure = checkFinalState(sim, scenario)
+  if (failure !== null) throw new Error(`${scenario.name}: ${failure} without any kill`)
+  return sim.points
+}
+
+/** Kills at every point of a scenario, and again during each recovery. */
+export function killEverywhere(scenario: UpgradeScenario, { alive, again }: KillOptions, tally: CrashTally): void {
+  const points = countKillPoints(scenario)
+  for (const isAlive of alive) {
+    for (let first = 1; first <= points; first++) {
+      for (const second of again) {
+        const failure = runWithKills(scenario, isAlive, [first, second])
+        tally.runs++
+        if (failure === null) continue
+        tally.half++
+        const victim = isAlive ? 'daemon' : 'machine'
+        tally.faults.push(`${scenario.name}: ${victim} killed at ${first}, then ${second}: ${failure}`)
+      }
+    }
+  }
+}
+
+function runWithKills(scenario: UpgradeScenario, alive: boolean, kills: readonly number[]): string | null {
+  const sim = installed(releaseA, scenario.rules)
+  for (const kill of [...kills, Infinity]) {
+    sim.killAfter = sim.points + kill
+    try {
+      if (sim.points > 0) sim.restart(alive)
+      playScenario(sim, scenario)
+      return checkFinalState(sim, scenario)
+    } catch (error) {
+      if (!(error instanceof Killed)) return error instanceof Error ? error.message : 'it threw'
+      if (!hasValidPointer(sim)) return 'invalid pointer'
+    }
+  }
+  return 'it never ended'
+}
+
+function hasValidPointer({ pointer }: SimulatedHost): boolean {
+  return pointer?.release === releaseA || pointer?.release === releaseB
+}

@@ -1,0 +1,148 @@
+// Restarting a node with a changed configuration or a failing daemon, and stopping it within a
+// service manager's timeout.
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { get } from 'node:http'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { noLocalApp, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
+import type { LaunchConfig } from '../../../lib/host/launcher/types.ts'
+import { Launcher } from '../../../lib/host/launcher/launcher.ts'
+import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
+import { httpGet } from '../../support/host/http-load.ts'
+import { later, makeTree } from '../../support/host/launcher-rig.ts'
+
+const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const plain: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
+const slow = { timeout: 180_000 }
+
+async function newHome(t: TestContext): Promise<string> {
+  const path = join(await t.tmp(), 'home')
+  await mkdir(path, { mode: 0o700 })
+  return path
+}
+
+async function launch(
+  t: TestContext,
+  home: string,
+  overrides: Partial<LaunchConfig> = {}
+): Promise<Launcher> {
+  const config = { home, daemon: idle, output: 'ignore', ...overrides } as const
+  const launcher = new Launcher(config, () => undefined)
+  await launcher.start()
+  t.teardown(async () => await launcher.stop(), { order: 10 })
+  return launcher
+}
+
+async function openDaemon(t: TestContext, home: string, local = plain): Promise<TestDaemon> {
+  const conductor = await TestDaemon.open(home, { local })
+  t.teardown(async () => await conductor.close(), { order: 1 })
+  return conductor
+}
+
+async function install(conductor: TestDaemon): Promise<void> {
+  await conductor.upgrade('good')
+  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
+}
+
+/** The app's response once it is healthy. */
+async function answer(conductor: TestDaemon): Promise<string> {
+  await conductor.until(({ slots, live, routed }) => {
+    return routed === live && slots[live]?.status === 'healthy'
+  })
+  await conductor.deployer.idle()
+  const { listens } = await conductor.deployer.view()
+  return await httpGet(Number(listens['http']?.split(':').at(-1)))
+}
+
+test('a configuration change applies at the next app start', slow, async (t) => {
+  const home = await newHome(t)
+  const first = { launcher: await launch(t, home), conductor: await openDaemon(t, home) }
+  await install(first.conductor)
+  t.is(await answer(first.conductor), 'good')
+  await first.conductor.close()
+
+  const custom = { ...plain, command: ['node', 'server.js', '${PORT}', 'mine'] }
+  const again = await openDaemon(t, home, custom)
+  t.is(await answer(again), 'good', 'the running app is unaffected')
+  await again.close()
+  await first.launcher.stop()
+
+  const second = { launcher: await launch(t, home), conductor: await openDaemon(t, home, custom) }
+  t.is(await answer(second.conductor), 'mine')
+  t.is(second.conductor.deployer.configFault, null)
+  await second.conductor.close()
+  await second.launcher.stop()
+
+  await launch(t, home)
+  const wrong = await openDaemon(t, home, { ...plain, command: ['./nowhere'] })
+  t.is(await answer(wrong), 'mine', 'a missing command falls back to the previous one')
+  t.is(wrong.deployer.configFault, '[app] command: there is no program "./nowhere"')
+})
+
+test('the launcher starts the app even if the daemon keeps failing', slow, async (t) => {
+  const home = await newHome(t)
+  const [before, first] = [await launch(t, home), await openDaemon(t, home)]
+  await install(first)
+  const appFile = join(home, 'run', 'app.json')
+  while (!(await readFile(appFile, 'utf8').catch(() => '')).includes(releases.good)) await later(20)
+  await first.close()
+  await before.stop()
+
+  // Exit 1 is an ordinary failure; exit 2 is final and would normally stop the launcher.
+  for (const code of [1, 2]) {
+    const daemon = [process.execPath, '-e', `process.exit(${code})`]
+    const launcher = await launch(t, home, { daemon, backoff: { leastMs: 20, mostMs: 100 } })
+    const pids = join(home, 'run', 'pids')
+    while (livingPid(pids, 'a') === null) await later(20)
+    const pid = livingPid(pids, 'a')
+    const late = await openDaemon(t, home)
+    t.is(await answer(late), 'good', `daemons end with ${code}`)
+    const { slots } = await late.deployer.view()
+    t.is(slots.a?.pid, pid, 'a later daemon adopts the process')
+    await late.close()
+    await launcher.stop()
+  }
+})
+
+test('a launcher with no app exits when its daemon fails for good', slow, async (t) => {
+  const daemon = [process.execPath, '-e', 'process.exit(2)']
+  const launcher = await launch(t, await newHome(t), { daemon })
+  t.is(await launcher.ended, 2)
+})
+
+const endlessResponseApp = `
+const server = require('node:http').createServer((request, response) => {
+  if (request.url === '/healthz') response.end('ok')
+  else response.write('for ever')
+})
+server.listen(Number(process.argv[2]), '127.0.0.1')
+process.on('SIGTERM', () => console.log('asked to end') || process.exit(0))
+`
+
+test('an app with open connections is signalled before the stop timeout', slow, async (t) => {
+  const home = await newHome(t)
+  const folder = join(await t.tmp(), 'waits')
+  await makeTree(folder, 'good', { handover: { drainMax: 3_600 } })
+  await writeFile(join(folder, 'server.js'), endlessResponseApp)
+  const release = 'y'.repeat(52)
+  const launcher = await launch(t, home, { stopMs: 10_000 })
+  const laid = new Map([[release, { folder, kind: 'code' } as const]])
+  const conductor = await TestDaemon.open(home, { laid })
+  t.teardown(async () => await conductor.close(), { order: 1 })
+  await conductor.upgradeTo(release)
+  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
+  const { listens } = await conductor.deployer.view()
+  await new Promise<void>((resolve) => {
+    const port = Number(listens['http']?.split(':').at(-1))
+    const request = get({ port, host: '127.0.0.1' }, (response) => {
+      response.on('error', () => undefined).resume()
+      resolve()
+    })
+    request.on('error', () => undefined)
+  })
+  await conductor.close()
+  await launcher.stop()
+  const output = await readFile(join(home, 'log', 'app.log'), 'utf8')
+  t.ok(output.includes('asked to end'), 'stopped gracefully')
+})

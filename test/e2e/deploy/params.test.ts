@@ -1,0 +1,193 @@
+/** Parameter releases and responsibility reporting with a real app. */
+import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
+import { Launcher } from '../../../lib/host/launcher/launcher.ts'
+import { TestDaemon, type CustomRelease } from '../../support/host/test-daemon.ts'
+import { httpGet } from '../../support/host/http-load.ts'
+import { later, makeTree } from '../../support/host/launcher-rig.ts'
+
+const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+
+/** Response of `fixtures/apps/tunable`. */
+interface AppStatus {
+  readonly pid: number
+  readonly greeting: string
+  readonly cache: string
+  readonly workers: { readonly count: number; readonly starts: number }
+}
+
+/** Releases by letter: parameter values, or a code release without any. */
+type Plan = Readonly<Record<string, object | 'new code' | 'same code'>>
+
+/** A launcher and an offline daemon with a set of prepared releases. */
+class Fixture {
+  readonly #path: string
+  readonly #laid: ReadonlyMap<string, CustomRelease>
+  conductor: TestDaemon
+
+  private constructor(path: string, laid: ReadonlyMap<string, CustomRelease>, conductor: TestDaemon) {
+    this.#path = path
+    this.#laid = laid
+    this.conductor = conductor
+  }
+
+  static async open(t: TestContext, plan: Plan, change: object = {}): Promise<Fixture> {
+    const root = await t.tmp()
+    const path = join(root, 'home')
+    await mkdir(path, { mode: 0o700 })
+    const laid = new Map<string, CustomRelease>()
+    for (const [letter, params] of Object.entries(plan)) {
+      const folder = join(root, letter)
+      await makeTree(folder, 'tunable', { version: letter, ...change })
+      const file = join(folder, 'params.json')
+      const isCode = typeof params === 'string'
+      if (params === 'new code') await writeFile(join(folder, 'more.txt'), letter)
+      if (isCode) await rm(file)
+      else await writeFile(file, JSON.stringify(params))
+      const trialMs = 'failing' in Object(params) ? 120_000 : 0
+      laid.set(letter.repeat(52), { folder, kind: isCode ? 'code' : 'params', trialMs })
+    }
+    const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
+    await launcher.start()
+    t.teardown(async () => await launcher.stop(), { order: 10 })
+    const fixture = new Fixture(path, laid, await TestDaemon.open(path, { laid }))
+    t.teardown(async () => await fixture.conductor.close(), { order: 1 })
+    return fixture
+  }
+
+  /** Upgrades to a release and waits for success or failure. */
+  async take(letter: string): Promise<void> {
+    await this.conductor.upgradeTo(letter.repeat(52))
+    await this.conductor.until(({ op }) => op === null)
+  }
+
+  /** Restarts only the daemon. */
+  async restart(): Promise<void> {
+    await this.conductor.close()
+    this.conductor = await TestDaemon.open(this.#path, { laid: this.#laid })
+  }
+
+  get running(): string | undefined {
+    return this.conductor.state?.pointer?.release.slice(0, 1)
+  }
+
+  async said(): Promise<AppStatus> {
+    const { listens } = await this.conductor.deployer.view()
+    const text = await httpGet(Number(listens['http']?.split(':').at(-1)))
+    return JSON.parse(text) as AppStatus
+  }
+}
+
+test('parameters reach a running app, and stay through restarts of daemon and app', async (t) => {
+  const fixture = await Fixture.open(t, {
+    a: { greeting: 'hello' },
+    b: { greeting: 'good day' },
+    c: 'new code'
+  })
+  await fixture.take('a')
+  const first = await fixture.said()
+  t.is(first.greeting, 'hello')
+  await fixture.take('b')
+  t.is(fixture.running, 'b')
+  t.alike(await fixture.said(), { ...first, greeting: 'good day' }, 'same process')
+  await fixture.restart()
+  t.alike(await fixture.said(), { ...first, greeting: 'good day' })
+  process.kill(first.pid, 'SIGKILL')
+  await fixture.conductor.until(({ slots }) => slots.a?.status === 'starting')
+  await fixture.conductor.until(({ slots }) => slots.a?.status === 'healthy')
+  const second = await fixture.said()
+  t.not(second.pid, first.pid)
+  t.is(second.greeting, 'good day', 'a restart keeps the parameters')
+  await fixture.take('c')
+  t.is(fixture.running, 'c')
+  const third = await fixture.said()
+  t.not(third.pid, second.pid, 'new code restarts the app')
+  t.is(third.greeting, 'good day', 'parameters are inherited')
+})
+
+test('refused or unhealthy parameters are rolled back without a restart', async (t) => {
+  const fixture = await Fixture.open(t, {
+    a: { greeting: 'hello' },
+    b: { greeting: 'hey!' },
+    c: { failing: 50, greeting: 'oh' },
+    d: { greeting: 'good day' }
+  })
+  await fixture.take('a')
+  const first = await fixture.said()
+  for (const [letter, code] of [
+    ['b', 'params'],
+    ['c', 'health']
+  ] as const) {
+    await fixture.take(letter)
+    const { state } = fixture.conductor
+    t.ok(state !== null && isQuarantined(state, letter.repeat(52)), letter)
+    t.is(state?.quarantine.at(-1)?.code, code)
+    t.is(fixture.running, 'a')
+    t.alike(await fixture.said(), first, 'same process, old values')
+  }
+  await fixture.take('d')
+  t.is((await fixture.said()).greeting, 'good day')
+  const undo = { tag: 'undo', release: 'd'.repeat(52), atMs: Date.now(), why: 'halted' } as const
+  fixture.conductor.dispatch(undo)
+  await fixture.conductor.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
+  t.alike(await fixture.said(), first, 'a fleet undo restores the parameters')
+})
+
+test('a parameter restarts only the part that needs it', async (t) => {
+  const fixture = await Fixture.open(t, {
+    a: {},
+    b: { workers: 4 },
+    c: { workers: 4, cache: 'large' },
+    d: { workers: 9 }
+  })
+  await fixture.take('a')
+  const first = await fixture.said()
+  t.alike(first.workers, { count: 1, starts: 1 })
+  await fixture.take('b')
+  t.alike(await fixture.said(), { ...first, workers: { count: 4, starts: 2 } }, 'workers only')
+  await fixture.take('c')
+  const third = await fixture.said()
+  t.not(third.pid, first.pid, 'the whole app')
+  t.alike([third.cache, third.workers.count], ['large', 4])
+  // A value that violates the schema fails before the cutover.
+  fixture.conductor.dispatch({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
+  const state = await fixture.conductor.until(({ quarantine }) => quarantine.length > 0)
+  t.is(state.quarantine[0]?.code, 'tree-rule')
+  t.alike(await fixture.said(), third)
+})
+
+test('an upgrade that changes nothing works, and keeps the parameters', async (t) => {
+  const fixture = await Fixture.open(t, {
+    a: { greeting: 'hello' },
+    b: { greeting: 'hi' },
+    c: 'same code'
+  })
+  await fixture.take('a')
+  await fixture.take('b')
+  const before = await fixture.said()
+  await fixture.take('c')
+  t.is(fixture.running, 'c')
+  const after = await fixture.said()
+  t.is(after.greeting, 'hi')
+  t.not(after.pid, before.pid, 'a code release always restarts the app')
+})
+
+test('an app can report its responsibility', async (t) => {
+  const change = { responsibility: { from: 'app' } }
+  const fixture = await Fixture.open(t, { a: {}, b: { workers: 7 } }, change)
+  await fixture.take('a')
+  t.is(fixture.conductor.deployer.responsibility, 10)
+  await fixture.take('b')
+  t.is(fixture.conductor.deployer.responsibility, 70)
+})
+
+test('a command of the release can report responsibility', async (t) => {
+  const run = ['node', '-e', 'console.log(42)']
+  const fixture = await Fixture.open(t, { a: {} }, { responsibility: { from: 'command', run } })
+  await fixture.take('a')
+  const { deployer } = fixture.conductor
+  while (deployer.responsibility !== 42) await later(20)
+  t.pass('the reported value is used')
+})

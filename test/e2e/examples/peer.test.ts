@@ -1,0 +1,30 @@
+// fixtures/examples/peer: an app with a corestore and a hyperswarm of its own, which stay open
+// while its code changes.
+import test from 'brittle'
+import createTestnet from '@hyperswarm/testnet'
+import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
+import { installExample, startExample } from './example-process.ts'
+
+const rules = (name: string): string =>
+  `export const name = '${name}'\nexport const entry = (n) => Buffer.from(name + ' ' + n)\n`
+
+test(
+  'a peer loads new rules while its store and swarm stay open',
+  { timeout: 240_000 },
+  async (t) => {
+    const testnet = await createTestnet(4)
+    t.teardown(() => testnet.destroy(), { order: 9 })
+    const world = await LoopbackPublisher.create(t, testnet.bootstrap)
+    const folder = world.folder('app')
+    installExample(folder, 'peer', ['corestore', 'hyperswarm'])
+    await world.release(1, { 'rules.mjs': rules('one') }, { policy: immediatePolicy })
+    const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
+    const { prints } = startExample(t, folder, { args: [world.join], env: { BOOTSTRAP: bootstrap } })
+    await prints('entry 1 by one')
+    await world.release(2, { 'rules.mjs': 'throw new Error("no rules")' }, { policy: immediatePolicy })
+    await prints('stays with one: no rules')
+    await world.release(3, { 'rules.mjs': rules('three') }, { policy: immediatePolicy })
+    await prints('entry 2 by three')
+    t.pass('it appended to the same log')
+  }
+)

@@ -1,0 +1,111 @@
+/** Tests socket handover between level 2 apps through a real launcher and deployer. */
+import { cp, mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
+import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
+import { Launcher } from '../../../lib/host/launcher/launcher.ts'
+import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
+import { httpGet, startLoad } from '../../support/host/http-load.ts'
+import { later, makeTree, type OtaOverrides } from '../../support/host/launcher-rig.ts'
+
+const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+
+interface Setup {
+  readonly conductor: TestDaemon
+  readonly port: number
+  readonly before: number | null | undefined
+}
+
+/** Creates a home with release "good" active and release "slow" as the candidate. */
+async function setUp(t: TestContext, app: string, change: OtaOverrides): Promise<Setup> {
+  const folder = await t.tmp()
+  const apps = join(folder, 'root', 'fixtures', 'apps')
+  await cp('fixtures/apps', apps, { recursive: true })
+  const off = { shadow: { policy: 'off' }, network: { policy: 'off' } }
+  const quick = { ...off, handover: { warm: 1, observe: 0.5, linger: 0.3 } }
+  await makeTree(join(apps, 'good'), 'steady', { ...quick, start: ['node', 'server.mjs', 'old'] })
+  await makeTree(join(apps, 'slow'), app, { ...quick, ...change })
+  const path = join(folder, 'home')
+  await mkdir(path, { mode: 0o700 })
+  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
+  await launcher.start()
+  t.teardown(async () => await launcher.stop(), { order: 10 })
+  const cwd = process.cwd()
+  process.chdir(join(folder, 'root'))
+  const conductor = await TestDaemon.open(path).finally(() => process.chdir(cwd))
+  t.teardown(async () => await conductor.close(), { order: 1 })
+  await conductor.upgrade('good')
+  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
+  const { listens, slots, routed } = await conductor.deployer.view()
+  const port = Number(listens['http']?.split(':').at(-1))
+  return { conductor, port, before: slots[routed ?? 'a']?.pid }
+}
+
+test('an upgrade hands over the socket without losing requests', async (t) => {
+  const { conductor, port } = await setUp(t, 'steady', { start: ['node', 'server.mjs', 'new'] })
+  const load = startLoad(port)
+  await conductor.upgrade('slow')
+  await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
+  await load.answered('new')
+  await load.stop()
+  t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
+  t.is(load.lost(), 0)
+  t.is(await httpGet(port), 'new')
+  const { slots } = await conductor.deployer.view()
+  t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old app exited')
+})
+
+test('a version that never takes over is quarantined, and the old one keeps serving', async (t) => {
+  const start = ['node', 'server.mjs', 'never-primary']
+  // The standby period ends well before the takeover timeout.
+  const handover = { warm: 1, observe: 0.5, linger: 0.3 }
+  const { conductor, port, before } = await setUp(t, 'odd', { start, handover })
+  const load = startLoad(port)
+  await conductor.upgrade('slow')
+  const state = await conductor.until(({ op }) => op === null)
+  await load.stop()
+  t.is(load.lost(), 0)
+  t.is(state.pointer?.release, releases.good)
+  t.ok(isQuarantined(state, releases.slow))
+  t.is(await httpGet(port), 'old')
+  const { slots, routed } = await conductor.deployer.view()
+  t.is(slots[routed ?? 'b']?.pid, before, 'its process was never stopped')
+})
+
+test('a crash during the trial fails over to the warm standby', async (t) => {
+  const start = ['node', 'server.mjs', 'new']
+  // A long standby period makes the test independent of machine load.
+  const handover = { warm: 60, observe: 0.5, linger: 0.3 }
+  const { conductor, port } = await setUp(t, 'steady', { start, handover })
+  await conductor.upgrade('slow')
+  await conductor.until(({ op }) => op?.state === 'trial' && op.warm)
+  while ((await conductor.deployer.view()).armed === null) await later(10)
+  while ((await httpGet(port).catch(String)) !== 'new') await later(5)
+  await later(100)
+  const { armed, slots } = await conductor.deployer.view()
+  const pid = armed === null ? null : slots[armed.on]?.pid
+  if (pid === null || pid === undefined) throw new Error('nothing is armed')
+  process.kill(pid, 'SIGKILL')
+  while ((await httpGet(port).catch(String)) !== 'old') await later(1)
+  const state = await conductor.until(({ op }) => op === null)
+  t.is(state.pointer?.release, releases.good)
+  t.is(conductor.reports.at(-1)?.reason, 'exit')
+  t.is(await httpGet(port), 'old')
+})
+
+const needsJail = (await findJail()).tag === 'jail' ? {} : { skip: true }
+
+test(
+  'an app that waits for takeover is activated in its shadow run and passes',
+  needsJail,
+  async (t) => {
+    const shadow = { policy: 'require', window: 1 }
+    const start = ['node', 'server.mjs', 'new']
+    const { conductor, port } = await setUp(t, 'steady', { start, shadow })
+    await conductor.upgrade('slow')
+    const state = await conductor.until(({ op }) => op === null || op.state === 'waiting')
+    t.is(state.pointer?.release, releases.slow, 'the required shadow run passed')
+    t.is(await httpGet(port), 'new')
+  }
+)

@@ -1,0 +1,131 @@
+/** The launcher with apps that hang, flood or ignore the control protocol. */
+import { statSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { httpGet } from '../../../support/host/http-load.ts'
+import { later, LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
+
+const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
+
+async function openRig(t: TestContext): Promise<LauncherRig> {
+  const opened = await LauncherRig.open(await t.tmp())
+  t.teardown(async () => await opened.close())
+  return opened
+}
+
+/** Serves `v1` and installs the misbehaving app as `v2`. */
+async function withFaultyApp(t: TestContext, mode: string, change: OtaOverrides = {}): Promise<LauncherRig> {
+  const opened = await openRig(t)
+  await opened.install(v1, 'steady', { start: ['node', 'server.mjs', 'one'] })
+  await opened.serve('a', v1)
+  await opened.install(v2, 'odd', { start: ['node', 'server.mjs', mode], ...change })
+  return opened
+}
+
+test('an exit, a hang, bad health and a failed takeover are each reported', async (t) => {
+  const expected = {
+    exits: 'exited',
+    hangs: 'start-timeout',
+    sick: 'start-timeout',
+    'never-primary': 'takeover-timeout',
+    closes: 'takeover-timeout'
+  } as const
+  for (const [mode, tag] of Object.entries(expected)) {
+    const host = await withFaultyApp(t, mode)
+    await host.start('b', v2, 'wait')
+    if (tag === 'takeover-timeout') {
+      await host.waitFor('healthy', 'b')
+      await host.perform({ tag: 'takeover', slot: 'b' })
+    }
+    await host.waitFor(tag, 'b')
+    t.is(await httpGet(await host.port()), 'one', `${mode}: the old version serves`)
+    await host.close()
+  }
+})
+
+test('control stream floods and huge lines do not affect the active version', async (t) => {
+  for (const mode of ['long-line', 'flood', 'floods-on']) {
+    const host = await withFaultyApp(t, mode)
+    await host.start('b', v2, 'wait')
+    if (mode !== 'floods-on') await host.waitFor('healthy', 'b')
+    while (((await host.view()).slots.b?.dropped ?? 0) === 0) await later(20)
+    const { slots } = await host.view()
+    t.pass(`${mode}: ${slots.b?.dropped} lines dropped`)
+    const metrics = Object.keys(slots.b?.word?.metrics ?? {})
+    t.ok(metrics.length <= 64)
+    const received = host.readings.filter(({ release }) => release === v2).map(({ name }) => name)
+    t.ok(
+      metrics.every((name) => received.includes(name)),
+      `${received.length} readings reached the daemon`
+    )
+    t.is(await httpGet(await host.port()), 'one')
+    await host.close()
+  }
+})
+
+test('an app that ignores stop requests is killed with its children', async (t) => {
+  const deaf = await withFaultyApp(t, 'deaf')
+  await deaf.start('b', v2, 'wait')
+  await deaf.waitFor('healthy', 'b')
+  const pid = await deaf.pid('b')
+  await deaf.perform({ tag: 'end', slot: 'b', drain: false })
+  await deaf.waitFor('ended', 'b')
+  t.is(startTime(pid), null)
+  await deaf.close()
+  const strays = await withFaultyApp(t, 'strays')
+  await strays.start('b', v2, 'wait')
+  await strays.waitFor('healthy', 'b')
+  const stray = Number((await strays.view()).slots.b?.word?.status)
+  t.ok(startTime(stray) !== null)
+  process.kill(await strays.pid('b'), 'SIGKILL')
+  await strays.waitFor('exited', 'b')
+  while (startTime(stray) !== null) await later(10)
+  t.is(startTime(stray), null, 'the rest of its process group is killed')
+})
+
+test('an app that does not release its lock times out', async (t) => {
+  const host = await openRig(t)
+  await host.install(v1, 'odd', { start: ['node', 'server.mjs', 'keeps-the-lock'] })
+  await host.serve('a', v1)
+  await host.perform({ tag: 'release', slot: 'a' })
+  await host.waitFor('release-timeout', 'a')
+  t.pass('the timeout was reported')
+})
+
+test('a missed watchdog is reported and restarts a committed app', async (t) => {
+  const host = await openRig(t)
+  const probe = { alive: 0.1, http: undefined, expect: undefined }
+  const health = { probe, watchdog: 0.3 }
+  await host.install(v1, 'odd', { start: ['node', 'server.mjs', 'silent'], health })
+  await host.start('a', v1)
+  await host.waitFor('watchdog', 'a')
+  const first = await host.pid('a')
+  await host.perform({ tag: 'keep', slot: 'a', restart: true })
+  await host.perform({ tag: 'end', slot: 'a', drain: false })
+  await host.waitFor('ended', 'a')
+  await host.perform({ tag: 'start', slot: 'a', release: v1, gen: '0-1', restart: true, mode: 'live' })
+  await host.waitFor('watchdog', 'a')
+  await host.waitFor('exited', 'a')
+  await host.waitFor('healthy', 'a')
+  // The app keeps missing its watchdog, so it may be between restarts.
+  const now = async (): Promise<number | null> => (await host.view()).slots.a?.pid ?? null
+  while ([null, first].includes(await now())) await later(5)
+  t.pass('another process')
+})
+
+test('the app log is rotated and bounded', async (t) => {
+  const host = await withFaultyApp(t, 'prints')
+  await host.start('b', v2, 'wait')
+  await host.waitFor('healthy', 'b')
+  const folder = join(host.home.path, 'log')
+  for (;;) {
+    if (readdirSync(folder).includes('app.log.2')) break
+    await later(50)
+  }
+  // A rotation may rename a file between the listing and the stat.
+  const sizes = readdirSync(folder).map(
+    (name) => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0
+  )
+  t.ok(sizes.every((size) => size <= 4 * 1_048_576) && sizes.length <= 4, sizes.join(' '))
+})

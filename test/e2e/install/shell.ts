@@ -1,0 +1,84 @@
+import { spawn, type ChildProcess, type StdioOptions } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, openSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { stop } from '../../demo/processes.ts'
+
+interface ShellOptions {
+  /** The working directory and `HOME`. */
+  readonly folder: string
+  /** The folder with the installed commands. */
+  readonly bin: string
+  readonly node?: string
+  readonly account?: { readonly uid: number; readonly gid: number } | undefined
+  readonly signal: AbortSignal
+}
+
+/** One line of `--json` output. */
+interface JsonLine {
+  readonly tag: string
+  readonly data: Readonly<Record<string, unknown>>
+}
+
+/** Runs installed commands as one user, with a clean environment. */
+export class Shell {
+  readonly folder: string
+  readonly signal: AbortSignal
+  readonly #options: ShellOptions
+  readonly #children: ChildProcess[] = []
+
+  constructor(options: ShellOptions) {
+    this.folder = options.folder
+    this.signal = options.signal
+    this.#options = options
+    writeFileSync(join(this.folder, 'passphrase'), 'a test passphrase\n')
+  }
+
+  /** Runs a command with `--json`; rejects unless it exits with 0. */
+  async run(command: string, ...args: readonly string[]): Promise<readonly JsonLine[]> {
+    const passphrase = openSync(join(this.folder, 'passphrase'), 'r')
+    const child = this.#spawn(command, [...args, '--json'], ['ignore', 'pipe', 'pipe', passphrase])
+    closeSync(passphrase)
+    let [stdout, stderr] = ['', '']
+    child.stdout?.on('data', (part) => (stdout += String(part)))
+    child.stderr?.on('data', (part) => (stderr += String(part)))
+    await once(child, 'close', { signal: this.signal })
+    if (child.exitCode !== 0) {
+      const end = child.exitCode ?? child.signalCode
+      throw new Error(`${command} ${args.join(' ')} exited with ${end}\n${stdout}${stderr}`)
+    }
+    return (stdout.match(/.+/g) ?? []).map((line) => JSON.parse(line) as JsonLine)
+  }
+
+  /** Runs an `ota-publish` command that needs the signing key. */
+  async withKey(...args: readonly string[]): Promise<void> {
+    await this.run('ota-publish', ...args, '--yes', '--passphrase-fd', '3')
+  }
+
+  /** Creates a network with one signer, and the file `fleet.invite`. */
+  async createNetwork(): Promise<void> {
+    await this.withKey('init', '--name', 'fleet', '--solo', '--memory', '64MiB')
+    await this.withKey('invite', '--slots', '3', '-o', 'fleet.invite')
+  }
+
+  /** Starts a command that runs until `close`, with its output in `NAME.log`. */
+  async start(name: string, command: string, ...args: readonly string[]): Promise<void> {
+    const log = openSync(join(this.folder, `${name}.log`), 'a')
+    const child = this.#spawn(command, args, ['ignore', log, log])
+    closeSync(log)
+    await once(child, 'spawn')
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#children.map((child) => stop(child, 60_000)))
+  }
+
+  #spawn(command: string, args: readonly string[], stdio: StdioOptions): ChildProcess {
+    this.signal.throwIfAborted()
+    const { folder, bin, node = process.execPath, account } = this.#options
+    const env = { HOME: folder, PATH: `${bin}:${dirname(node)}:/usr/local/bin:/usr/bin:/bin` }
+    const child = spawn(command, args, { cwd: folder, env, stdio, ...account })
+    this.#children.push(child)
+    return child
+  }
+}

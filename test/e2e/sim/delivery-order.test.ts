@@ -1,0 +1,65 @@
+// Observers that receive a rollout's evidence reordered, duplicated or delayed reach identical
+// counts and the same verdict.
+import test from 'brittle'
+import { toHex } from '../../../lib/base/bytes.ts'
+import { Pool } from '../../../lib/evidence/pool.ts'
+import type { Aggregate } from '../../../lib/evidence/reports/aggregator.ts'
+import type { Evidence } from '../../../lib/records/evidence/types.ts'
+import { SeededRandom } from '../../../lib/sim/random.ts'
+import { simEpochMs } from '../../../lib/sim/network.ts'
+import { crash, longTimeout, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+
+const viewers = 20
+
+function shuffled(items: readonly Evidence[], random: SeededRandom): Evidence[] {
+  const out = [...items]
+  for (let i = out.length - 1; i > 0; i--) {
+    const j = Math.floor(random.next() * (i + 1))
+    const swapped = out[i]!
+    out[i] = out[j]!
+    out[j] = swapped
+  }
+  return out
+}
+
+/** Serializes the inputs of a verdict, excluding arrival times. */
+function serialize({ blocks, x, n, failed, done, controlsEnrolled, stages, ...rest }: Aggregate): string {
+  const controls = rest.distinctControls()
+  const sorted = stages.filter(Boolean).toSorted((a, b) => a.stage - b.stage)
+  return JSON.stringify([blocks, x, n, failed, done, controlsEnrolled, sorted, controls])
+}
+
+test('observers aggregate shuffled evidence to identical results', longTimeout, (t) => {
+  const seed = seedFor(11)
+  const collected: Evidence[] = []
+  const world = createSimulation({
+    seed,
+    nodes: 1_000,
+    effect: crash(30),
+    onSaid: (evidence) => collected.push(evidence)
+  })
+  const result = world.run()
+  const { trustState, release } = world.network
+  const hex = toHex(release)
+  const expected = serialize(world.pool.fold(hex))
+  const random = new SeededRandom(seed)
+  const seat = { issuedMs: world.network.seatedMs, operator: 'fleet', lag: 0 } as const
+  const nowMs = simEpochMs + result.restedMs
+  const wrong: string[] = []
+  for (let i = 0; i < viewers; i++) {
+    const pool = new Pool(trustState, { verify: () => true, seatOf: () => seat })
+    const order = shuffled(collected, random)
+    const duplicates = order.filter(() => random.next() < 0.2)
+    // Half of them receive part of the evidence late, as after a partition.
+    const split = i % 2 === 0 ? 0 : Math.floor(order.length * random.next())
+    for (const evidence of [...order.slice(split), ...duplicates, ...order.slice(0, split)]) {
+      pool.add(evidence, nowMs)
+    }
+    const bits = serialize(pool.fold(hex))
+    if (bits !== expected) wrong.push(`viewer ${i}`)
+    if (pool.verdicts(hex).tag !== world.pool.verdicts(hex).tag) wrong.push(`majority at ${i}`)
+  }
+  t.alike(wrong, [], replay(seed))
+  t.ok(collected.length > 1_000, `${collected.length} statements, ${viewers} viewers`)
+  t.is(world.pool.verdicts(hex).tag, 'halted', 'the majority verdict is halted')
+})

@@ -1,0 +1,27 @@
+/** Compression must be identical across Node versions so that any node can rebuild a core. */
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { delimiter } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import test from 'brittle'
+import { compressOnThisThread } from '../../../lib/artifact/compression.ts'
+import { encodeCorpus, type Encoded } from '../../support/encoder.ts'
+
+const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded
+/** Other Node binaries to compare, supplied by `npm run test:encoder`. */
+const otherNodes = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filter(Boolean)
+
+test('S109 this Node version reproduces the recorded encoding', async (t) => {
+  t.alike(await encodeCorpus(), recorded)
+  t.alike(await encodeCorpus(compressOnThisThread), recorded, 'synchronous encoding matches too')
+  t.comment(`Node ${process.versions.node}, brotli ${process.versions['brotli'] ?? 'unknown'}`)
+})
+
+test('S109 other Nodes encode the same', { skip: otherNodes.length === 0 }, (t) => {
+  const script = fileURLToPath(new URL('../../support/encoder-here.js', import.meta.url))
+  for (const node of otherNodes) {
+    const found = JSON.parse(execFileSync(node, [script], { encoding: 'utf8' })) as Encoded
+    const version = execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()
+    t.alike(found, recorded, version)
+  }
+})

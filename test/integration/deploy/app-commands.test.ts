@@ -1,0 +1,74 @@
+/** Helper commands of a release, such as probes: privileges, limits and output. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { chmod, mkdtemp, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test from 'brittle'
+import { parseResponsibility } from '../../../lib/deploy/app/responsibility-probe.ts'
+import { AppCommandRunner } from '../../../lib/host/sandbox/privileges/app-command-runner.ts'
+import { lacksMemory, residentBytes } from '../../../lib/deploy/app/memory-check.ts'
+import { runBounded, type CommandResult } from '../../../lib/host/system/run-bounded.ts'
+import { startTime } from '../../../lib/host/launcher/pid-files.ts'
+import { later } from '../../support/host/launcher-rig.ts'
+import { signalGroup } from '../../../lib/host/system/signal-group.ts'
+
+const isRoot = process.getuid?.() === 0
+const bounds = { cwd: '/', env: { PATH: '/usr/bin:/bin' }, timeMs: 60_000 }
+const app = { name: 'app', uid: 4711, gid: 4712 }
+
+/** Prints the user, groups and no-new-privileges flag. */
+const printIdentity = ['/bin/sh', '-c', 'id -u; id -G; grep NoNewPrivs /proc/self/status']
+
+test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
+  const { end, said } = await new AppCommandRunner(app).run(printIdentity, bounds)
+  t.is(end.exit, 0)
+  const [uid, groups, noNewPrivs] = said.split('\n')
+  t.alike([uid, groups], ['4711', '4712'])
+  t.is(noNewPrivs?.split('\t')[1], '1', 'it cannot gain privileges')
+  const folder = await mkdtemp(join(tmpdir(), 'upswell-key-'))
+  await chmod(folder, 0o700)
+  await writeFile(join(folder, 'key'), 'secret')
+  const reads = await new AppCommandRunner(app).run(['/bin/cat', join(folder, 'key')], bounds)
+  t.not(reads.end.exit, 0, 'a key of the daemon is out of its reach')
+  t.absent(reads.said.includes('secret'))
+})
+
+test('a command is killed on flood or timeout, and its children with it', async (t) => {
+  const left = await runBounded(['/bin/sh', '-c', 'sleep 600 & echo $!'], bounds)
+  t.is(left.end.exit, 0)
+  while (startTime(Number(left.said)) !== null) await later(5)
+  t.pass('its child is gone')
+  const flood = await runBounded(['/bin/sh', '-c', 'yes'], bounds)
+  t.ok(flood.end.overflowed)
+  const hang = await runBounded(['/bin/sh', '-c', 'sleep 600'], { ...bounds, timeMs: 50 })
+  t.ok(hang.end.timedOut)
+  t.is((await runBounded(['/no/such/program'], bounds)).end.exit, 127)
+})
+
+test('responsibility must be an integer from 0 to 100 on the last line', (t) => {
+  const ended = { exit: 0, signal: null, timedOut: false, overflowed: false, hasResult: null }
+  const ran = (said: string, end: Partial<CommandResult['end']> = {}): CommandResult => ({
+    end: { ...ended, ...end },
+    said
+  })
+  t.is(parseResponsibility(ran('0\n')), 0)
+  t.is(parseResponsibility(ran('(node) a warning\n100\n')), 100)
+  for (const said of ['', '101', '-1', '4.5', 'much', '0x10', '5 6']) {
+    t.is(parseResponsibility(ran(said)), null, `"${said}"`)
+  }
+  for (const end of [{ exit: 1 }, { exit: null, signal: 'SIGKILL' }, { timedOut: true }]) {
+    t.is(parseResponsibility(ran('5', end)), null)
+  }
+})
+
+test('memory for a second version is estimated from the running one', async (t) => {
+  const child = spawn('/bin/sh', ['-c', 'sleep 600 & sleep 600'], { detached: true })
+  await once(child, 'spawn')
+  t.teardown(() => signalGroup(child.pid ?? 0, 'SIGKILL'))
+  const resident = await residentBytes(child.pid ?? 0)
+  t.ok(resident > 0 && resident < 1e9, `${resident} bytes in its group`)
+  t.is(await residentBytes(2 ** 30), 0, 'a missing process uses none')
+  t.absent(await lacksMemory(resident))
+  t.ok(await lacksMemory(2 ** 52))
+})

@@ -1,0 +1,91 @@
+/** Draining long-lived connections while new clients wait. */
+import { createServer, type ServerResponse } from 'node:http'
+import * as net from 'node:net'
+import test from 'brittle'
+import { defaultHoldBounds } from '../../../../lib/host/launcher/hold/proxy.ts'
+import { drainLeftMs } from '../../../../lib/host/launcher/stall-limits.ts'
+import { decodeOtaJson } from '../../../../lib/records/ota-json/decode.ts'
+import { holdFor, listen, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
+
+/** Longer than any test may run. */
+const hour = 3_600_000
+const get = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`
+
+function stallMaxOf(handover: object): number {
+  const ota = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' }, handover }
+  return decodeOtaJson(Buffer.from(JSON.stringify(ota))).handover.stallMaxMs
+}
+
+test('the stall limit applies only while a client waits, and yields to drainMax', (t) => {
+  const limits = { drainMaxMs: 30_000, stallMaxMs: 10_000 }
+  t.is(drainLeftMs(limits, 12_000, null), 18_000)
+  t.is(drainLeftMs(limits, 12_000, 4_000), 6_000)
+  t.is(drainLeftMs(limits, 29_000, 0), 1_000)
+  t.alike([{}, { maxPause: 4 }, { drainMax: 30 }].map(stallMaxOf), [10_000, 2_000, 30_000])
+})
+
+test('bytes: busy connections close for a waiting client; a slow request finishes', async (t) => {
+  const slowSockets: net.Socket[] = []
+  const app = net.createServer((socket) => {
+    socket.on('data', (bytes) =>
+      String(bytes) === 'slow' ? slowSockets.push(socket) : socket.write(bytes)
+    )
+  })
+  const { relay, port, target, route } = await relayFor(t, app)
+  const slow = new RawClient(t, port, 'slow')
+  const busy = [1, 100].map((pauseMs) => {
+    const { socket } = new RawClient(t, port, 'x')
+    return socket.on('data', () => setTimeout(() => socket.write('x'), pauseMs))
+  })
+  await until(() => target.links.size === 3)
+  route(null)
+  const waiting = new RawClient(t, port, 'hello')
+  const drained = relay.drain(target, { lingerMs: hour, drainMaxMs: 2 * hour })
+  await until(() => busy.every((socket) => socket.closed))
+  slowSockets[0]?.end('done')
+  t.is(await slow.all(), 'done')
+  await drained
+  route(target)
+  t.ok(await waiting.receives('hello'))
+})
+
+test('bytes: an unanswered request is cut at the stall limit', async (t) => {
+  const { relay, port, target, route } = await relayFor(
+    t,
+    net.createServer((socket) => socket.resume())
+  )
+  const blocked = new RawClient(t, port, 'block')
+  await until(() => [...target.links].some((link) => link.requests === 1))
+  route(null)
+  const waiting = new RawClient(t, port, 'hello')
+  t.is(await relay.drain(target, { lingerMs: 50, drainMaxMs: hour, stallMaxMs: 100 }), 1)
+  t.is(await blocked.all(), '')
+  route(target)
+  await until(() => target.links.size === 1)
+  t.absent(waiting.socket.closed)
+})
+
+test('hold: an event stream closes for a waiting client, which outlasts the drain', async (t) => {
+  const pending: ServerResponse[] = []
+  const app = createServer(({ url }, response) => {
+    if (url === '/slow') pending.push(response)
+    else response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()
+  })
+  const next = await listen(
+    t,
+    createServer((_, response) => response.end('next'))
+  )
+  const { proxy, port } = await holdFor(t, app, { ...defaultHoldBounds, ms: 2_500 })
+  const events = new RawClient(t, port, get('/events'))
+  const slow = new RawClient(t, port, get('/slow'))
+  await until(() => pending.length === 1 && events.text !== '')
+  await proxy.hold(0)
+  const waiting = new RawClient(t, port, get('/'))
+  const drained = proxy.drain('a', hour)
+  await events.all()
+  pending[0]?.end('done')
+  t.is(await drained, 1)
+  proxy.flow({ key: 'b', ports: { http: next } })
+  t.ok(await slow.receives('done'))
+  t.ok(await waiting.receives('next'))
+})

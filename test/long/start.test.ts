@@ -1,8 +1,0 @@
-// Follows all of docs/start.md, including the upgrade and rollback.
-import test from 'brittle'
-import { followGuide } from '../package/walk.ts'
-
-test('every command in docs/start.md works as documented', { timeout: 900_000 }, async (t) => {
-  const followed = await followGuide(t)
-  t.ok(followed >= 8, 'the commands were found')
-})

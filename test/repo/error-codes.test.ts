@@ -1,0 +1,65 @@
+/** Checks that every error code is raised, tested and documented. */
+import { readdirSync, readFileSync } from 'node:fs'
+import test from 'brittle'
+import { EXIT } from '../../lib/base/error-codes.ts'
+import { readCode, stripComments } from '../support/sources.ts'
+
+const codes: readonly string[] = Object.keys(EXIT)
+/** Sanity check that the right list was read. */
+const minCodes = 30
+
+const literal = /['"`](?:[a-z]+ )?([A-Z][A-Z_]+)['"`]/g
+
+/**
+ * Codes in string literals of the TypeScript files under `root`, excluding the file `except`. A tag
+ * may precede the code, as in `'refused BAD_KEY'`.
+ */
+function codesIn(root: string, except: string): ReadonlySet<string> {
+  const found = new Set<string>()
+  for (const name of readdirSync(root, { recursive: true, encoding: 'utf8' })) {
+    const path = `${root}/${name}`
+    if (!path.endsWith('.ts') || path === except) continue
+    const code = readCode(path)
+    for (const match of code.matchAll(literal)) found.add(match[1] ?? '')
+  }
+  return found
+}
+
+/** Parses the documented table into [error code, exit code] pairs. */
+function codeRows(readme: string): readonly (readonly [string, number])[] {
+  const rows = readme.matchAll(/^\| `([A-Z_]+)` *\| (\d+) *\| \S.*\|$/gm)
+  return [...rows].map((row) => [row[1] ?? '', Number(row[2])] as const)
+}
+
+test('every code is raised somewhere', (t) => {
+  const raised = codesIn('lib', 'lib/base/error-codes.ts')
+  const missing = codes.filter((code) => !raised.has(code))
+  t.comment(`checked ${codes.length} codes; never raised: ${missing.join(' ') || 'none'}`)
+  t.alike(missing, [])
+  t.ok(codes.length >= minCodes, `${codes.length} codes, at least ${minCodes}`)
+})
+
+test('every code appears in a test', (t) => {
+  const tested = codesIn('test', 'test/repo/error-codes.test.ts')
+  const missing = codes.filter((code) => !tested.has(code))
+  t.comment(`checked ${codes.length} codes; in no test: ${missing.join(' ') || 'none'}`)
+  t.alike(missing, [])
+})
+
+test('the troubleshooting page lists exactly these codes and their exit codes', (t) => {
+  const rows = codeRows(readFileSync('docs/trouble.md', 'utf8'))
+  const documented = new Map(rows)
+  t.is(documented.size, rows.length, 'no code has two rows')
+  t.alike([...documented.keys()].toSorted(), codes.toSorted(), 'the same codes')
+  const wrong = Object.entries(EXIT).filter(([code, exit]) => documented.get(code) !== exit)
+  t.alike(wrong, [], 'the same exit codes')
+  t.comment(`checked ${rows.length} rows of the page`)
+  t.ok(rows.length >= minCodes, 'the table was found')
+})
+
+test('the scan ignores comments and malformed rows', (t) => {
+  const code = stripComments("throw new OtaError('HELD', 'x') // 'STALE'")
+  t.ok(code.includes("'HELD'"))
+  t.absent(code.includes('STALE'))
+  t.alike(codeRows('| `HELD` | 17 | held |\n| `HELD` | x | held |\n'), [['HELD', 17]])
+})

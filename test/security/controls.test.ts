@@ -1,0 +1,257 @@
+// Quorum actions during a rollout: signer removal, abort, replayed controls and widening.
+import test, { type TestContext } from 'brittle'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/read-policy-file.ts'
+import { toZ32 } from '../../lib/trust/z32.ts'
+import { NodeHarness } from '../support/node/node-harness.ts'
+import { TestFleet } from '../support/rollout/test-fleet.ts'
+import {
+  foundNetwork,
+  headUnder,
+  idOfStatement,
+  makeControl,
+  makeRelease,
+  makeTrust,
+  signControl,
+  signed,
+  signRelease,
+  signTrust,
+  testNowMs
+} from '../support/statements.ts'
+
+const network = foundNetwork({ membership: 'open' })
+const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
+
+function release(seq: number, fields: Partial<Release> = {}): Statement {
+  const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
+  return signRelease(network.id, body)
+}
+
+const first = release(1)
+const second = release(2)
+const secondId = idOfStatement(second)
+const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
+
+/** Removes signer 2, who signed both releases. */
+const without2 = signTrust(
+  network.id,
+  makeTrust({
+    version: 2,
+    membership: 'open',
+    roles: { release: { members: [1, 3], threshold: 2 } }
+  }),
+  [1, 2]
+)
+
+function control(fields: Partial<Control>, minutes = 1): Statement {
+  const head = headUnder(1, network.id, testNowMs + minutes * MINUTE)
+  return signControl(network.id, makeControl(network.id, secondId, { head, ...fields }))
+}
+
+/** A node that runs the first release. */
+async function upgradable(t: TestContext): Promise<NodeHarness> {
+  const ctx = await NodeHarness.open(network)
+  t.teardown(() => ctx.close())
+  await ctx.deliver(network.first, first)
+  await ctx.node.attach()
+  await ctx.run(20 * MINUTE)
+  t.is(ctx.node.runs(), nameOf(first))
+  ctx.actions.length = 0
+  ctx.store.fetched = 0
+  return ctx
+}
+
+test('S19 a release without a quorum is not fetched', async (t) => {
+  const ctx = await upgradable(t)
+  await ctx.deliver(second, without2)
+  await ctx.run(HOUR)
+  t.is(ctx.store.fetched, 0)
+  const why = await ctx.node.why(nameOf(second))
+  t.alike([why.state, why.first], ['waiting', 'signatures'])
+  t.is(why.conditions.find(({ id }) => id === 'signatures')?.code, 'THRESHOLD_NOT_MET')
+  t.is(why.sentence, 'waiting: 1 of 2 signatures (p1) under trust 2')
+})
+
+test('S19 the quorum is rechecked before unpacking and can be restored', async (t) => {
+  const ctx = await upgradable(t)
+  let isDelivered = false
+  ctx.machine.beforeAppend = async (lines) => {
+    const isWanted = lines.some((line) => line.tag === 'edge' && line.edge === 1)
+    if (isWanted && !isDelivered) {
+      isDelivered = true
+      await ctx.deliver(without2)
+    }
+  }
+  await ctx.deliver(second)
+  await ctx.run(HOUR)
+  t.ok(isDelivered, 'it was wanted while it had its quorum')
+  t.is(ctx.store.fetched, 0, 'and nothing of it was unpacked')
+  t.is(ctx.machine.state.op, null)
+  t.alike((await ctx.node.status()).quarantine, [], 'it is no fault of the release')
+  await ctx.deliver(signed(second, [3]))
+  await ctx.run(2 * HOUR)
+  t.is(ctx.node.runs(), nameOf(second), 'two of the current signers: it goes on')
+})
+
+test('S19 the quorum is rechecked after the fetch', async (t) => {
+  const ctx = await upgradable(t)
+  ctx.store.whileFetching = async () => await ctx.deliver(without2)
+  await ctx.deliver(second)
+  await ctx.run(HOUR)
+  t.is(ctx.store.fetched, 1)
+  t.absent(ctx.actions.some((action) => action === 'do verify' || action === 'do place'))
+  t.is(ctx.machine.state.op, null)
+})
+
+test('S19 the quorum is rechecked before cutover; the committed release stays', async (t) => {
+  const ctx = await upgradable(t)
+  ctx.machine.beforeAppend = async (lines) => {
+    const isTurn = lines.some((line) => line.tag === 'edge' && line.edge === 7)
+    if (isTurn) await ctx.deliver(without2)
+  }
+  await ctx.deliver(second)
+  await ctx.run(HOUR)
+  t.ok(ctx.actions.includes('do confirm'), 'its turn had come')
+  t.absent(ctx.actions.includes('do start'))
+  t.is(ctx.node.runs(), nameOf(first), 'which has lost its quorum as well')
+  const why = await ctx.node.why(nameOf(first))
+  t.is(why.state, 'running')
+  t.ok(why.sentence.startsWith('running: 1.0.0, which stays; '), why.sentence)
+  t.ok(why.sentence.endsWith('1 of 2 signatures (p1) under trust 2'), why.sentence)
+})
+
+test('S64 during the trial an abort rolls back and a pause does not', async (t) => {
+  for (const [action, runs] of [
+    ['abort', first],
+    ['pause', second]
+  ] as const) {
+    const ctx = await upgradable(t)
+    await ctx.deliver(second)
+    const isOnTrial = () => ctx.machine.state.op?.state === 'trial'
+    for (let guard = 0; guard < 100 && !isOnTrial(); guard++) await ctx.run(2 * MINUTE)
+    t.ok(isOnTrial())
+    await ctx.deliver(control({ action }))
+    await ctx.run(HOUR)
+    t.is(ctx.node.runs(), nameOf(runs), action)
+    t.alike(ctx.failures, [])
+    await ctx.close()
+  }
+})
+
+test('S65 replaying a lifted pause or abort has no effect', async (t) => {
+  for (const action of ['pause', 'abort'] as const) {
+    const ctx = await upgradable(t)
+    const refusal = control({ action })
+    await ctx.deliver(second, refusal)
+    await ctx.run(HOUR)
+    t.is(ctx.store.fetched, 0, action)
+    const lifts = [idOfStatement(refusal)]
+    await ctx.deliver(control({ action: 'resume', resume: 1, lifts }, 2))
+    const again = await ctx.deliver(refusal)
+    t.is(again?.tag, 'known', 'replayed by another peer')
+    await ctx.deliver(control({ action: 'resume', resume: 1, lifts: [] }, 3))
+    await ctx.run(4 * HOUR)
+    t.is(ctx.node.runs(), nameOf(second))
+    await ctx.close()
+  }
+})
+
+test('S66 rejects a widen beyond the signed stages', async (t) => {
+  const ctx = await upgradable(t)
+  await ctx.deliver(second)
+  for (const stage of [2, 64]) {
+    const verdict = await ctx.deliver(control({ action: 'widen', stage }))
+    t.is(verdict !== null && 'code' in verdict ? verdict.code : null, 'CONTROL_OUT_OF_BOUNDS')
+  }
+})
+
+/** Three stages; a bake of ten minutes each. */
+function stages(nodes: number, overrides: object = {}): Policy {
+  return readPolicyFile(
+    {
+      plan: 'custom',
+      stages: [25, 50, 100].map((share) => ({ share, bake: '10m' })),
+      prefetch: '1m',
+      shadow: { policy: 'off' },
+      gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
+      deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
+      ...overrides
+    },
+    { nodes }
+  ).policy
+}
+
+function fleet(overrides: object = {}): { world: TestFleet; next: Bytes } {
+  const world = new TestFleet({ nodes: 100, latencyMs: 5_000 })
+  world.installed(world.release(1, stages(100)))
+  world.run(MINUTE)
+  const next = world.release(2, stages(100, overrides))
+  const isBaking = () => world.nodes.every(({ decision }) => decision?.view.phase === 'baking')
+  // Baking starts once the quota is met; the rest of the stage upgrades shortly after.
+  world.run(2 * HOUR, () => isBaking() && world.running(next) >= 6)
+  return { world, next }
+}
+
+test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
+  const few = [9, 50, 100].map((share) => ({ share, bake: '10m' }))
+  for (const [overrides, undone] of [
+    [{ stages: few, undoSpread: '1m' }, true],
+    [{ stages: few, onHalt: 'stop' }, false],
+    [{}, false]
+  ] as const) {
+    const { world, next } = fleet(overrides)
+    const hex = toHex(next)
+    const treated = world.nodes.filter(({ running }) => toHex(running!) === hex)
+    for (const node of treated.slice(1)) {
+      node.failsAtMs = world.nowMs
+      node.nextMs = world.nowMs
+    }
+    world.run(5 * MINUTE)
+    t.alike(world.nodes[0]?.decision?.halted, [next])
+    t.is(toHex(treated[0]!.running!) !== hex, undone, 'the healthy node')
+    t.is(world.running(next) > 0, !undone)
+  }
+})
+
+const stageOf = (world: TestFleet) => world.nodes[0]?.decision?.view.stage
+
+test('S66 a widen skips waiting, never the first bake', (t) => {
+  const { world, next } = fleet()
+  const run = world.nodes[0]!.memory.runs[toHex(next)]!
+  world.control(next, { action: 'widen', stage: 3 })
+  world.run(run.bakeMs! + 10 * MINUTE - 1 - world.nowMs)
+  t.is(stageOf(world), 1)
+  world.run(MINUTE)
+  t.is(stageOf(world), 3, 'stage 2 is skipped, bake and all')
+})
+
+test('S66 a widen does not override a brake, after which the bake restarts', (t) => {
+  const { world, next } = fleet()
+  world.brake(next, HOUR)
+  world.control(next, { action: 'widen', stage: 2 })
+  world.run(HOUR + 9 * MINUTE)
+  t.is(stageOf(world), 1)
+  world.run(2 * MINUTE)
+  t.is(stageOf(world), 2)
+})
+
+test('S66 a widen does not override an unconfirmed halt', (t) => {
+  const { world, next } = fleet()
+  world.coverage = 800_000
+  for (const node of world.nodes) {
+    if (toHex(node.running!) !== toHex(next)) continue
+    node.failsAtMs = world.nowMs
+    node.nextMs = world.nowMs
+  }
+  world.run(HOUR)
+  t.is(world.nodes[0]?.decision?.view.phase, 'stalled', 'crossed, and not covered')
+  world.control(next, { action: 'widen', stage: 3 })
+  world.run(HOUR)
+  t.is(stageOf(world), 1)
+  t.is(world.nodes[0]?.decision?.view.phase, 'stalled')
+})

@@ -1,0 +1,41 @@
+import test from 'brittle'
+import { encodePush } from '../../../lib/records/frames/evidence.ts'
+import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
+import { actNetwork, actNode, brakeBy, liveBrakes } from '../../support/net/signer-evidence.ts'
+import { dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
+import { until } from '../../support/net/test-network.ts'
+import { person } from '../../support/statements.ts'
+import { floods } from './flood.ts'
+
+/** The time this takes is measured by `npm run test:siege`, where nothing else runs. */
+for (const flood of floods) {
+  test(`S114 five thousand ${flood.name}: none is kept, no signature is checked`, (t) => {
+    const { offered, looked, held, taken, verified } = flood.play(5_000)
+    t.alike([offered, taken, verified], [5_000, 0, 0])
+    t.ok(looked > 100 && looked < 500, `${looked} were looked at, the rest was too fast`)
+    t.is(held > 0, flood.isFull, `${held} places were taken before`)
+  })
+}
+
+test('S114 a flood of unsigned brakes is cut after three and not forwarded', async (t) => {
+  const network = actNetwork()
+  const { first, release } = network.statements
+  const node = await actNode(t, network, { knows: [first, release] })
+  const address = node.wire.address()!
+  const behind = await actNode(t, network, { knows: [first, release], peers: [address] })
+  await until('a neighbour', () => behind.wire.peers().some(({ ready }) => ready))
+  const rogue = await dialAsRogue(t, network, { address })
+  await greeted(rogue)
+  const unsigned = brakeBy(network, person(1)).slice()
+  unsigned.fill(0, unsigned.length - 64)
+  const frame = encodePush(Array.from({ length: 50 }, () => unsigned))
+  for (let sent = 0; sent < 100_000 && !rogue.gone; sent += 50)
+    rogue.channel.send(FRAME.push, frame)
+  await until('sent away', () => rogue.gone)
+  t.is(rejects(node.events), 3)
+  t.is(behind.pool.offers, 0, 'nothing was handed on')
+  node.wire.publish(brakeBy(network, person(2)))
+  await until('an honest brake passes', () => liveBrakes(behind, network) === 1)
+  t.ok(node.pool.verified.count <= 8, `${node.pool.verified.count} signatures were checked`)
+  t.is(liveBrakes(node, network), 1)
+})

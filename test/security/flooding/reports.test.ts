@@ -1,0 +1,218 @@
+import test, { type TestContext } from 'brittle'
+import { equal, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { Pool } from '../../../lib/evidence/pool.ts'
+import type { OfferResult } from '../../../lib/evidence/gossip-interface.ts'
+import type { PoolSeat } from '../../../lib/evidence/membership/pool-seat.ts'
+import { signEvidence } from '../../../lib/trust/sign.ts'
+import type { Decision } from '../../../lib/rollout/decide/decision.ts'
+import type { RolloutMemory } from '../../../lib/rollout/decide/memory.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
+import type { EvidenceDraft } from '../../../lib/records/evidence/types.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+import { makeTrust, signTrust, wire } from '../../support/statements.ts'
+import { rejects } from '../../support/net/rogue-peer.ts'
+import { makeNodeWith, pairOf, until, type Node, type NodeOptions } from '../../support/net/test-network.ts'
+
+/**
+ * A simulated fleet produces evidence. A separate node receives it over real connections and
+ * decides from what arrived.
+ */
+const policy = (): Policy => {
+  const gate = { settle: '1s', checkpoints: ['1s', '3s', '6s', '12s', '24s'] }
+  const deadlines = { migrate: '1s', start: '2s', shadow: '1s' }
+  const shadow = { policy: 'off' }
+  return readPolicyFile({ plan: 'small', gate, deadlines, shadow }, { nodes: 20 }).policy
+}
+
+const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
+
+/** Twenty nodes that run the first release, and the second one under way. */
+function fleetWith(options: Partial<TestFleetOptions>): { world: TestFleet; release: Bytes } {
+  const world = new TestFleet({ nodes: 20, ...options })
+  world.installed(world.release(1, policy()))
+  world.run(5 * SECOND)
+  return { world, release: world.release(2, policy()) }
+}
+
+/** A pool that takes memberships from the simulation and skips signature checks. */
+class ObserverPool extends Pool {
+  /** Reports that are listed but never served. */
+  withheld: ReadonlySet<string> = new Set()
+  ignored = 0
+
+  constructor(world: TestFleet, isLiar = false) {
+    const seatOf = (hex: string): PoolSeat | null =>
+      isLiar || world.nodes.some((node) => node.hex === hex) ? seat : null
+    super(world.trustState, { verify: () => true, ...(world.options.open ? {} : { seatOf }) })
+  }
+
+  override offer(item: Bytes, nowMs: number): OfferResult {
+    const offered = super.offer(item, nowMs)
+    if (offered.answer === 'ignored') this.ignored += 1
+    return offered
+  }
+
+  override get(id: Bytes): Bytes | null {
+    return this.withheld.has(toHex(id)) ? null : super.get(id)
+  }
+}
+
+type Observer = Node<ObserverPool>
+
+async function join(
+  t: TestContext,
+  world: TestFleet,
+  { isLiar = false, ...options }: NodeOptions & { readonly isLiar?: boolean } = {}
+): Promise<Observer> {
+  const makePool = (): ObserverPool => new ObserverPool(world, isLiar)
+  const wallMs = (): number => world.nowMs
+  return await makeNodeWith(t, { network: world.network, makePool }, { wallMs, ...options })
+}
+
+const addressOf = (observer: Observer): string => observer.wire.address()!
+
+/** Copies the fleet's evidence into a node's pool. */
+function copyEvidence(world: TestFleet, { pool }: Observer): void {
+  for (const { members } of world.pool.sets()) {
+    for (const { wire: item } of members) pool.offer(item, world.nowMs)
+  }
+}
+
+/** The node's decisions over `forMs` of simulated time, given only its own pool. */
+function decideOver(world: TestFleet, observer: Observer, of: TestFleetNode, forMs: number): readonly Decision[] {
+  const decisions: Decision[] = []
+  let memory: RolloutMemory = of.memory
+  for (let passedMs = 0; passedMs <= forMs; passedMs += Math.max(SECOND, forMs / 200)) {
+    const input = world.inputOf({ ...of, memory })
+    const { network } = input
+    const coverage = (release: Bytes, resume: number): number => observer.wire.coverage(release, resume)
+    const decision = world.decide({
+      ...input,
+      nowMs: world.nowMs + passedMs,
+      pool: observer.pool,
+      network: { ...network, settledSince: () => true, coverage }
+    })
+    memory = decision.memory
+    decisions.push(decision)
+  }
+  return decisions
+}
+
+const haltedIn = (decisions: readonly Decision[], release: Bytes): boolean =>
+  decisions.some(({ halted }) => halted.some((id) => equal(id, release)))
+
+/** A false outcome report from a key without a slot. */
+function lie(world: TestFleet, release: Bytes, number: number, fails: boolean): Bytes {
+  const base = { arm: 'treated', stratum: 1, dataMask: 0 } as const
+  const outcome = fails
+    ? ({ result: 'fail', cause: 'crash-loop', tries: 2 } as const)
+    : ({ result: 'ok', cause: 'none', tries: 0 } as const)
+  const draft: EvidenceDraft = {
+    subject: release.slice(0, 16),
+    stage: 1,
+    interval: 0,
+    seq: 2,
+    ttlS: 0,
+    body: { tag: 'outcome', outcome: { ...base, ...outcome, metrics: [] } }
+  }
+  const pair = pairOf(`sybil ${number}`)
+  return signEvidence(world.network.id, pair, draft, Math.floor(world.nowMs / 1_000)).wire
+}
+
+const lies = 100
+
+/** Connects a reader to an honest peer and to one that sends false successes and failures. */
+async function deceive(t: TestContext, world: TestFleet, release: Bytes): Promise<Observer> {
+  const honest = await join(t, world)
+  copyEvidence(world, honest)
+  const liar = await join(t, world, { isLiar: true })
+  const reader = await join(t, world, { peers: [addressOf(honest), addressOf(liar)] })
+  await until('both are met', () => reader.wire.peers().filter(({ ready }) => ready).length === 2)
+  for (let number = 0; number < lies; number++) {
+    liar.wire.publish(lie(world, release, number, number % 2 === 0))
+  }
+  await until('the fleet', () => reader.pool.members(world.nowMs).length === 20)
+  return reader
+}
+
+test('S60 S61 reports from keys without a slot are ignored', async (t) => {
+  const { world, release } = fleetWith({})
+  const reader = await deceive(t, world, release)
+  await until('all false reports', () => reader.pool.ignored >= lies)
+  t.is(reader.pool.reporters(toHex(release)).length, 0)
+  const decisions = decideOver(world, reader, world.nodes[19]!, 10 * MINUTE)
+  t.absent(haltedIn(decisions, release))
+  const { good, failures, phase } = decisions.at(-1)!.view
+  t.alike([good, failures, phase], [0, 0, 'filling'], 'it neither stops nor widens')
+  t.is(rejects(reader.events), 0)
+})
+
+test('S61 in an open network false reports only delay a release by a day', async (t) => {
+  const { world, release } = fleetWith({ open: true })
+  const reader = await deceive(t, world, release)
+  const reportCount = (): number => reader.pool.reporters(toHex(release)).length
+  await until('all false reports', () => reportCount() === lies)
+  const ready = { ...world.nodes[19]!, staged: release }
+  const decisions = decideOver(world, reader, ready, 2 * DAY)
+  t.absent(haltedIn(decisions, release))
+  const held = decisions.findIndex(({ view }) => view.phase !== 'hold')
+  t.ok(held > 90 && held < 110, `it stands for ${held} of 200 steps through two days`)
+  t.ok(decisions.slice(held).some(({ act }) => act.tag === 'upgrade'))
+})
+
+test('S63 a node halts only once it has enough of the evidence', async (t) => {
+  let turns = 0
+  const behaves = (): 'good' | 'crash' => (turns++ < 8 ? 'good' : 'crash')
+  // Low coverage prevents a fleet verdict that the reader could follow.
+  const { world, release } = fleetWith({ behaves, coverage: 500_000 })
+  // Snapshot a node before any reports exist.
+  const late = { ...world.nodes[19]! }
+  world.run(3 * MINUTE)
+  const name = toHex(release)
+  const reports = world.pool.reporters(name)
+  const good = reports.filter(({ live }) => live.result === 'ok').map(({ live }) => live.idHex)
+  t.ok(good.length >= 8 && reports.length > good.length)
+  const peers: Observer[] = []
+  for (let number = 0; number < 3; number++) {
+    const peer = await join(t, world)
+    copyEvidence(world, peer)
+    peer.pool.withheld = new Set(good)
+    peers.push(peer)
+  }
+  const reader = await join(t, world, { peers: peers.map(addressOf) })
+  const reportCount = (): number => reader.pool.reporters(name).length
+  await until('failure reports', () => reportCount() === reports.length - good.length)
+  await until('reduced coverage', () => reader.wire.coverage(release, 0) < 900_000)
+  const before = decideOver(world, reader, late, HOUR)
+  t.absent(haltedIn(before, release))
+  for (const { pool } of peers) pool.withheld = new Set()
+  await until('the rest', () => reportCount() === reports.length)
+  await until('all of it', () => reader.wire.coverage(release, 0) === 1_000_000)
+  t.ok(haltedIn(decideOver(world, reader, late, HOUR), release))
+})
+
+test('S45 a long-offline node gets the new trust and the completed release', async (t) => {
+  const { world, release } = fleetWith({})
+  const away = world.nodes[7]!
+  away.off = true
+  world.run(4 * HOUR)
+  t.is(world.running(release), 19)
+  world.nowMs += 300 * DAY
+  const later = makeTrust({ version: 2, issuedMs: world.nowMs, expiresMs: world.nowMs + 400 * DAY })
+  const knows = [wire(world.network.first), wire(signTrust(world.network.id, later, [1, 2]))]
+  const peer = await join(t, world, { knows })
+  copyEvidence(world, peer)
+  const reader = await join(t, world, { peers: [addressOf(peer)], knows: knows.slice(0, 1) })
+  const { authority, pool } = reader
+  await until('the new trust', () => authority.trustState.trust?.body.version === 2)
+  await until('the majority', () => pool.verdicts(toHex(release)).tag === 'completed')
+  const [first] = decideOver(world, reader, away, 0)
+  t.alike([first!.act.tag, first!.about], ['fetch', release])
+  t.alike(
+    first!.say.filter(({ body }) => body.tag === 'enrol'),
+    [],
+    'and it is counted nowhere'
+  )
+})

@@ -1,0 +1,142 @@
+import { cpuUsage, memoryUsage } from 'node:process'
+import type { Bytes } from '../../../lib/base/bytes.ts'
+import type { Clock } from '../../../lib/base/ports.ts'
+import { MINUTE } from '../../../lib/base/units.ts'
+import { realClock } from '../../../lib/host/system/clock.ts'
+import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
+import { samples } from '../../support/gossip/frame-vectors.ts'
+import { dialAsRogue, greeted, handlerFaults, rejects, type Rogue } from '../../support/net/rogue-peer.ts'
+import { item, makeNetwork, makeNode, until } from '../../support/net/test-network.ts'
+import { FuzzRandom } from './random.ts'
+import { mutateBytes, splice } from './mutate.ts'
+
+/** Messages per connection. A node normally disconnects much earlier. */
+const perConnection = 250
+const numbers = Object.values(FRAME)
+
+export interface WireReport {
+  readonly sent: number
+  /** Frames that the node rejected. */
+  readonly rejects: number
+  readonly connections: number
+  /** Connections that the node closed. */
+  readonly cut: number
+  /** Honest messages relayed through the node during the flood. */
+  readonly probes: number
+  readonly slowestProbeMs: number
+  readonly handlerFaults: number
+  readonly cpuS: number
+  /** Heap and external bytes after the first tenth of the flood and at its end. */
+  readonly held: readonly [number, number]
+}
+
+interface Flood {
+  readonly seed: string
+  readonly messages: number
+  /**
+   * Advances the node's clock by eleven minutes on every read, so rate limits and bans never apply
+   * and every message is parsed.
+   */
+  readonly patient: boolean
+  readonly onProgress?: (sent: number) => void
+}
+
+/**
+ * Sends malformed frames to a node that relays between two honest peers, reconnecting with a new
+ * key after each ban.
+ */
+export async function floodWire(
+  t: { teardown(fn: () => unknown): void },
+  { seed, messages, patient, onProgress }: Flood
+): Promise<WireReport> {
+  const network = makeNetwork()
+  const timers = patient ? { timers: leapingClock() } : {}
+  const node = await makeNode(t, network, { knows: [network.first], ...timers })
+  const address = node.wire.address()!
+  const [left, right] = [
+    await makeNode(t, network, { peers: [address] }),
+    await makeNode(t, network, { peers: [address] })
+  ]
+  await until('two honest peers', () => node.wire.peers().filter(({ ready }) => ready).length === 2)
+  const startCpu = cpuUsage()
+  let [sent, connections, cut, probes, slowestProbeMs, warm] = [0, 0, 0, 0, 0, 0]
+  let [rejected, faults] = [0, 0]
+  while (sent < messages) {
+    const closers: (() => unknown)[] = []
+    const own = { teardown: (fn: () => unknown) => closers.push(fn) }
+    const rogue = await dialAsRogue(own, network, { address })
+    await greeted(rogue)
+    connections++
+    const probe = item(1, 10_000 + connections)
+    const count = Math.min(perConnection, messages - sent)
+    sendMalformed(rogue, { seed, from: sent, count })
+    sent += count
+    const begun = performance.now()
+    left.wire.publish(probe)
+    await until('an honest statement at the far end', () => right.pool.has(probe))
+    probes++
+    slowestProbeMs = Math.max(slowestProbeMs, performance.now() - begun)
+    if (!patient) await until('the flood is cut', () => rogue.gone)
+    if (rogue.gone) cut++
+    else rogue.stream.destroy()
+    for (const close of closers) await close()
+    // Clear the events so they do not count towards memory use.
+    const events = [...node.events]
+    node.events.length = 0
+    rejected += rejects(events)
+    faults += handlerFaults(events)
+    if (warm === 0 && sent >= messages / 10) warm = heldBytes()
+    onProgress?.(sent)
+  }
+  const { user, system } = cpuUsage(startCpu)
+  return {
+    sent,
+    rejects: rejected,
+    connections,
+    cut,
+    probes,
+    slowestProbeMs,
+    handlerFaults: faults,
+    cpuS: (user + system) / 1e6,
+    held: [warm, heldBytes()]
+  }
+}
+
+/** Bytes in use, after garbage collection if `--expose-gc` is set. */
+function heldBytes(): number {
+  for (let times = 0; times < 4; times++) globalThis.gc?.()
+  const { heapUsed, external } = memoryUsage()
+  return heapUsed + external
+}
+
+function leapingClock(): Pick<Clock, 'steadyMs' | 'after'> {
+  const clock = realClock()
+  let leapsMs = 0
+  return {
+    steadyMs: () => clock.steadyMs() + (leapsMs += 11 * MINUTE),
+    after: (delayMs, fn) => clock.after(delayMs, fn)
+  }
+}
+
+function sendMalformed(
+  rogue: Rogue,
+  { seed, from, count }: { seed: string; from: number; count: number }
+): void {
+  for (let number = from; number < from + count && !rogue.gone; number++) {
+    const random = new FuzzRandom(seed, number)
+    rogue.channel.send(random.pick(numbers), malformed(random))
+  }
+}
+
+/** Random bytes, two spliced frames or one mutated frame. */
+function malformed(random: FuzzRandom): Bytes {
+  const { bytes } = random.pick(samples)
+  switch (random.below(4)) {
+    case 0:
+      return random.bytes(random.below(2_000))
+    case 1:
+      return splice(bytes, random.pick(samples).bytes, random)
+    default:
+      return mutateBytes(bytes, random)
+  }
+}

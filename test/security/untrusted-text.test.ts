@@ -1,0 +1,59 @@
+/** Decoding and displaying untrusted text. */
+import { readFileSync } from 'node:fs'
+import test from 'brittle'
+import * as fc from 'fast-check'
+import { fromText, type Bytes } from '../../lib/base/bytes.ts'
+import { escapeText } from '../../lib/base/format-text.ts'
+import { hasVersion } from '../../lib/builder/toolchain.ts'
+import { decodeWhole, encodeWhole } from '../../lib/records/codec/codec.ts'
+import { blob, note, text } from '../../lib/records/codec/primitives.ts'
+import { sourceFiles } from '../support/sources.ts'
+import { refusalOf } from '../support/error-code.ts'
+
+/** Encodes length-prefixed text without validation. */
+const encodeUnchecked = (value: string): Bytes => encodeWhole(blob(2 ** 21), fromText(value), 'text')
+
+test('S87 decoding rejects control characters and oversized text', (t) => {
+  const whole = { what: 'text', bytesMax: 2 ** 21 }
+  for (const hostile of ['\u001B[2Jall is well', 'one\rtwo', 'bell\u0007', 'c1\u009B31m']) {
+    const bytes = encodeUnchecked(hostile)
+    t.is(
+      refusalOf(() => decodeWhole(text(64), bytes, whole)),
+      'NOT_CANONICAL',
+      escapeText(hostile)
+    )
+    t.is(
+      refusalOf(() => decodeWhole(note(64), bytes, whole)),
+      'NOT_CANONICAL',
+      escapeText(hostile)
+    )
+  }
+  const megabyte = encodeUnchecked('a'.repeat(2 ** 20))
+  t.is(
+    refusalOf(() => decodeWhole(note(4_096), megabyte, whole)),
+    'OVER_LIMIT'
+  )
+  t.is(decodeWhole(note(64), encodeWhole(note(64), 'two\nlines', 'text'), whole), 'two\nlines')
+})
+
+test('S87 escaped text is one line without control characters', (t) => {
+  fc.assert(
+    fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (untrusted) => {
+      return !/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u.test(escapeText(untrusted))
+    })
+  )
+  t.is(escapeText('1.0\u202E0.9\n'), '1.0\\u{202e}0.9\\n')
+  t.ok(escapeText('a'.repeat(2 ** 20)).length < 5_000)
+})
+
+test('S88 an untrusted version or label is never used as a pattern', (t) => {
+  t.absent(hasVersion('aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa', '(a+)+b'))
+  t.ok(hasVersion('tool (a+)+b, of today', '(a+)+b'))
+  t.absent(hasVersion('20x20.2', '20.20.2'))
+  // These files build patterns only from built-in names and operator-supplied paths.
+  const allowed = ['lib/cli/shared/command-hints.ts', 'lib/daemon/doctor/inspect-machine.ts']
+  const built = sourceFiles('lib').filter((path) =>
+    readFileSync(path, 'utf8').includes('new RegExp(')
+  )
+  t.alike(built.toSorted(), allowed.toSorted())
+})

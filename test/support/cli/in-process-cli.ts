@@ -1,0 +1,249 @@
+/** Runs `ota-publish` in the test process with a fake terminal. */
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import sodium from 'sodium-native'
+import { publishProgram } from '../../../lib/cli/publish/program.ts'
+import { runProgram } from '../../../lib/cli/shared/program.ts'
+import type { InputStream } from '../../../lib/cli/shared/prompt.ts'
+import type { PublishCliResult, Line } from './signers.ts'
+
+/** Captures an output stream. */
+class OutputCapture {
+  text = ''
+  readonly isTTY = false
+  #onWrite: (() => void) | null = null
+
+  write(part: string): void {
+    this.text += part
+    this.#onWrite?.()
+  }
+
+  /** Resolves once the output contains `part`. */
+  async until(part: string): Promise<void> {
+    while (!this.text.includes(part)) {
+      await new Promise<void>((resolve) => (this.#onWrite = resolve))
+    }
+  }
+}
+
+/** A fake terminal that gives the same answer to every prompt. */
+class FakeTerminal implements InputStream {
+  readonly isTTY = true
+  readonly #answer: string
+  readonly #typed: Uint8Array[]
+  readonly #data = new Set<(chunk: Uint8Array) => void>()
+
+  constructor(answer: string, typed: Uint8Array[]) {
+    this.#answer = answer
+    this.#typed = typed
+  }
+
+  setRawMode(): void {}
+
+  on(event: 'data' | 'end', fn: (chunk: Uint8Array) => void): void {
+    if (event === 'data') this.#data.add(fn)
+  }
+
+  off(event: 'data' | 'end', fn: (chunk: Uint8Array) => void): void {
+    if (event === 'data') this.#data.delete(fn)
+  }
+
+  resume(): void {
+    queueMicrotask(() => {
+      const chunk = new TextEncoder().encode(`${this.#answer}\n`)
+      this.#typed.push(chunk)
+      for (const fn of this.#data) fn(chunk)
+    })
+  }
+
+  pause(): void {}
+}
+
+/** Runs one `ota-publish` command in this process. */
+export async function runInProcess(
+  argv: readonly string[],
+  { env, passphrase, typed = [] }: Pick<InProcessCli, 'env' | 'passphrase'> & { typed?: Uint8Array[] }
+): Promise<PublishCliResult> {
+  const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
+  const exit = await runProgram(publishProgram(), {
+    argv,
+    env,
+    stdin: new FakeTerminal(passphrase, typed),
+    stdout,
+    stderr,
+    signal: new AbortController().signal
+  })
+  return { exit, stdout: stdout.text, stderr: stderr.text, lines: jsonLines(stdout.text) }
+}
+
+/** Runs commands with one signer's home and passphrase. */
+export class InProcessCli {
+  readonly home: string
+  readonly passphrase: string
+  readonly env: Readonly<Record<string, string | undefined>>
+  /** All input buffers so far, so that tests can check they were zeroed. */
+  readonly typed: Uint8Array[] = []
+
+  constructor(
+    home: string,
+    passphrase: string,
+    env: Readonly<Record<string, string | undefined>> = {}
+  ) {
+    this.home = home
+    this.passphrase = passphrase
+    this.env = env
+  }
+
+  async run(...args: readonly string[]): Promise<PublishCliResult> {
+    return await runInProcess([...args, '--home', this.home], this)
+  }
+
+  /** Starts a long-running command, waits until it prints `ready`, and returns a stop function. */
+  async start(ready: string, ...args: readonly string[]): Promise<() => Promise<number>> {
+    const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
+    const stop = new AbortController()
+    const ended = runProgram(publishProgram(), {
+      argv: [...args, '--home', this.home],
+      env: this.env,
+      stdin: new FakeTerminal(this.passphrase, this.typed),
+      stdout,
+      stderr,
+      signal: stop.signal
+    })
+    const printed = stdout.until(ready)
+    const early = ended.then((exit) => {
+      throw new Error(`ota-publish ${args.join(' ')} ended with ${exit}: ${stderr.text}`)
+    })
+    await Promise.race([printed, early])
+    early.catch(() => undefined) // Also rejects after a normal stop.
+    return async () => {
+      stop.abort('SIGTERM')
+      return await ended
+    }
+  }
+
+  /** Like `run`, but throws on failure. Returns the data of the final JSON line. */
+  async must(...args: readonly string[]): Promise<Line['data']> {
+    const { exit, stderr, lines } = await this.run(...args, '--json', '-y')
+    if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
+    return lines.at(-1)?.data ?? {}
+  }
+}
+
+function jsonLines(stdout: string): readonly Line[] {
+  if (!stdout.startsWith('{')) return []
+  return stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as Line)
+}
+
+/** Signers with separate homes and a shared working folder. */
+export class InProcessSigners {
+  readonly folder: string
+  readonly #signers = new Map<string, InProcessCli>()
+
+  constructor(folder: string) {
+    this.folder = folder
+  }
+
+  file(name: string): string {
+    return join(this.folder, name)
+  }
+
+  person(label: string, env: InProcessCli['env'] = {}): InProcessCli {
+    const known = this.#signers.get(label)
+    if (known !== undefined) return known
+    const person = new InProcessCli(this.file(`home-${label}`), `pass phrase of ${label}`, env)
+    this.#signers.set(label, person)
+    return person
+  }
+
+  async newKeys(...labels: readonly string[]): Promise<void> {
+    for (const label of labels) {
+      await this.person(label).must(
+        'keys',
+        'new',
+        '--label',
+        label,
+        '-o',
+        this.file(`${label}.card`)
+      )
+    }
+  }
+
+  /** Expands `file:NAME` in arguments to a path in the shared folder. */
+  expandPaths(...args: readonly string[]): string[] {
+    return args.map((arg) => arg.replaceAll(/\bfile:/g, `${this.folder}/`))
+  }
+
+  async run(label: string, ...args: readonly string[]): Promise<PublishCliResult> {
+    return await this.person(label).run(...this.expandPaths(...args))
+  }
+
+  async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
+    return await this.person(label).must(...this.expandPaths(...args))
+  }
+
+  /** Signs `NAME.req` as each signer. Returns the paths of the `NAME.LABEL.sig` files. */
+  async sign(name: string, ...labels: readonly string[]): Promise<string[]> {
+    const answers: string[] = []
+    for (const label of labels) {
+      const answer = this.file(`${name}.${label}.sig`)
+      await this.must(label, 'sign', `file:${name}.req`, '--key', label, '-o', answer)
+      answers.push(answer)
+    }
+    return answers
+  }
+
+  /**
+   * Creates a network, committed by the first signer, and returns its join string. Extra flags go
+   * to `init`.
+   */
+  async createNetwork(labels: readonly string[], ...flags: readonly string[]): Promise<string> {
+    await this.newKeys(...labels)
+    const [first = ''] = labels
+    const cards = labels.flatMap((label) => ['--card', `file:${label}.card`])
+    const enroller = flags.includes('--open') ? [] : ['--enroller', `file:${first}.card`]
+    await this.must(first, 'init', '--name', 'demo', ...cards, ...enroller, ...flags, '-o', 'file:t1.req')
+    const answers = await this.sign('t1', ...labels)
+    const { join: text } = await this.must(first, 'commit', 'file:t1.req', ...answers)
+    return String(text)
+  }
+
+  /** Writes a minimal two-file app. */
+  writeBuild(name: string, version: string, overrides: object = {}): void {
+    mkdirSync(this.file(name), { recursive: true })
+    writeFileSync(this.file(`${name}/main.js`), `console.log('${version}')\n`)
+    const otaJson = {
+      ota: 1,
+      name: 'app',
+      version,
+      start: ['node', 'main.js'],
+      listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8080' }],
+      health: { probe: { http: 'http:/' } },
+      handover: { class: 'exclusive', proxy: 'bytes' },
+      state: { class: 'none' },
+      ...overrides
+    }
+    writeFileSync(this.file(`${name}/ota.json`), JSON.stringify(otaJson))
+  }
+
+  /** Packs `build`, proposes it as `NAME.req` and returns the release id. */
+  async propose(label: string, name: string, ...flags: readonly string[]): Promise<string> {
+    await this.must(label, 'pack', 'file:build', '-o', `file:${name}.pack`)
+    const kind = ['--channel', 'stable', '--kind', 'code', '-o', `file:${name}.req`]
+    const { release } = await this.must(label, 'propose', `file:${name}.pack`, ...kind, ...flags)
+    return String(release)
+  }
+}
+
+/**
+ * Lowers the key derivation cost (normally a second and 256 MiB per key). Key files created
+ * afterwards open only in this process.
+ */
+export function useFastKeyDerivation(): void {
+  const original = sodium.crypto_pwhash_async.bind(sodium)
+  sodium.crypto_pwhash_async = async (key, passphrase, salt, ...cost) =>
+    await original(key, passphrase, salt, 1, 8_192, cost[2])
+}

@@ -1,0 +1,53 @@
+/** Runs `ota-node` commands in the test process. */
+import { runProgram } from '../../../lib/cli/shared/program.ts'
+import { nodeProgram } from '../../../lib/cli/node/program.ts'
+
+export interface Line {
+  readonly tag: string
+  readonly code?: string | null
+  readonly exit?: number
+  readonly message?: string
+  readonly hint?: string | null
+  readonly data: Readonly<Record<string, unknown>>
+}
+
+/** The result of one command. */
+export interface NodeCliResult {
+  readonly exit: number
+  readonly stdout: string
+  readonly stderr: string
+  /** The lines of stdout as JSON, for `--json`. */
+  readonly lines: readonly Line[]
+  readonly final: Line | undefined
+}
+
+const noop = (): void => undefined
+
+/** Runs a command with `env` as its entire environment. */
+export async function runNodeCli(
+  argv: readonly string[],
+  env: Readonly<Record<string, string>> = {
+    XDG_STATE_HOME: '/nowhere',
+    XDG_CONFIG_HOME: '/nowhere'
+  }
+): Promise<NodeCliResult> {
+  const stdout: string[] = []
+  const stderr: string[] = []
+  const exit = await runProgram(nodeProgram(), {
+    argv,
+    env,
+    stdin: { on: noop, off: noop, resume: noop, pause: noop },
+    stdout: { write: (text: string) => stdout.push(text) },
+    stderr: { write: (text: string) => stderr.push(text) },
+    signal: new AbortController().signal
+  })
+  const text = stdout.join('')
+  const isJson = argv.includes('--json')
+  const lines = isJson
+    ? text
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line) as Line)
+    : []
+  return { exit, stdout: text, stderr: stderr.join(''), lines, final: lines.at(-1) }
+}

@@ -1,0 +1,31 @@
+/** In-memory fixtures for publisher unit tests. */
+import { isOtaError } from '../../../lib/base/errors.ts'
+import { pathsInHome, type PublisherContext } from '../../../lib/publish/context.ts'
+import type { SigningKey } from '../../../lib/publish/keys/key-store.ts'
+import { SimClock } from '../../../lib/sim/clock.ts'
+import { sign } from '../../../lib/trust/keys.ts'
+import type { MemoryDisk } from '../memory-disk.ts'
+import { person, testNowMs } from '../statements.ts'
+
+/** The code that `fn` throws, or null. */
+export async function codeOf(fn: () => unknown): Promise<string | null> {
+  try {
+    await fn()
+    return null
+  } catch (error) {
+    if (isOtaError(error)) return error.code
+    throw error
+  }
+}
+
+/** A publisher context with an in-memory disk and a simulated clock. */
+export function memoryContext(disk: MemoryDisk, clock = new SimClock(testNowMs)): PublisherContext {
+  const dice = { next: () => 0.5, fill: (bytes: Uint8Array) => bytes.fill(7) }
+  return { disk, clock, random: dice, places: pathsInHome('/home') }
+}
+
+/** The signing key of test signer `n`. */
+export function testSigningKey(n: number): Pick<SigningKey, 'label' | 'key' | 'sign'> {
+  const pair = person(n)
+  return { label: `p${n}`, key: pair.key, sign: (bytes) => Promise.resolve(sign(bytes, pair)) }
+}

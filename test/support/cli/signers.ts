@@ -1,0 +1,219 @@
+/** Runs `ota-publish` as several signers. */
+import { spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import pLimit from 'p-limit'
+import { binPath } from '../paths.ts'
+import { cacheDerivedKeys } from '../key-cache.ts'
+import { runInProcess } from './in-process-cli.ts'
+
+const bin = binPath('ota-publish')
+
+/** A quarter of the default key derivation cost, which is enough for test keys. */
+const lowMemory = ['--memory', '64MiB']
+
+/** In-process commands take turns, because they share the working directory. */
+const exclusive = pLimit(1)
+
+export interface PublishCliResult {
+  readonly exit: number | null
+  readonly stdout: string
+  readonly stderr: string
+  /** The lines of stdout as JSON, for `--json`. */
+  readonly lines: readonly Line[]
+}
+
+/** A long-running command. `stop` returns its exit code. */
+export interface Running {
+  readonly line: Line
+  readonly stop: () => Promise<number | null>
+}
+
+export interface Line {
+  readonly tag: string
+  readonly code?: string | null
+  readonly exit?: number
+  readonly ok?: boolean
+  readonly data: Readonly<Record<string, unknown>>
+}
+
+/** Signers with separate keys and homes, and a shared working folder. */
+export class Signers {
+  readonly folder: string
+  readonly #alwaysSpawn: boolean
+
+  /** `alwaysSpawn` makes `must` start a process too. */
+  constructor(folder: string, { alwaysSpawn = false } = {}) {
+    this.folder = folder
+    this.#alwaysSpawn = alwaysSpawn
+    cacheDerivedKeys()
+  }
+
+  file(name: string): string {
+    return join(this.folder, name)
+  }
+
+  /** Spawns `ota-publish` as a signer, with the passphrase available on descriptor 3. */
+  async run(label: string, ...args: readonly string[]): Promise<PublishCliResult> {
+    return await this.runAs(label, label, ...args)
+  }
+
+  /** Like `run`, with the passphrase of `keyOwner`. */
+  async runAs(label: string, keyOwner: string, ...args: readonly string[]): Promise<PublishCliResult> {
+    const child = this.#spawn(label, args)
+    const secret = child.stdio[3]
+    if (secret !== null && secret !== undefined && 'end' in secret) {
+      secret.on('error', () => undefined) // a command that needs no key closes it unread
+      secret.end(`pass phrase of ${keyOwner}\n`)
+    }
+    let stdout = ''
+    let stderr = ''
+    child.stdout?.on('data', (part) => (stdout += String(part)))
+    child.stderr?.on('data', (part) => (stderr += String(part)))
+    const [exit] = (await once(child, 'close')) as [number | null]
+    return { exit, stdout, stderr, lines: jsonLines(stdout) }
+  }
+
+  /** Starts a command that runs until it is stopped; resolves with its first JSON line of `tag`. */
+  async start(label: string, tag: string, ...args: readonly string[]): Promise<Running> {
+    const child = this.#spawn(label, [...args, '--json'])
+    const ended = once(child, 'close')
+    let stdout = ''
+    const line = await new Promise<Line>((resolve, reject) => {
+      child.stdout?.on('data', (part) => {
+        stdout += String(part)
+        const found = jsonLines(stdout.slice(0, stdout.lastIndexOf('\n') + 1)).find(
+          (entry) => entry.tag === tag
+        )
+        if (found !== undefined) resolve(found)
+      })
+      ended.then(() => reject(new Error(`${args.join(' ')} ended: ${stdout}`)), reject)
+    })
+    const stop = async (): Promise<number | null> => {
+      child.kill('SIGTERM')
+      const [exit] = (await ended) as [number | null]
+      return exit
+    }
+    return { line, stop }
+  }
+
+  #env(label: string): NodeJS.ProcessEnv {
+    const home = join(this.folder, `home-${label}`)
+    return {
+      PATH: process.env['PATH'],
+      XDG_CONFIG_HOME: join(home, 'config'),
+      XDG_STATE_HOME: join(home, 'state')
+    }
+  }
+
+  #spawn(label: string, args: readonly string[]): ChildProcess {
+    return spawn(process.execPath, [bin, ...args], {
+      cwd: this.folder,
+      env: this.#env(label),
+      stdio: ['ignore', 'pipe', 'pipe', 'pipe']
+    })
+  }
+
+  async #runInProcess(label: string, args: readonly string[]): Promise<PublishCliResult> {
+    // The passphrase is typed instead, and only if the command line offered one.
+    const at = args.indexOf('--passphrase-fd')
+    const argv = at === -1 ? args : args.toSpliced(at, 2)
+    const passphrase = at === -1 ? '' : `pass phrase of ${label}`
+    const cwd = process.cwd()
+    process.chdir(this.folder)
+    try {
+      return await runInProcess(argv, { env: this.#env(label), passphrase })
+    } finally {
+      process.chdir(cwd)
+    }
+  }
+
+  /**
+   * Runs a command that must succeed and returns the data of its final line. It runs in this
+   * process, because starting the program costs more than most commands do.
+   */
+  async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
+    const argv = [...args, '--json', '-y']
+    const { exit, stderr, lines } = this.#alwaysSpawn
+      ? await this.run(label, ...argv)
+      : await exclusive(() => this.#runInProcess(label, argv))
+    if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
+    return lines.at(-1)?.data ?? {}
+  }
+
+  /** Creates a 2-of-3 network, committed by `a`, and returns its join string. */
+  async createNetwork(): Promise<string> {
+    await Promise.all(['a', 'b', 'c'].map(async (label) => await this.newKey(label)))
+    const cards = ['a', 'b', 'c'].flatMap((label) => ['--card', `${label}.card`])
+    const roles = ['--root', '2', '--release', '2', '--enroller', 'a.card']
+    await this.must('a', 'init', '--name', 'demo', ...cards, ...roles, '-o', 't1.req')
+    const answers = ['a', 'b', 'c'].map((label) => `t1.${label}.sig`)
+    const signing = ['a', 'b', 'c'].map(async (label) => {
+      await this.sign(label, 't1.req', `t1.${label}.sig`)
+    })
+    await Promise.all(signing)
+    const { join: text } = await this.must('a', 'commit', 't1.req', ...answers)
+    return String(text)
+  }
+
+  /** Creates a network with one key in every role. */
+  async createSoloNetwork(label: string): Promise<string> {
+    const solo = ['init', '--name', 'demo', '--solo', ...lowMemory, '--passphrase-fd', '3']
+    const { join: text } = await this.must(label, ...solo)
+    return String(text)
+  }
+
+  async newKey(label: string): Promise<void> {
+    await this.must(label, 'keys', 'new', '--label', label, ...lowMemory, '--passphrase-fd', '3')
+  }
+
+  async sign(label: string, request: string, answer: string, ...flags: string[]): Promise<void> {
+    await this.must(label, 'sign', request, '--passphrase-fd', '3', '-o', answer, ...flags)
+  }
+
+  /** Packs `build`, proposes it as `a` and returns the release id. */
+  async propose(request: string, ...flags: readonly string[]): Promise<string> {
+    await this.must('a', 'pack', 'build', '-o', 'app.pack')
+    const kind = ['--channel', 'stable', '--kind', 'code']
+    const { release } = await this.must('a', 'propose', 'app.pack', ...kind, '-o', request, ...flags)
+    return String(release)
+  }
+
+  /** Writes a minimal two-file app. */
+  writeBuild(folder: string, version: string): void {
+    mkdirSync(this.file(folder), { recursive: true })
+    writeFileSync(this.file(`${folder}/main.js`), `console.log('${version}')\n`)
+    const otaJson = {
+      ota: 1,
+      name: 'app',
+      version,
+      start: ['node', 'main.js'],
+      listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8080' }],
+      health: { probe: { http: 'http:/' } },
+      handover: { class: 'exclusive', proxy: 'bytes' },
+      state: { class: 'none' }
+    }
+    writeFileSync(this.file(`${folder}/ota.json`), JSON.stringify(otaJson))
+  }
+}
+
+function jsonLines(stdout: string): readonly Line[] {
+  if (!stdout.startsWith('{')) return []
+  return stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as Line)
+}
+
+/** The first line of an error on stderr, without the program's name. */
+export function errorOf({ stderr }: PublishCliResult): string {
+  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: error: '))
+  return line?.slice('ota-publish: error: '.length) ?? ''
+}
+
+/** The hint on stderr, without the program's name. */
+export function hintOf({ stderr }: PublishCliResult): string {
+  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: hint: '))
+  return line?.slice('ota-publish: hint: '.length) ?? ''
+}

@@ -1,0 +1,56 @@
+import type { Clock } from '../../../lib/base/ports.ts'
+
+export interface DrivenClock extends Clock {
+  /** Advances time and fires due timers. */
+  advance(ms: number): Promise<void>
+  /** Advances time until the promise settles. */
+  advanceUntilSettled<T>(promise: Promise<T>): Promise<T>
+}
+
+interface Timer {
+  readonly atMs: number
+  readonly fn: () => void
+}
+
+/** A clock that advances only when the test asks. */
+export function drivenClock(): DrivenClock {
+  let nowMs = 1_000_000
+  const timers = new Set<Timer>()
+  const due = (untilMs: number): Timer | undefined =>
+    [...timers].filter(({ atMs }) => atMs <= untilMs).toSorted((a, b) => a.atMs - b.atMs)[0]
+  const clock: DrivenClock = {
+    wallMs: () => nowMs,
+    steadyMs: () => nowMs,
+    after(delayMs, fn) {
+      const timer = { atMs: nowMs + delayMs, fn }
+      timers.add(timer)
+      return () => timers.delete(timer)
+    },
+    async advance(ms) {
+      const untilMs = nowMs + ms
+      for (let timer = due(untilMs); timer !== undefined; timer = due(untilMs)) {
+        timers.delete(timer)
+        nowMs = Math.max(nowMs, timer.atMs)
+        timer.fn()
+        await yieldToIo()
+      }
+      nowMs = untilMs
+      await yieldToIo()
+    },
+    async advanceUntilSettled(promise) {
+      const state = { isOver: false }
+      const over = (): void => {
+        state.isOver = true
+      }
+      promise.then(over, over)
+      while (!state.isOver) await clock.advance(250)
+      return await promise
+    }
+  }
+  return clock
+}
+
+/** Streams and storage do not follow the clock: give them a moment of real time. */
+async function yieldToIo(): Promise<void> {
+  await new Promise<void>((resolve) => setTimeout(resolve, 2))
+}

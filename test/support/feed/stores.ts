@@ -1,0 +1,148 @@
+/** Opens real stores and connects them in memory. */
+import { Transform } from 'node:stream'
+import type { TestContext } from 'brittle'
+import Hypercore from 'hypercore'
+import type { StoreOptions } from '../../../lib/feed/store-session.ts'
+import { ReleaseStore } from '../../../lib/feed/release-store.ts'
+import type { Facts } from '../../../lib/base/errors.ts'
+import type { Clock } from '../../../lib/base/ports.ts'
+import { realClock } from '../../../lib/host/system/clock.ts'
+import { realRandom } from '../../../lib/host/system/random.ts'
+import { keyPairFromSeed, type KeyPair } from '../../../lib/trust/keys.ts'
+import { disk } from '../artifact/trees.ts'
+
+/** The machine's clock, with timers that keep the test alive. */
+const clock: Clock = {
+  ...realClock(),
+  after: (delayMs, fn) => {
+    const timer = setTimeout(fn, delayMs)
+    return () => clearTimeout(timer)
+  }
+}
+
+interface Logged {
+  readonly event: string
+  readonly facts: Facts | undefined
+}
+
+export interface TestStore {
+  readonly store: ReleaseStore
+  readonly log: readonly Logged[]
+  readonly folder: string
+}
+
+/** A real store in a folder of its own, closed at the end of the test. */
+export async function openStore(
+  t: TestContext,
+  folder: string,
+  { clock: other, ...options }: Partial<StoreOptions> & { readonly clock?: Clock } = {}
+): Promise<TestStore> {
+  const log: Logged[] = []
+  const note = (event: string, facts?: Facts): void => {
+    log.push({ event, facts })
+  }
+  const store = new ReleaseStore(other ?? clock, realRandom(), note, {
+    disk,
+    folder,
+    stallMs: 8_000,
+    ...options
+  })
+  await store.ready()
+  t.teardown(async () => await store.close(), { order: 2 })
+  return { store, log, folder }
+}
+
+/** The part of hypercore's protocol stream used here. */
+interface Stream {
+  pipe(other: Stream): Stream
+  destroy(): void
+  on(event: 'error', fn: (error: Error) => void): void
+  on(event: 'data', fn: (bytes: Uint8Array) => void): void
+  once(event: 'close', fn: () => void): void
+  /** The encrypted stream over it; corestore asks for it. */
+  readonly noiseStream: { on(event: 'error', fn: (error: Error) => void): void }
+}
+
+export interface Link {
+  /** Total bytes in both directions. */
+  readonly bytes: { value: number }
+  isOpen(): boolean
+  /** Whether the byte limit has been reached. */
+  isFull(): boolean
+  cut(): Promise<void>
+}
+
+/** An endpoint that can replicate. */
+export interface End {
+  readonly store: { replicate(stream: object, peer?: { readonly isBehind: boolean }): void }
+}
+
+/** Lets `bytesMax` bytes through, then none. */
+function byteLimiter(bytesMax: number): { readonly stream: Transform; isFull(): boolean } {
+  let left = bytesMax
+  const stream = new Transform({
+    transform(part: Uint8Array, _encoding, done) {
+      left -= part.byteLength
+      if (left > 0) done(null, part)
+    }
+  })
+  return { stream, isFull: () => left <= 0 }
+}
+
+/**
+ * Connects two stores over an in-memory Noise stream. At most `bytesMax` bytes flow from `a` to
+ * `b`; `isBehind` marks `b` as running an old release.
+ */
+export function link(
+  t: TestContext,
+  a: End,
+  b: End,
+  { bytesMax = Infinity, isBehind = false } = {}
+): Link {
+  const initiator = Hypercore.createProtocolStream(true) as Stream
+  const responder = Hypercore.createProtocolStream(false) as Stream
+  const bytes = { value: 0 }
+  let open = true
+  const closed = [initiator, responder].map(
+    async (stream) =>
+      await new Promise<void>((resolve) => {
+        stream.on('error', noop)
+        stream.noiseStream.on('error', noop)
+        stream.on('data', (part) => {
+          bytes.value += part.byteLength
+        })
+        stream.once('close', () => {
+          open = false
+          resolve()
+        })
+      })
+  )
+  const bound = byteLimiter(bytesMax)
+  if (bytesMax === Infinity) initiator.pipe(responder)
+  else initiator.pipe(bound.stream as unknown as Stream).pipe(responder)
+  responder.pipe(initiator)
+  a.store.replicate(initiator, { isBehind })
+  b.store.replicate(responder)
+  const cut = async (): Promise<void> => {
+    initiator.destroy()
+    responder.destroy()
+    bound.stream.destroy()
+    await Promise.all(closed)
+  }
+  t.teardown(cut, { order: 1 })
+  return { bytes, isOpen: () => open, isFull: () => bound.isFull(), cut }
+}
+
+/** Polls until the condition is true, bounded only by the test's timeout. */
+export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await condition())) {
+    // Use setTimeout because the clock's timers do not keep the process alive.
+    await new Promise<void>((resolve) => setTimeout(resolve, 20))
+  }
+}
+
+export function signer(number: number): KeyPair {
+  return keyPairFromSeed(new Uint8Array(32).fill(number))
+}
+
+function noop(): void {}

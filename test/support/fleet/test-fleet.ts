@@ -1,0 +1,225 @@
+/** Starts and inspects fleets of real nodes on a local DHT. */
+import type { TestContext } from 'brittle'
+import createTestnet from '@hyperswarm/testnet'
+import type { ChildProcess } from 'node:child_process'
+import { rmSync } from 'node:fs'
+import { cp, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { Ceremony } from '../../demo/ceremony.ts'
+import { Fleet, type Member } from '../../demo/fleet.ts'
+import { environment, killAll, run, start, stop, stopAll, type Ended } from '../../demo/processes.ts'
+import type { Shipped } from '../../demo/releases.ts'
+import { publishInProcess } from './in-process-publisher.ts'
+import { repoRoot } from '../paths.ts'
+import { cacheDerivedKeys } from '../key-cache.ts'
+import { signalGroup } from '../../../lib/host/system/signal-group.ts'
+
+/** The `small` plan with timings shortened for tests. */
+export const plan = {
+  policy: 1,
+  plan: 'small',
+  prefetch: '1s',
+  shadow: { policy: 'off' },
+  gate: { checkpoints: ['1s', '2s', '4s', '30s', '60s'], settle: '1s', windowsOpen: '1s' },
+  deadlines: { download: '60s', migrate: '10s', start: '20s', shadow: '10s' },
+  undoSpread: '1s'
+}
+
+/** The fixture server, which responds with its version label. */
+const app = join(repoRoot, 'fixtures', 'apps', 'good')
+
+/** Three signers and a fleet of local nodes. */
+export interface TestFleet {
+  readonly root: string
+  readonly bootstrap: string
+  readonly ceremony: Ceremony
+  readonly fleet: Fleet
+}
+
+/** A temporary folder, a local DHT and a fleet factory. */
+export interface FleetEnvironment {
+  readonly root: string
+  readonly bootstrap: string
+  readonly layFleet: (inviteFile: string) => Promise<Fleet>
+}
+
+/** Creates an environment that is cleaned up even if the test fails or times out. */
+export async function createFleetEnvironment(t: TestContext, nodes: number): Promise<FleetEnvironment> {
+  const root = await mkdtemp(join(tmpdir(), 'upswell-e2e-'))
+  const testnet = await createTestnet(6)
+  const keepFiles = process.env['UPSWELL_KEEP'] !== undefined
+  const cleanUp = (): void => {
+    killAll()
+    killGroups(homesOf(root, nodes))
+    if (!keepFiles) rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+  }
+  // brittle exits without running teardowns when a test throws or times out.
+  process.once('exit', cleanUp)
+  let fleet: Fleet | null = null
+  t.teardown(
+    async () => {
+      await fleet?.stop()
+      await stopAll()
+      process.off('exit', cleanUp)
+      cleanUp()
+      await testnet.destroy()
+    },
+    { order: 9 }
+  )
+  const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
+  const layFleet = async (inviteFile: string): Promise<Fleet> => {
+    fleet = await Fleet.prepare({ root, nodes, inviteFile, bootstrap })
+    return fleet
+  }
+  return { root, bootstrap, layFleet }
+}
+
+/** Creates a network and `nodes` stopped nodes. `invite` holds extra flags for the invite. */
+export async function createTestFleet(
+  t: TestContext,
+  nodes: number,
+  invite: readonly string[] = []
+): Promise<TestFleet> {
+  const { root, bootstrap, layFleet } = await createFleetEnvironment(t, nodes)
+  cacheDerivedKeys()
+  const ceremony = await Ceremony.create(root, bootstrap, publishInProcess)
+  await ceremony.invite(nodes, invite)
+  return { root, bootstrap, ceremony, fleet: await layFleet(ceremony.inviteFile) }
+}
+
+function homesOf(root: string, nodes: number): readonly string[] {
+  return Array.from({ length: nodes }, (_, index) => join(root, `node-${index}`))
+}
+
+/** Kills daemons and apps, which have their own process groups and outlive a killed launcher. */
+function killGroups(homes: readonly string[]): void {
+  for (const home of homes) {
+    for (const name of ['daemon', 'a', 'b']) {
+      const pid = livingPid(join(home, 'run', 'pids'), name)
+      if (pid !== null) signalGroup(pid, 'SIGKILL')
+    }
+  }
+}
+
+/** Writes a release folder for one version of the app. */
+export async function writeAppRelease(
+  world: Pick<TestFleet, 'root'>,
+  label: string,
+  overrides: object = {}
+): Promise<Shipped> {
+  const folder = join(world.root, 'releases', label)
+  await mkdir(folder, { recursive: true })
+  await cp(join(app, 'server.js'), join(folder, 'server.js'))
+  const fixture = JSON.parse(await readFile(join(app, 'ota.json'), 'utf8')) as {
+    readonly health: object
+    readonly handover: object
+  }
+  const otaJson = {
+    ...fixture,
+    version: label,
+    start: ['node', 'server.js', '${PORT}', label],
+    startTimeout: 30,
+    health: { ...fixture.health, interval: 0.5, badFor: 5 },
+    handover: { ...fixture.handover, linger: 1.5, drainMax: 10 },
+    ...overrides
+  }
+  await writeFile(join(folder, 'ota.json'), JSON.stringify(otaJson))
+  return { label, folder }
+}
+
+/** Starts `ota-publish seed`. */
+export function seed({ ceremony }: TestFleet, home = ceremony.publisher.home): ChildProcess {
+  return start('ota-publish', ['seed', ...ceremony.network], {
+    cwd: home,
+    logFile: join(home, 'seed.log'),
+    env: environment({ home, passphrase: '' })
+  })
+}
+
+/** Publishes the first release, waits for `members` to install it, then stops seeding. */
+export async function installFirst(
+  world: TestFleet,
+  shipped: Shipped,
+  members: readonly Member[] = world.fleet.members
+): Promise<string> {
+  const release = await world.ceremony.release(shipped, { plan, seeds: 0 })
+  const seeder = seed(world)
+  for (const member of members) world.fleet.start(member)
+  await until(world.fleet, 'first install', () => members.every(isSettled(shipped)), 120_000)
+  await stop(seeder, 8_000)
+  return release
+}
+
+/** Polls the fleet until `reached` is true. On timeout, throws with statuses and logs. */
+export async function until(
+  fleet: Fleet,
+  description: string,
+  reached: () => boolean | Promise<boolean>,
+  timeoutMs = 60_000
+): Promise<void> {
+  const deadline = performance.now() + timeoutMs
+  for (;;) {
+    await fleet.refresh()
+    if (await reached()) return
+    if (performance.now() > deadline) {
+      const logs = await Promise.all(fleet.members.map(logTail))
+      const details = `${summary(fleet)}\n${logs.join('\n')}`
+      throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${description}: ${details}`)
+    }
+    await new Promise((resolve) => setTimeout(resolve, 200))
+  }
+}
+
+export function runs({ label }: Pick<Shipped, 'label'>): (member: Member) => boolean {
+  return ({ status }) => status?.running?.label === label
+}
+
+/** Matches a node that runs this version with no upgrade in progress. */
+export function isSettled(shipped: Pick<Shipped, 'label'>): (member: Member) => boolean {
+  return (member) => runs(shipped)(member) && member.status?.state === 'idle'
+}
+
+export function phaseOf({ status }: Member, release: string): string {
+  return status?.rollout?.release === release ? status.rollout.phase : ''
+}
+
+/** Events of a node's log with this name. */
+export async function loggedEvents(
+  { home }: Member,
+  name: string
+): Promise<readonly Readonly<Record<string, unknown>>[]> {
+  const text = await readFile(join(home, 'node.log'), 'utf8')
+  const lines = text.split('\n').filter((line) => line.startsWith('{"ts"'))
+  return lines
+    .map((line) => JSON.parse(line) as Record<string, unknown>)
+    .filter(({ event }) => event === name)
+}
+
+/** Runs an `ota-node` command against a node. */
+export async function runNodeCommand({ home }: Member, ...args: readonly string[]): Promise<Ended> {
+  return await run('ota-node', [...args, '--home', home], { cwd: home })
+}
+
+/** Lists the files in a node's `run/` folder that start with `prefix`. */
+export async function runFiles({ home }: Member, prefix: string): Promise<readonly string[]> {
+  return (await readdir(join(home, 'run'))).filter((name) => name.startsWith(prefix))
+}
+
+/** The last lines of a node's log, for failure messages. */
+async function logTail({ index, home }: Member): Promise<string> {
+  const log = await readFile(join(home, 'node.log'), 'utf8').catch(() => '')
+  const lines = log.trim().split('\n').slice(-12)
+  return lines.map((line) => `  ${index}: ${line.slice(0, 240)}`).join('\n')
+}
+
+function summary({ members }: Fleet): string {
+  const lines = members.map(({ index, status }) => {
+    const rollout = status?.rollout
+    const activity = `${status?.state ?? 'down'}, ${rollout?.label ?? ''} ${rollout?.phase ?? ''}`
+    const quarantined = status?.quarantine.map(({ code, why }) => `${why} ${code}`).join() ?? ''
+    return `${index}: ${status?.running?.label ?? 'nothing'} (${activity}) ${quarantined}`
+  })
+  return lines.join('; ')
+}

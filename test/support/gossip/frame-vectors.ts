@@ -1,0 +1,175 @@
+/** Test vectors for every gossip frame type. */
+import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import {
+  decodeAuthIds,
+  decodeAuthWant,
+  decodeHeads,
+  encodeAuthIds,
+  encodeAuthWant,
+  encodeHeads
+} from '../../../lib/records/frames/authority.ts'
+import {
+  decodeHave,
+  decodePush,
+  decodeWant,
+  encodeHave,
+  encodePush,
+  encodeWant
+} from '../../../lib/records/frames/evidence.ts'
+import { decodeHello, encodeHello } from '../../../lib/records/frames/hello.ts'
+import {
+  decodeBye,
+  decodeData,
+  decodeExchange,
+  decodeProof,
+  encodeBye,
+  encodeData,
+  encodeExchange,
+  encodeProof
+} from '../../../lib/records/frames/connection.ts'
+import {
+  decodeBehind,
+  decodeRuns,
+  encodeBehind,
+  encodeRuns
+} from '../../../lib/records/frames/version-exchange.ts'
+import {
+  decodeBuckets,
+  decodeIds,
+  decodeSums,
+  encodeBuckets,
+  encodeIds,
+  encodeSums
+} from '../../../lib/records/frames/anti-entropy.ts'
+
+const fill = (size: number, byte: number): Bytes => alloc(size).fill(byte)
+export const set = { type: 32, subject: fill(8, 2), a: 0, b: 3, c: 300 }
+const hello = {
+  low: 1,
+  high: 2,
+  features: 0,
+  roles: 5,
+  shardBits: 0,
+  clockS: 1_760_000_000,
+  trustVersion: 3,
+  digest: fill(32, 7),
+  running: { channel: 'main', epoch: 1, seq: 9 },
+  beaconTsS: 0,
+  beaconSeq: 0
+}
+
+/** An encoded frame, a function that decodes and re-encodes it, and the expected hex. */
+interface Sample {
+  readonly name: string
+  readonly bytes: Bytes
+  readonly roundTrip: (bytes: Bytes) => Bytes
+  readonly golden: string
+}
+
+const hex = (size: number, byte: number): string => toHex(fill(size, byte))
+const setHex = `20${hex(8, 2)}0003fd2c01`
+
+export const samples: readonly Sample[] = [
+  {
+    name: 'HELLO',
+    bytes: encodeHello(hello),
+    roundTrip: (bytes) => encodeHello(decodeHello(bytes)),
+    golden: `010200000000050000 78e76803${hex(32, 7)}046d61696e01090000`.replace(' ', '')
+  },
+  {
+    name: 'HELLO of a node that runs nothing',
+    bytes: encodeHello({ ...hello, running: null }),
+    roundTrip: (bytes) => encodeHello(decodeHello(bytes)),
+    golden: `01020000000005000078e76803${hex(32, 7)}0000000000`
+  },
+  {
+    name: 'PUSH',
+    bytes: encodePush([fill(3, 1), fill(2, 2)]),
+    roundTrip: (bytes) => encodePush(decodePush(bytes)),
+    golden: '0203010101020202'
+  },
+  {
+    name: 'IHAVE',
+    bytes: encodeHave({ set, sids: [fill(8, 9)] }),
+    roundTrip: (bytes) => encodeHave(decodeHave(bytes)),
+    golden: `${setHex}01${hex(8, 9)}`
+  },
+  {
+    name: 'IWANT',
+    bytes: encodeWant([fill(8, 9), fill(8, 8)]),
+    roundTrip: (bytes) => encodeWant(decodeWant(bytes)),
+    golden: `02${hex(8, 9)}${hex(8, 8)}`
+  },
+  {
+    name: 'SUM',
+    bytes: encodeSums([{ set, count: 5, kthRank: fill(8, 255), fingerprint: fill(8, 4) }]),
+    roundTrip: (bytes) => encodeSums(decodeSums(bytes)),
+    golden: `01${setHex}05${hex(8, 255)}${hex(8, 4)}`
+  },
+  {
+    name: 'BUCKETS',
+    bytes: encodeBuckets({ set, fingerprints: Array.from({ length: 64 }, () => fill(8, 3)) }),
+    roundTrip: (bytes) => encodeBuckets(decodeBuckets(bytes)),
+    golden: `${setHex}${hex(512, 3)}`
+  },
+  {
+    name: 'IDS',
+    bytes: encodeIds({ set, mask: fill(8, 1), sids: [fill(8, 6)] }),
+    roundTrip: (bytes) => encodeIds(decodeIds(bytes)),
+    golden: `${setHex}${hex(8, 1)}01${hex(8, 6)}`
+  },
+  {
+    name: 'PX',
+    bytes: encodeExchange([fill(32, 5)]),
+    roundTrip: (bytes) => encodeExchange(decodeExchange(bytes)),
+    golden: `01${hex(32, 5)}`
+  },
+  {
+    name: 'BYE',
+    bytes: encodeBye({ reason: 1, retryAfterS: 3_600, low: 1, high: 1 }),
+    roundTrip: (bytes) => encodeBye(decodeBye(bytes)),
+    golden: '01fd100e0101'
+  },
+  {
+    name: 'HEADS',
+    bytes: encodeHeads({ trustVersion: 3, digest: fill(32, 7) }),
+    roundTrip: (bytes) => encodeHeads(decodeHeads(bytes)),
+    golden: `03${hex(32, 7)}`
+  },
+  {
+    name: 'AUTH_IDS',
+    bytes: encodeAuthIds([{ type: 2, id: fill(32, 1), a: 1, b: 4, sigs: 2 }]),
+    roundTrip: (bytes) => encodeAuthIds(decodeAuthIds(bytes)),
+    golden: `0102${hex(32, 1)}010402`
+  },
+  {
+    name: 'AUTH_WANT',
+    bytes: encodeAuthWant([fill(32, 1)]),
+    roundTrip: (bytes) => encodeAuthWant(decodeAuthWant(bytes)),
+    golden: `01${hex(32, 1)}`
+  },
+  {
+    name: 'CERT',
+    bytes: encodeProof({ membership: fill(5, 1), signature: fill(64, 2) }),
+    roundTrip: (bytes) => encodeProof(decodeProof(bytes)),
+    golden: `05${hex(5, 1)}${hex(64, 2)}`
+  },
+  {
+    name: 'RUNS',
+    bytes: encodeRuns(hello.running),
+    roundTrip: (bytes) => encodeRuns(decodeRuns(bytes)),
+    golden: '046d61696e0109'
+  },
+  {
+    name: 'BEHIND',
+    bytes: encodeBehind(fill(32, 4)),
+    roundTrip: (bytes) => encodeBehind(decodeBehind(bytes)),
+    golden: hex(32, 4)
+  },
+  {
+    name: 'DATA',
+    bytes: encodeData(49_737),
+    roundTrip: (bytes) => encodeData(decodeData(bytes)),
+    golden: '49c2'
+  }
+]

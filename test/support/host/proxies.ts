@@ -1,0 +1,85 @@
+/** Starts proxies and raw TCP clients on loopback. */
+import { once } from 'node:events'
+import { connect, type AddressInfo, type Server, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { TestContext } from 'brittle'
+import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/hold/proxy.ts'
+import type { RelayTarget } from '../../../lib/host/launcher/relay-connection.ts'
+import { Relay } from '../../../lib/host/launcher/relay.ts'
+
+export async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await sleep(5)
+}
+
+/** Listens on a free loopback port until the test ends. */
+export async function listen(t: TestContext, server: Server): Promise<number> {
+  const sockets: Socket[] = []
+  server.on('connection', (socket) => sockets.push(socket.on('error', () => socket.destroy())))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
+  return (server.address() as AddressInfo).port
+}
+
+/** A hold proxy that routes to `app` under the key `a`. */
+export async function holdFor(
+  t: TestContext,
+  app: Server,
+  bounds?: HoldBounds
+): Promise<{ proxy: HoldProxy; port: number }> {
+  const proxy = new HoldProxy(bounds)
+  proxy.flow({ key: 'a', ports: { http: await listen(t, app) } })
+  return { proxy, port: await listen(t, proxy.serve('http')) }
+}
+
+interface Relayed {
+  readonly relay: Relay
+  readonly port: number
+  readonly target: RelayTarget
+  readonly route: (to: RelayTarget | null) => void
+}
+
+/** A byte proxy that routes to `app`. */
+export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
+  const ports = { tcp: await listen(t, app) }
+  const target: RelayTarget = {
+    ports,
+    links: new Set(),
+    counts: { connections: 0, lost: 0 },
+    served: false
+  }
+  let routed: RelayTarget | null = target
+  const relay = new Relay(() => routed)
+  const address = await relay.open('tcp', '127.0.0.1:0', 16)
+  t.teardown(() => relay.close('tcp'))
+  return { relay, target, port: Number(address.split(':')[1]), route: (to) => void (routed = to) }
+}
+
+/** A TCP client that records what it receives. */
+export class RawClient {
+  readonly socket: Socket
+  text = ''
+  error: string | undefined
+
+  constructor(t: TestContext, port: number, request: string, localAddress = '127.0.0.1') {
+    this.socket = connect({ port, host: '127.0.0.1', localAddress, noDelay: true })
+    this.socket.setEncoding('latin1').on('data', (part: string) => (this.text += part))
+    this.socket.on('error', (error: NodeJS.ErrnoException) => (this.error = error.code))
+    this.socket.write(request, 'latin1')
+    t.teardown(() => void this.socket.destroy())
+  }
+
+  /** Waits for `part`; false if the connection closed without it. */
+  async receives(part: string): Promise<boolean> {
+    await until(() => this.text.includes(part) || this.socket.closed)
+    return this.text.includes(part)
+  }
+
+  /** Everything received until the connection closed. */
+  async all(): Promise<string> {
+    await until(() => this.socket.closed)
+    return this.text
+  }
+}

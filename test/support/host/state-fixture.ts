@@ -1,0 +1,161 @@
+/** Helpers for testing state generations and migrations without running an app. */
+import { createHash } from 'node:crypto'
+import { cp, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
+import type { TestContext } from 'brittle'
+import { totalFileBytes, encodeManifest, treeDigest } from '../../../lib/artifact/manifest.ts'
+import { scanTree } from '../../../lib/artifact/scan.ts'
+import type { Facts } from '../../../lib/base/errors.ts'
+import type { Event } from '../../../lib/cutover/events.ts'
+import { Home } from '../../../lib/deploy/home/home.ts'
+import { noLocalApp, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { realClock } from '../../../lib/host/system/clock.ts'
+import { realDisk } from '../../../lib/host/system/disk.ts'
+import { findJail, type JailLookup } from '../../../lib/host/sandbox/jail/jail.ts'
+import { type ReleaseFacts, FileExecutor } from '../../../lib/deploy/file-executor.ts'
+import { Migrator } from '../../../lib/deploy/state/migrator.ts'
+import type { Pair, Pointer } from '../../../lib/records/current-pointer.ts'
+
+const jail: JailLookup = await findJail()
+/** Migrations need namespaces, which containers and hardened kernels may not allow. */
+export const skip = jail.tag === 'none'
+
+export const release1 = 'a'.repeat(52)
+export const release2 = 'b'.repeat(52)
+export const release3 = 'c'.repeat(52)
+
+export interface Store {
+  add(id: string, name: string): void
+  get(id: string): string
+  ids(): string[]
+}
+
+/** A home with the real file and state executors. Only hooks run as processes. */
+export class StateFixture {
+  readonly home: Home
+  readonly files: FileExecutor
+  readonly state: Migrator
+  readonly logged: { readonly event: string; readonly facts: Facts }[] = []
+  local: LocalApp = noLocalApp
+  jail: JailLookup = jail
+  readonly #facts = new Map<string, ReleaseFacts>()
+  #seq = 0
+
+  private constructor(path: string) {
+    const disk = realDisk()
+    this.home = new Home(disk, path)
+    this.files = new FileExecutor(disk, this.home, {
+      local: () => this.local,
+      facts: { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.2.0' },
+      release: (name) => this.#facts.get(name) ?? null
+    })
+    const log = (event: string, facts: Facts = {}): void => void this.logged.push({ event, facts })
+    this.state = new Migrator(realClock(), disk, log, {
+      home: this.home,
+      local: () => this.local,
+      jail: async () => await Promise.resolve(this.jail),
+      verify: async (release) => await this.files.verifyInstalled(release)
+    })
+  }
+
+  static async open(t: TestContext, path?: string): Promise<StateFixture> {
+    const fixture = new StateFixture(path ?? join(await t.tmp(), 'home'))
+    await fixture.home.prepare()
+    return fixture
+  }
+
+  /**
+   * Installs a fixture app. `hook` replaces its migration; `change` overrides `ota.json` fields.
+   */
+  async place(
+    release: string,
+    app: string,
+    { hook, last, change = {} }: { hook?: string; last?: string; change?: object } = {}
+  ): Promise<void> {
+    const tree = this.home.tree(release)
+    await cp(resolve('fixtures/apps', app), tree, { recursive: true })
+    if (hook !== undefined) {
+      await rename(join(tree, 'tools/migrate.js'), join(tree, 'tools/whole.js'))
+      const text = await readFile(resolve('fixtures/hooks', `${hook}.js`), 'utf8')
+      await writeFile(
+        join(tree, 'tools/migrate.js'),
+        last === undefined ? text : `${text}// ${last}\n`
+      )
+    }
+    const ota = JSON.parse(await readFile(join(tree, 'ota.json'), 'utf8')) as object
+    await writeFile(join(tree, 'ota.json'), JSON.stringify({ ...ota, ...change }))
+    const manifest = await scanTree(realDisk(), tree)
+    this.#facts.set(release, {
+      platform: 'linux-x64',
+      treeDigest: treeDigest(encodeManifest(manifest, 'linux-x64')),
+      entries: manifest.entries.length,
+      bytes: totalFileBytes(manifest)
+    })
+  }
+
+  async prepare(op: number, release: string, from: Pair | null): Promise<Event> {
+    return await this.perform({ tag: 'prepare', op, release, from })
+  }
+
+  async perform(command: Parameters<FileExecutor['perform']>[0]): Promise<Event> {
+    const event = await this.files.perform(command)
+    if (event === null) throw new Error(`${command.tag} was not answered`)
+    return event
+  }
+
+  /** Writes the pointer with the next `seq`. */
+  async flip(pointer: Omit<Pointer, 'v' | 'seq'>): Promise<Event> {
+    this.#seq += 1
+    return await this.perform({ tag: 'flip', pointer: { v: 1, seq: this.#seq, ...pointer } })
+  }
+
+  /** Installs the first version with these users in its state. */
+  async installFirst(users: Readonly<Record<string, string>>): Promise<Pair> {
+    await this.place(release1, 'stateful-1')
+    const prepared = await this.prepare(1, release1, null)
+    if (prepared.tag !== 'prepared') throw new Error(`not prepared: ${JSON.stringify(prepared)}`)
+    const { gen } = prepared.plan
+    const store = this.store(release1, gen)
+    for (const [id, name] of Object.entries(users)) store.add(id, name)
+    await this.flip({ op: 1, release: release1, gen, phase: 'committed', prev: null })
+    return { release: release1, gen }
+  }
+
+  /** Opens a generation with the release's own store code. */
+  store(release: string, gen: string): Store {
+    const load = createRequire(import.meta.url)
+    const { open } = load(join(this.home.tree(release), 'store.js')) as {
+      open: (folder: string) => Store
+    }
+    return open(this.home.gens.path(gen))
+  }
+
+  /** Polls until the condition is true. */
+  async until(condition: () => boolean): Promise<void> {
+    while (!condition()) await new Promise((done) => setTimeout(done, 20))
+  }
+
+  /** Hashes a folder's paths and contents. */
+  async digest(folder: string): Promise<string> {
+    const hash = createHash('sha256')
+    const names = await readdir(folder, { recursive: true, withFileTypes: true })
+    for (const entry of names.toSorted((a, b) => (pathOf(a) < pathOf(b) ? -1 : 1))) {
+      hash.update(`${pathOf(entry)}\n`)
+      if (entry.isFile()) hash.update(await readFile(pathOf(entry)))
+    }
+    return hash.digest('hex')
+  }
+
+  /** Copies a generation for a rehearsal. */
+  async copy(op: number, gen: string): Promise<string> {
+    const folder = join(this.home.path, 'snapshots', String(op))
+    await mkdir(folder, { recursive: true, mode: 0o700 })
+    await cp(this.home.gens.path(gen), join(folder, 'state'), { recursive: true })
+    return join(folder, 'state')
+  }
+}
+
+function pathOf(entry: { readonly parentPath: string; readonly name: string }): string {
+  return join(entry.parentPath, entry.name)
+}

@@ -1,0 +1,67 @@
+/** Clocks for network tests. */
+import type { Clock } from '../../../lib/base/ports.ts'
+import { realClock } from '../../../lib/host/system/clock.ts'
+
+/** Long enough for pending loopback I/O to finish. */
+const momentMs = 300
+
+/** Fires timers of at least `fromMs` after `momentMs` and advances steady time to match. */
+export function fastForwardTimers(fromMs: number): Pick<Clock, 'steadyMs' | 'after'> {
+  const clock = realClock()
+  let aheadMs = 0
+  return {
+    steadyMs: () => clock.steadyMs() + aheadMs,
+    after: (delayMs, fn) => {
+      if (delayMs < fromMs) return clock.after(delayMs, fn)
+      return clock.after(momentMs, () => {
+        aheadMs += delayMs
+        fn()
+      })
+    }
+  }
+}
+
+/** A clock slowed by a factor of `times`, so timeouts do not fire on a loaded machine. */
+export function slowedClock(times: number): Clock {
+  const clock = realClock()
+  return {
+    wallMs: () => clock.wallMs(),
+    steadyMs: () => Math.floor(clock.steadyMs() / times),
+    after: (delayMs, fn) => clock.after(delayMs * times, fn)
+  }
+}
+
+/** A manual clock that runs timers in due order. */
+export class DrivenClock implements Clock {
+  #atMs = 0
+  readonly #timers = new Set<{ readonly dueMs: number; readonly fn: () => void }>()
+
+  wallMs(): number {
+    return this.#atMs
+  }
+
+  steadyMs(): number {
+    return this.#atMs
+  }
+
+  after(delayMs: number, fn: () => void): () => void {
+    const timer = { dueMs: this.#atMs + delayMs, fn }
+    this.#timers.add(timer)
+    return () => this.#timers.delete(timer)
+  }
+
+  async drive(ms: number): Promise<void> {
+    const endMs = this.#atMs + ms
+    for (;;) {
+      const due = [...this.#timers].filter(({ dueMs }) => dueMs <= endMs)
+      const [next] = due.toSorted((x, y) => x.dueMs - y.dueMs)
+      if (next === undefined) break
+      this.#timers.delete(next)
+      this.#atMs = Math.max(this.#atMs, next.dueMs)
+      next.fn()
+      // Let the timer's async work finish before the next timer.
+      await new Promise<void>((resolve) => setImmediate(resolve))
+    }
+    this.#atMs = endMs
+  }
+}

@@ -1,0 +1,50 @@
+import type { Bytes } from '../../../lib/base/bytes.ts'
+import type { NodeDeps } from '../../../lib/node/dependencies.ts'
+
+type Store = NodeDeps['store']
+
+/** A fake release store in which every fetch succeeds by default. */
+export class FakeStore implements Store {
+  feeds: readonly Bytes[] = []
+  blockListener: Parameters<Store['onBlock']>[0] | null = null
+  alarmListener: Parameters<Store['onAlarm']>[0] | null = null
+
+  /** Number of tree fetches. */
+  fetched = 0
+  /** Runs during each fetch; a rejection fails the fetch. */
+  whileFetching: () => Promise<unknown> = () => Promise.resolve()
+
+  async fetchTree(): Promise<void> {
+    this.fetched += 1
+    await this.whileFetching()
+  }
+
+  async fetchCore(): Promise<void> {}
+
+  blocks(): AsyncIterable<Bytes> {
+    throw new Error('no source is fetched here')
+  }
+
+  rebuild(): Promise<'whole'> {
+    return Promise.resolve('whole')
+  }
+
+  async drop(): Promise<void> {}
+
+  openFeeds(keys: readonly Bytes[]): Promise<void> {
+    this.feeds = keys
+    return Promise.resolve()
+  }
+
+  onBlock(fn: Parameters<Store['onBlock']>[0]): () => void {
+    this.blockListener = fn
+    return () => (this.blockListener = null)
+  }
+
+  onAlarm(fn: Parameters<Store['onAlarm']>[0]): () => void {
+    this.alarmListener = fn
+    return () => (this.alarmListener = null)
+  }
+
+  replicate(): void {}
+}

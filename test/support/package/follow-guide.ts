@@ -1,0 +1,54 @@
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import type { TestContext } from 'brittle'
+import { killAll, stopAll } from '../../demo/processes.ts'
+import { readExamples } from '../docs/markdown-examples.ts'
+import { installPacked } from './install-packed.ts'
+import { GuideShell } from './guide-shell.ts'
+
+/**
+ * Installs the packed package, runs the README's first example and follows docs/start.md up to the
+ * heading `before`, if given. Returns the number of commands run.
+ */
+export async function followGuide(t: TestContext, before: string | null = null): Promise<number> {
+  const startedMs = performance.now()
+  const lap = (step: string): void =>
+    t.comment(`${Math.round((performance.now() - startedMs) / 1_000)} s: ${step}`)
+  const project = join(await t.tmp(), 'mine')
+  lap(`installed by ${installPacked(project)}`)
+  const packed = join(project, 'node_modules/upswell')
+  const lint = spawnSync('node_modules/.bin/publint', [packed, '--strict', '--pack', 'false'])
+  t.is(lint.status, 0, `publint: ${String(lint.stdout)}${String(lint.stderr)}`)
+  process.once('exit', killAll)
+  t.teardown(async () => await stopAll(), { order: -1 })
+  const shell = await GuideShell.create(project)
+
+  const [first] = readExamples('README.md').filter((part) => part.tag === 'shown')
+  const { said } = shell.run(`${first?.command} 2>/dev/null`)
+  t.is(normalize(said), normalize(first?.expected ?? ''), 'the first example of the README')
+  t.ok(said.includes('halted in stage 1'), 'a bad release is halted')
+  lap('the first example')
+
+  let followed = 0
+  for (const part of readExamples('docs/start.md', before)) {
+    if (part.tag === 'shown') {
+      await shell.expectOutput(part.command, part.expected)
+      t.pass(part.command)
+      followed++
+      lap(part.command)
+    }
+    if (part.tag !== 'block' || part.language !== 'sh' || part.text.startsWith('npm ')) continue
+    const [title = ''] = part.text.split('\n')
+    const { exit, said: error } = await shell.runBlock(part.text)
+    t.is(exit, 0, exit === 0 ? title : error)
+    followed++
+    lap(title)
+  }
+  return followed
+}
+
+/** The first two lines with numbers masked, because they change when the gate is tuned. */
+function normalize(text: string): string {
+  const lines = text.split('\n').slice(0, 2)
+  return lines.join('\n').replaceAll(/[\d.]+/g, '#')
+}

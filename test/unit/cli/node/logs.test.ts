@@ -1,0 +1,63 @@
+/** Tests `ota-node logs`. */
+import { EventEmitter, once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { fromText } from '../../../../lib/base/bytes.ts'
+import { runProgram } from '../../../../lib/cli/shared/program.ts'
+import { nodeProgram } from '../../../../lib/cli/node/program.ts'
+import { OutputLog } from '../../../../lib/host/launcher/output-log.ts'
+
+function logs(home: string, ...flags: string[]) {
+  const stop = new AbortController()
+  const events = new EventEmitter()
+  let text = ''
+  const write = (chunk: string): void => {
+    text += chunk
+    events.emit('write')
+  }
+  const ended = runProgram(nodeProgram(), {
+    argv: ['logs', '--home', home, ...flags],
+    env: {},
+    stdin: process.stdin,
+    stdout: { write },
+    stderr: { write: () => undefined },
+    signal: stop.signal
+  }).then((exit) => ({ exit, text }))
+  const until = async (part: string): Promise<void> => {
+    while (!text.includes(part)) await once(events, 'write')
+  }
+  return { ended, until, stop: () => stop.abort('SIGINT') }
+}
+
+async function rotatingLog(t: TestContext) {
+  const home = await t.tmp()
+  const log = new OutputLog(join(home, 'log'), 'app', { fileBytesMax: 6, filesKept: 3 })
+  t.teardown(() => log.close())
+  return { home, write: (...parts: string[]) => parts.forEach((part) => log.write(fromText(part))) }
+}
+
+test('logs prints the last lines of all rotated files', async (t) => {
+  const { home, write } = await rotatingLog(t)
+  t.alike(await logs(home).ended, { exit: 0, text: '' })
+  write('one\n', 'two\nth', 'ree')
+  t.is((await logs(home).ended).text, 'one\ntwo\nthree\n')
+  t.is((await logs(home, '-n', '2').ended).text, 'two\nthree\n')
+  t.is((await logs(home, '-n', '0').ended).text, '')
+  t.ok((await logs(home, '--json').ended).text.startsWith('{"tag":"log","data":{"line":"one"}}'))
+  t.is((await logs(home, '-n', 'many').ended).exit, 2)
+  t.is((await logs(join(home, 'missing')).ended).exit, 4)
+})
+
+test('logs -f follows rotation and truncation', async (t) => {
+  const { home, write } = await rotatingLog(t)
+  write('one\nt')
+  const { until, stop, ended } = logs(home, '-f')
+  await until('one')
+  write('w', 'o\n', 'three\n')
+  await until('three')
+  writeFileSync(join(home, 'log', 'app.log'), 'end\n')
+  await until('end')
+  stop()
+  t.alike(await ended, { exit: 130, text: 'one\ntwo\nthree\nend\n' })
+})

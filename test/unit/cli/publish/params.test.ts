@@ -1,0 +1,62 @@
+// Tests how the publisher validates, diffs and displays parameters before signing.
+import { rmSync, writeFileSync } from 'node:fs'
+import test from 'brittle'
+import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import { errorOf } from '../../../support/cli/signers.ts'
+
+useFastKeyDerivation()
+
+const rate = { type: 'integer', min: 1, max: 100, default: 10, restart: 'nothing' }
+const mode = { type: 'choice', of: ['fast', 'safe'], default: 'safe' }
+
+/** Writes the same program with a new version and parameters. */
+function writeVersion(signers: InProcessSigners, version: string, params: object | null): void {
+  signers.writeBuild('build', version, { level: 2, params: { rate, mode } })
+  writeFileSync(signers.file('build/main.js'), 'console.log(1)\n')
+  const file = signers.file('build/params.json')
+  if (params === null) rmSync(file)
+  else writeFileSync(file, JSON.stringify(params))
+}
+
+test('a parameter release is validated and compared with the previous release', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b'], '--root', '2', '--release', '2')
+  writeVersion(signers, '1.0.0', { rate: 20 })
+  await signers.propose('a', 'r1')
+  const answers = await signers.sign('r1', 'a', 'b')
+  await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
+
+  writeVersion(signers, '1.1.0', { rate: 200 })
+  const bad = await signers.run('a', 'pack', 'file:build', '-o', 'file:r2.pack')
+  t.is(bad.exit, 15)
+  t.is(errorOf(bad), 'params.json: rate: need 1 to 100, have 200')
+
+  writeVersion(signers, '1.1.0', { rate: 50 })
+  await signers.must('a', 'pack', 'file:build', '-o', 'file:r2.pack')
+  const kind = ['--channel', 'stable', '--kind', 'params', '-o']
+  await signers.must('a', 'propose', 'file:r2.pack', ...kind, 'file:r2.req')
+  const { stdout } = await signers.run('a', 'review', 'file:r2.req')
+  const lines = stdout.split('\n')
+  t.ok(lines.includes('parameters 1 value changed'))
+  t.ok(lines.includes('  rate: 50, was 20'))
+  t.ok(lines.includes('  for these nothing starts anew'))
+  const review = await signers.must('a', 'review', 'file:r2.req')
+  const [{ params }] = review['artifacts'] as [{ params: object }]
+  t.alike(params, {
+    named: true,
+    values: { rate: 50, mode: 'safe' },
+    changes: [{ path: 'rate', from: '20', to: '50' }],
+    restart: 'nothing'
+  })
+
+  writeFileSync(signers.file('build/main.js'), 'console.log(2)\n')
+  await signers.must('a', 'pack', 'file:build', '-o', 'file:r3.pack')
+  const code = await signers.run('a', 'propose', 'file:r3.pack', ...kind, 'file:r3.req')
+  t.is(code.exit, 2)
+  t.ok(errorOf(code).startsWith('--kind params: "main.js" is not as in release '))
+
+  writeVersion(signers, '1.2.0', null)
+  await signers.propose('a', 'r4')
+  const noParams = await signers.run('a', 'review', 'file:r4.req')
+  t.ok(noParams.stdout.includes('parameters none named: nodes keep theirs'))
+})

@@ -1,0 +1,162 @@
+// When `watch` sees a halt, it offers to draft and sign an abort. Only the rollout data is faked.
+import test from 'brittle'
+import { existsSync, writeFileSync } from 'node:fs'
+import { runProgram, type CommandContext } from '../../../../lib/cli/shared/program.ts'
+import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
+import { createPublisherContext } from '../../../../lib/cli/publish/io.ts'
+import { watchFlags } from '../../../../lib/cli/publish/flags.ts'
+import type { ChannelStatus } from '../../../../lib/publish/network/rollout-observer.ts'
+import { offerAbort } from '../../../../lib/cli/publish/commands/watch.ts'
+import { requireRelease } from '../../../../lib/publish/drafts/release.ts'
+import { fromZ32 } from '../../../../lib/trust/z32.ts'
+import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+
+useFastKeyDerivation()
+
+/** A fake terminal that answers each prompt with the next line. */
+class FakeTerminal {
+  readonly isTTY = true
+  readonly #lines: string[]
+  #data: ((chunk: Uint8Array) => void) | null = null
+
+  constructor(lines: readonly string[]) {
+    this.#lines = [...lines]
+  }
+
+  on(event: 'data' | 'end', fn: (chunk: Uint8Array) => void): void {
+    if (event !== 'data') return
+    this.#data = fn
+    const line = this.#lines.shift() ?? ''
+    setImmediate(() => this.#data?.(Buffer.from(`${line}\n`)))
+  }
+
+  off(event: 'data' | 'end'): void {
+    if (event === 'data') this.#data = null
+  }
+
+  resume(): void {}
+  pause(): void {}
+}
+
+/** Runs the abort prompt for a halted release with the given input lines. */
+async function promptAbort(signers: InProcessSigners, release: string, input: readonly string[]) {
+  const output: string[] = []
+  const sink = { write: (text: string) => output.push(text), isTTY: false }
+  const run = async (context: CommandContext): Promise<void> => {
+    const publisher = createPublisherContext(context)
+    const authority = await requireAuthority(publisher)
+    const known = requireRelease(authority.trustState, fromZ32(release))
+    await offerAbort(context, publisher, authority, haltedRow(known))
+  }
+  const cwd = process.cwd()
+  process.chdir(signers.folder)
+  try {
+    const exit = await runProgram(
+      {
+        name: 'ota-publish',
+        version: '0',
+        usage: '',
+        commands: [
+          { name: 'see', usage: '', flags: watchFlags, args: { min: 0, max: 0, what: '' }, run }
+        ]
+      },
+      {
+        argv: ['see', '--home', signers.person('a').home],
+        env: {},
+        stdin: new FakeTerminal(input),
+        stdout: sink,
+        stderr: sink,
+        signal: new AbortController().signal
+      }
+    )
+    return { exit, text: output.join('') }
+  } finally {
+    process.chdir(cwd)
+  }
+}
+
+function haltedRow(release: ChannelStatus['release']): ChannelStatus {
+  return {
+    channel: 'stable',
+    release,
+    view: {
+      release: release.id,
+      resume: 0,
+      phase: 'halted',
+      stage: 1,
+      stages: 3,
+      widthPpm: 50_000,
+      small: false,
+      treated: 40,
+      controls: 120,
+      failures: 9,
+      controlsFailed: 1,
+      good: 31,
+      members: 900,
+      e: 311,
+      reading: { tag: 'none', voters: 0 },
+      reasons: ['worse than tolerated'],
+      queued: []
+    },
+    nodes: 900,
+    running: 40,
+    halted: true,
+    completed: false,
+    aborted: false,
+    brakes: { live: [], acts: false, untilMs: null, lastEndMs: null },
+    attested: [],
+    attestNeed: 0,
+    assent: { shadows: null, votes: null, endorsement: null }
+  }
+}
+
+test('watch offers to sign an abort after a halt', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.writeBuild('build', '1.0.0')
+  const release = await signers.propose('a', 'r1')
+  const answers = await signers.sign('r1', 'a', 'b')
+  await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
+  const short = release.slice(0, 8)
+
+  const no = await promptAbort(signers, release, ['n'])
+  t.is(no.exit, 0)
+  t.ok(no.text.includes('halted: 9 failures in 40 treated beside 120 controls'), no.text)
+  t.ok(no.text.includes(`later: ota-publish abort ${short}`))
+  t.absent(existsSync(signers.file(`abort-${short}.req`)))
+
+  const wrong = await promptAbort(signers, release, ['y', 'y', 'not it'])
+  t.is(wrong.exit, 0, 'watch continues')
+  t.ok(wrong.text.includes('wrong pass phrase for key "a"'))
+  t.ok(wrong.text.includes('0 of 2 signatures: send'))
+
+  const yes = await promptAbort(signers, release, ['y', 'y', 'pass phrase of a'])
+  t.is(yes.exit, 0)
+  t.ok(yes.text.includes(`abort of release ${short}`), 'the same review')
+  t.ok(yes.text.includes(`1 of 2 signatures: send abort-${short}.req to b or c`), yes.text)
+  t.absent(yes.text.includes('pass phrase of a\n'), 'the pass phrase is not shown')
+
+  const name = `abort-${short}`
+  const join = await signers.must('a', 'join')
+  await signers.must('b', 'join', String(join['join']), '--bootstrap', 'none')
+  const [second = ''] = await signers.sign(name, 'b')
+  await signers.must('a', 'commit', `file:${name}.req`, `file:${name}.a.sig`, second, '--alone')
+  t.ok((await signers.run('a', 'log')).stdout.includes('  aborted  '))
+})
+
+test('watch shows the vote tally', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
+  signers.writeBuild('build', '1.0.0')
+  const plan = { plan: 'small', votes: { need: 50, within: '24h', of: 3 } }
+  writeFileSync(signers.file('plan.json'), JSON.stringify(plan))
+  await signers.propose('a', 'r1', '--plan', 'file:plan.json', '--nodes', '3')
+  const answers = await signers.sign('r1', 'a')
+  await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
+  const watchArgs = ['watch', '--once', '--bootstrap', 'none', '--timeout', '1s']
+  const { stdout } = await signers.run('a', ...watchArgs)
+  t.ok(stdout.includes('votes: 0 yes, 0 no of 3: the vote is open'), stdout)
+  const { lines } = await signers.run('a', ...watchArgs, '--json')
+  const votes = lines.find(({ tag }) => tag === 'rollout')?.data['votes']
+  t.alike([Object(votes).of, Object(votes).accepted], [3, false])
+})

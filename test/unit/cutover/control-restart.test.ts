@@ -1,0 +1,140 @@
+// A control node restarts its current release through the same steps as an upgrade, while the
+// pointer keeps its release and generation.
+import test from 'brittle'
+import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import type { Report } from '../../../lib/cutover/commands.ts'
+import { mayRestart } from '../../../lib/cutover/edges/control-restart.ts'
+import { installed, replay, upgrade } from '../../support/cutover/upgrades.ts'
+import type { HostBehavior } from '../../support/cutover/host-behavior.ts'
+import { releaseA, releaseB, type SimulatedHost } from '../../support/cutover/simulated-host.ts'
+
+const overlap = { level: 2 } as const
+const exclusive = { handover: 'exclusive', level: 2 } as const
+
+function reportsOf(world: SimulatedHost): readonly Report[] {
+  return world.done.filter((command) => command.tag === 'report')
+}
+
+/** Restarts a node on `releaseA`. `before` is the slot that served until then. */
+function restarted(rules: HostBehavior): { readonly world: SimulatedHost; readonly before: string | null } {
+  const world = installed(releaseA, rules)
+  const before = world.routed
+  world.dispatch({ tag: 'restart' })
+  return { world, before }
+}
+
+test('a restart replaces the process in every handover mode', (t) => {
+  const kinds: readonly HostBehavior[] = [
+    {},
+    { plan: { handover: 'exclusive' } },
+    { plan: overlap },
+    { plan: exclusive },
+    { alone: true, plan: overlap },
+    { plan: { shadow: 'prefer', phoneHome: 'prefer' } }
+  ]
+  for (const rules of kinds) {
+    const { world, before } = restarted(rules)
+    const { pointer } = world
+    t.is(world.state.op?.state, 'trial', JSON.stringify(rules))
+    t.is(world.serving, releaseA)
+    t.unlike(world.routed, before, 'another process serves')
+    world.advance(HOUR)
+    t.is(world.state.op, null)
+    t.is([world.procs.a, world.procs.b].filter((proc) => proc !== null).length, 1)
+    t.alike(
+      [world.pointer?.release, world.pointer?.gen, world.pointer?.prev],
+      [pointer?.release, pointer?.gen, pointer?.prev]
+    )
+    t.alike(world.state.quarantine, [])
+    const [report] = reportsOf(world)
+    t.alike([report?.result, report?.again], ['committed', true])
+    t.is(world.commands('gc').length, 0, 'no version is removed for it')
+  }
+})
+
+test('a failed restart returns to the old process without quarantine', (t) => {
+  const { world, before } = restarted({ plan: overlap })
+  world.exit(world.routed!)
+  t.is(world.serving, releaseA)
+  t.is(world.routed, before)
+  t.is(world.state.op, null)
+  t.alike(world.state.quarantine, [])
+  const [report] = reportsOf(world)
+  t.alike([report?.result, report?.reason, report?.again], ['failed', 'exit', true])
+})
+
+test('an app that fails to start after a restart is retried without an alarm', (t) => {
+  const start = { [releaseA]: 'exit' } as const
+  const world = installed(releaseA, { plan: { handover: 'exclusive' }, start })
+  world.dispatch({ tag: 'restart' })
+  t.is(world.state.op, null)
+  t.alike(world.commands('alarm'), [])
+  world.rules = {}
+  world.advance(2 * MINUTE)
+  t.is(world.serving, releaseA)
+})
+
+test('a restart displaces a waiting upgrade, which can proceed afterwards', (t) => {
+  const world = installed(releaseA)
+  world.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  t.is(world.state.op?.state, 'waiting')
+  world.dispatch({ tag: 'restart' })
+  t.is(world.state.op?.release, releaseA)
+  t.ok(world.placed.has(releaseB), 'its tree stays')
+  world.advance(HOUR)
+  upgrade(world, releaseB)
+  t.is(world.serving, releaseB)
+  t.is(world.pointer?.prev?.release, releaseA)
+})
+
+test('no restart begins while held, unhealthy, rolling back or upgrading', (t) => {
+  const held = installed(releaseA)
+  held.dispatch({ tag: 'hold', on: true })
+  const unhealthy = installed(releaseA)
+  unhealthy.dispatch({ tag: 'unhealthy', slot: unhealthy.state.live })
+  const busy = installed(releaseA)
+  upgrade(busy, releaseB)
+  const leaving = installed(releaseA)
+  upgrade(leaving, releaseB)
+  leaving.advance(HOUR)
+  leaving.dispatch({ tag: 'undo', release: releaseB, atMs: leaving.nowMs + HOUR, why: 'halted' })
+  for (const world of [held, unhealthy, busy, leaving]) {
+    t.absent(mayRestart(world.state))
+    const starts = world.commands('start').length
+    world.dispatch({ tag: 'restart' })
+    t.is(world.commands('start').length, starts)
+  }
+})
+
+test('a hold cancels a restart in its shadow run, and a halt does not', (t) => {
+  const withShadow = { plan: { shadow: 'prefer', phoneHome: 'prefer' }, shadow: 'silent' } as const
+  const { world } = restarted(withShadow)
+  t.is(world.state.op?.state, 'shadow')
+  world.dispatch({ tag: 'halted', release: releaseA, why: 'halted' })
+  t.is(world.state.op?.state, 'shadow', 'a halt acts only through an undo')
+  world.dispatch({ tag: 'hold', on: true })
+  t.is(world.state.op, null)
+  t.is(world.serving, releaseA)
+  t.alike([reportsOf(world)[0]?.result, world.state.quarantine], ['dropped', []])
+})
+
+test('an undo waits for a restart and keeps its rollback target', (t) => {
+  const world = installed(releaseA)
+  upgrade(world, releaseB)
+  world.advance(HOUR)
+  world.dispatch({ tag: 'restart' })
+  t.is(world.state.op?.state, 'trial')
+  world.dispatch({ tag: 'undo', release: releaseB, atMs: world.nowMs + MINUTE, why: 'halted' })
+  world.advance(2 * MINUTE)
+  t.is(world.serving, releaseB, 'one handover at a time')
+  world.advance(HOUR)
+  t.is(world.serving, releaseA)
+  t.is(world.state.undo, null)
+})
+
+test('a journal containing a restart replays to the same state', (t) => {
+  const { world } = restarted({ plan: exclusive })
+  t.alike(replay(world).op, world.state.op)
+  world.advance(HOUR)
+  t.alike(replay(world).op, null)
+})

@@ -1,0 +1,64 @@
+// Tests the reported state of a node's invite slot: waiting, held, doubled or refused.
+import test from 'brittle'
+import { Pool } from '../../../lib/evidence/pool.ts'
+import { inviteSlotStatus } from '../../../lib/daemon/status/invite-slot.ts'
+import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
+import { admit } from '../../../lib/trust/intake/admit.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
+import {
+  foundNetwork,
+  makeMembership,
+  makeRevoke,
+  nodePair,
+  signRevoke,
+  testNowMs
+} from '../../support/statements.ts'
+
+const network = foundNetwork()
+const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
+const identity = { pair: nodePair(1), membership: membership.wire }
+
+function trustStateWith(...statements: readonly Parameters<typeof admit>[1][]): TrustState {
+  let believed = emptyTrustState(network.id)
+  for (const statement of [network.first, ...statements]) {
+    const verdict = admit(believed, statement, testNowMs)
+    if (!('trustState' in verdict) || verdict.trustState === null) throw new Error(verdict.tag)
+    believed = verdict.trustState
+  }
+  return believed
+}
+
+function stateOf(believed: TrustState, pool: Pool): string | undefined {
+  return inviteSlotStatus(identity, { trustState: believed, pool }, testNowMs)?.state
+}
+
+test('a slot is held once the membership is in the pool', (t) => {
+  const believed = trustStateWith()
+  const pool = new Pool(believed)
+  t.is(stateOf(believed, pool), 'waiting')
+  pool.offer(membership.wire, testNowMs)
+  t.is(stateOf(believed, pool), 'held')
+  const view = inviteSlotStatus(identity, { trustState: believed, pool }, testNowMs)
+  t.alike([view?.slot, view?.invite], [3, toZ32(membership.invite.invite)])
+})
+
+test('S103 a slot claimed by a second node is doubled', (t) => {
+  const believed = trustStateWith()
+  const pool = new Pool(believed)
+  pool.offer(membership.wire, testNowMs)
+  pool.offer(makeMembership({ network: network.id, slot: 3, node: 2 }).wire, testNowMs)
+  t.is(stateOf(believed, pool), 'doubled')
+  pool.offer(makeMembership({ network: network.id, slot: 4, node: 2 }).wire, testNowMs)
+  t.is(stateOf(believed, pool), 'doubled', 'until it is revoked')
+})
+
+test('a revoked slot is refused; without a trust it waits; without a slot it is null', (t) => {
+  const revoke = makeRevoke(network.id, membership.invite.invite, { slots: [3] })
+  const believed = trustStateWith(signRevoke(network.id, revoke))
+  t.is(stateOf(believed, new Pool(believed)), 'refused')
+  const empty = emptyTrustState(network.id)
+  t.is(stateOf(empty, new Pool(empty)), 'waiting')
+  const nonMember = { ...identity, membership: null }
+  t.is(inviteSlotStatus(nonMember, { trustState: believed, pool: new Pool(believed) }, testNowMs), null)
+})

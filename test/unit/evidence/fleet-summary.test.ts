@@ -1,0 +1,79 @@
+import test from 'brittle'
+import { alloc, fromHex } from '../../../lib/base/bytes.ts'
+import { censusMax } from '../../../lib/evidence/census/census-set.ts'
+import { summariseSample, type SampledNode } from '../../../lib/evidence/census/fleet-summary.ts'
+import { formatFleet } from '../../../lib/cli/node/views/fleet-versions.ts'
+import { labelFleet } from '../../../lib/daemon/status/fleet-versions.ts'
+import { SeededRandom } from '../../../lib/sim/random.ts'
+import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
+
+const old = fromHex('0100000000000000')
+const fresh = fromHex('0200000000000000')
+
+const plain = { weight: 1, eraBits: 0, platform: 1, protoHigh: 1, flags: 0 }
+const node = (running: Uint8Array, more: Partial<typeof plain> = {}): SampledNode => {
+  const { weight, ...rest } = { ...plain, ...more }
+  return { census: { running, protoLow: 1, migratable: true, ...rest }, weight }
+}
+
+test('a fleet that was heard whole is counted, by heads and by weight', (t) => {
+  const sample = [
+    node(fresh, { weight: 6, eraBits: 1 }),
+    node(old, { eraBits: 1, flags: 9 }),
+    node(old, { platform: 2, protoHigh: 2, flags: 1 }),
+    node(alloc(8), { weight: 2 })
+  ]
+  const fleet = summariseSample(sample, { nodes: 4, before: 9 })
+  t.alike([fleet.nodes, fleet.errorNodes, fleet.before, fleet.sampled], [4, 0, 9, 4])
+  const shares = fleet.versions.map(({ byCount, byWeight }) => [byCount.ppm, byWeight.ppm])
+  t.alike(shares, [
+    [500_000, 200_000],
+    [250_000, 200_000],
+    [250_000, 600_000]
+  ])
+  t.ok(fleet.versions.every(({ byCount }) => byCount.errorPpm === 0))
+  t.alike(
+    fleet.eras.map(({ name, byCount, byWeight }) => [name, byCount.ppm, byWeight.ppm]),
+    [['0', 500_000, 700_000]]
+  )
+  const lines = formatFleet(labelFleet(fleet, emptyTrustState(alloc(32))))
+  t.is(lines[0], '4 nodes, all counted, 9 in the hours before')
+  t.ok(lines.some((line) => /nothing installed +25\.0 % +20\.0 %/.test(line)))
+  t.ok(lines.some((line) => /linux-arm64 +25\.0 %/.test(line)))
+  t.ok(
+    lines.some((line) => /gossip up to 2 +25\.0 %/.test(line)),
+    'who could do without 1'
+  )
+  t.ok(
+    lines.some((line) => /^waits +held +50\.0 %/.test(line)),
+    'what keeps nodes back'
+  )
+  t.ok(lines.some((line) => /cannot build +25\.0 %/.test(line)))
+})
+
+test('a sample says how far it may be off, and is right nineteen times in twenty', (t) => {
+  const dice = new SeededRandom(7)
+  const [rounds, nodes, share] = [100, 50_000, 0.3]
+  let [count, weight] = [0, 0]
+  for (let round = 0; round < rounds; round++) {
+    const sample = Array.from({ length: censusMax }, () => {
+      const isNew = dice.next() < share
+      return node(isNew ? fresh : old, { weight: dice.next() < 0.1 ? 20 : 1 })
+    })
+    const fleet = summariseSample(sample, { nodes, before: 0 })
+    const part = fleet.versions.find(({ name }) => name.startsWith('02'))!
+    const holds = ({ ppm, errorPpm }: typeof part.byCount): boolean =>
+      Math.abs(ppm - share * 1e6) <= errorPpm
+    count += holds(part.byCount) ? 1 : 0
+    weight += holds(part.byWeight) ? 1 : 0
+    if (part.byCount.errorPpm > 30_000) t.fail(`± ${part.byCount.errorPpm} ppm`)
+  }
+  t.ok(count >= 0.9 * rounds && count < rounds, `by count ${count} of ${rounds}`)
+  t.ok(weight >= 0.9 * rounds && weight < rounds, `by weight ${weight} of ${rounds}`)
+})
+
+test('without a census nothing is claimed', (t) => {
+  const fleet = summariseSample([], { nodes: 0, before: 0 })
+  t.alike(fleet.versions, [])
+  t.is(formatFleet(labelFleet(fleet, emptyTrustState(alloc(32)))).length, 1)
+})

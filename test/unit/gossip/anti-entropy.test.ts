@@ -1,0 +1,57 @@
+/** Tests anti-entropy between a node with a large evidence set and an empty peer. */
+import test from 'brittle'
+import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { MINUTE } from '../../../lib/base/units.ts'
+import type { Peer } from '../../../lib/gossip/peer.ts'
+import type { GossipContext } from '../../../lib/gossip/context.ts'
+import type { Broadcast } from '../../../lib/gossip/evidence/broadcast.ts'
+import { AntiEntropy } from '../../../lib/gossip/evidence/anti-entropy.ts'
+import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
+import type { SetRef } from '../../../lib/records/frames/set-ref.ts'
+import { decodeIds } from '../../../lib/records/frames/anti-entropy.ts'
+import { SeededRandom } from '../../../lib/sim/random.ts'
+import { hash } from '../../../lib/trust/hash.ts'
+import { DrivenClock } from '../../support/net/clocks.ts'
+
+const ref: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
+const members = Array.from({ length: 4_096 }, (_, number) => {
+  const id = hash([Uint8Array.of(number & 255, number >> 8)])
+  return { id, wire: id }
+})
+const view = { ref, count: members.length, kthRank: alloc(8), members }
+const sids = new Map(members.map(({ id }) => [toHex(id.subarray(0, 8)), id]))
+
+test('a new peer receives every id of a large set in paced batches', async (t) => {
+  const clock = new DrivenClock()
+  const lists: Bytes[] = []
+  const send = (number: number, bytes: Bytes): void => {
+    if (number === FRAME.ids) lists.push(bytes)
+  }
+  // Casts: anti-entropy uses only these members.
+  const peer = { label: 'new', member: null, sids: () => sids, send } as unknown as Peer
+  const pool = { sets: () => [view] }
+  const hub = { clock, random: new SeededRandom(1), pool, scaled: (ms: number) => ms } as unknown as GossipContext
+  const advertised = new Set<string>()
+  const broadcast = {
+    advertise: (_: Peer, sid: string) => advertised.add(sid),
+    expect: () => undefined
+  } as unknown as Broadcast
+  const antiEntropy = new AntiEntropy(hub, broadcast)
+  t.teardown(() => antiEntropy.close())
+  antiEntropy.joined(peer)
+  antiEntropy.handleBuckets(peer, { set: ref, fingerprints: Array.from({ length: 64 }, () => alloc(8)) })
+  t.is(lists.length, 1)
+  await clock.drive(MINUTE)
+  const decoded = lists.map(decodeIds)
+  t.ok(decoded.every((list) => list.sids.length > 0 && list.sids.length <= 1_024))
+  t.is(new Set(decoded.flatMap((list) => list.sids.map(toHex))).size, members.length)
+  t.is(advertised.size, members.length, 'every id can be requested')
+  const marks = alloc(8)
+  for (const { mask } of decoded) {
+    mask.forEach((bits, at) => {
+      if ((bits & marks[at]!) !== 0) t.fail('a bucket was listed twice')
+      marks[at] = marks[at]! | bits
+    })
+  }
+  t.alike(marks, alloc(8).fill(255))
+})

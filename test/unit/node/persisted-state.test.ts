@@ -1,0 +1,289 @@
+// The node's persisted record of its upgrades, updated after each cutover step.
+import test from 'brittle'
+import { unreachable } from '../../../lib/base/assert.ts'
+import { HOUR } from '../../../lib/base/units.ts'
+import type { Command } from '../../../lib/cutover/commands.ts'
+import { nextDeadlineMs } from '../../../lib/cutover/edges/deadlines.ts'
+import type { Event } from '../../../lib/cutover/events.ts'
+import { defaultHandoverPlan } from '../../../lib/cutover/state.ts'
+import { step } from '../../../lib/cutover/state-machine.ts'
+import { changedNotes, readPersistedState } from '../../../lib/node/journal-notes.ts'
+import { afterStep, type PersistedState } from '../../../lib/node/persisted-state.ts'
+import { installed } from '../../support/cutover/upgrades.ts'
+import { releaseA, releaseB, releaseC, type SimulatedHost } from '../../support/cutover/simulated-host.ts'
+import type { HostBehavior } from '../../support/cutover/host-behavior.ts'
+
+const initial: PersistedState = {
+  treatment: null,
+  attempts: {},
+  cores: [],
+  applied: [],
+  checks: null,
+  shadowed: null,
+  restarted: null
+}
+
+/** A node on `releaseA` that tracks its persisted state. */
+class Scenario {
+  remembered: PersistedState = initial
+  resume = 0
+  readonly world: SimulatedHost
+
+  constructor(rules: HostBehavior = {}) {
+    this.world = installed(releaseA, rules)
+  }
+
+  /** Dispatches an event and all events that result from it. */
+  tell(event: Event): void {
+    const events = [event]
+    for (let at = 0; at < events.length; at++) {
+      const { state, nowMs } = this.world
+      const next = step(state, events[at]!, nowMs)
+      this.remembered = afterStep(this.remembered, next, {
+        ms: nowMs,
+        resumeOf: () => this.resume
+      })
+      this.world.state = next.state
+      for (const command of next.commands) events.push(...respond(command, this.world.rules))
+    }
+  }
+
+  pass(ms: number): void {
+    const end = this.world.nowMs + ms
+    for (let due = nextDeadlineMs(this.world.state); due !== null && due <= end;) {
+      this.world.nowMs = Math.max(this.world.nowMs, due)
+      this.tell({ tag: 'tick' })
+      due = nextDeadlineMs(this.world.state)
+    }
+    this.world.nowMs = end
+  }
+
+  upgrade(release: string): void {
+    this.tell({ tag: 'want', release, kind: 'code' })
+    this.tell({ tag: 'go', release })
+  }
+
+  /** Release, state, tries and cause of the treatment, as one line. */
+  get treatment(): string {
+    const { treatment } = this.remembered
+    if (treatment === null) return 'none'
+    const { release, state, tries, cause } = treatment
+    return `${release.slice(0, 1)} ${state} ${tries} ${cause}`
+  }
+}
+
+function respond(command: Command, rules: HostBehavior): readonly Event[] {
+  switch (command.tag) {
+    case 'preflight':
+      return [{ tag: 'preflighted', op: command.op }]
+    case 'fetch':
+      return [{ tag: 'fetched', op: command.op }]
+    case 'verify':
+      return [{ tag: 'verified', op: command.op }]
+    case 'place':
+      return [{ tag: 'placed', op: command.op }]
+    case 'prepare': {
+      const times = { warmMs: 60_000, observeMs: 600_000 }
+      const handover = rules.plan?.handover ?? 'overlap'
+      const plan = { ...defaultHandoverPlan, gen: '0-1', handover, ...times }
+      return [{ tag: 'prepared', op: command.op, plan }]
+    }
+    case 'confirm':
+      return [{ tag: 'confirmed', op: command.op }]
+    case 'start': {
+      const outcome = rules.start?.[command.release] ?? 'healthy'
+      const { slot } = command
+      if (outcome === 'exit') return [{ tag: 'exited', slot, restarting: false }]
+      return [{ tag: outcome === 'healthy' ? 'healthy' : 'start-timeout', slot }]
+    }
+    case 'end':
+      return [{ tag: 'ended', slot: command.slot }]
+    case 'flip':
+      return [{ tag: 'flipped', seq: command.pointer.seq }]
+    case 'alarm':
+    case 'arm':
+    case 'disarm':
+    case 'discard':
+    case 'gc':
+    case 'keep':
+    case 'report':
+    case 'route':
+    case 'snapshot':
+    case 'rehearse':
+    case 'shadow':
+    case 'end-shadow':
+    case 'migrate':
+    case 'down':
+    case 'release':
+    case 'takeover':
+    case 'resume':
+    case 'tell':
+      return []
+    default:
+      return unreachable(command)
+  }
+}
+
+test('a good upgrade is a treatment that goes on after the commit', (t) => {
+  const scenario = new Scenario()
+  scenario.resume = 3
+  scenario.upgrade(releaseB)
+  const { nowMs } = scenario.world
+  t.is(scenario.treatment, 'b running 0 none')
+  t.is(scenario.remembered.treatment?.startedMs, nowMs)
+  t.is(scenario.remembered.treatment?.resume, 3)
+  scenario.pass(HOUR)
+  t.is(scenario.world.state.op, null, 'committed')
+  t.is(scenario.treatment, 'b running 0 none')
+  t.is(scenario.remembered.treatment?.startedMs, nowMs, 'its age counts from the start')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
+})
+
+test('an exit before serving is recorded as a failed treatment', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  t.is(scenario.treatment, 'b failed 1 crash-loop')
+  t.is(scenario.remembered.treatment?.startedMs, scenario.world.nowMs)
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
+  t.is(scenario.world.state.pointer?.release, releaseA)
+})
+
+test('a rollback during the trial keeps the activation time', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  const startedMs = scenario.world.nowMs
+  scenario.pass(20_000)
+  scenario.tell({ tag: 'unhealthy', slot: 'b' })
+  t.is(scenario.treatment, 'b failed 1 health')
+  t.is(scenario.remembered.treatment?.startedMs, startedMs)
+  t.is(scenario.world.state.pointer?.release, releaseA)
+})
+
+test('a start timeout has cause health, and an early exit has cause crash-loop', (t) => {
+  const slow = new Scenario({ start: { [releaseB]: 'timeout' } })
+  slow.upgrade(releaseB)
+  t.is(slow.treatment, 'b failed 1 health')
+  const short = new Scenario()
+  short.upgrade(releaseB)
+  short.tell({ tag: 'exited', slot: 'b', restarting: false })
+  t.is(short.treatment, 'b failed 1 crash-loop')
+})
+
+test('a retry continues the failure count', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  scenario.world.rules = {}
+  scenario.tell({ tag: 'retry', release: releaseB })
+  scenario.upgrade(releaseB)
+  t.is(scenario.treatment, 'b running 1 none', 'the first failure is not forgotten')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 2 })
+  scenario.tell({ tag: 'unhealthy', slot: 'b' })
+  t.is(scenario.treatment, 'b failed 2 health')
+})
+
+test('a host failure is not recorded against the release', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  const { op } = scenario.world.state
+  scenario.tell({ tag: 'failed', op: op!.op, reason: 'disk' })
+  t.is(scenario.treatment, 'none')
+  t.alike(scenario.remembered.attempts, {}, 'it was never started')
+  const bad = new Scenario({ start: { [releaseB]: 'exit' } })
+  bad.tell({ tag: 'unhealthy', slot: 'a' })
+  bad.upgrade(releaseB)
+  t.is(bad.treatment, 'none', 'the old version was bad before (S76)')
+  t.alike(bad.remembered.attempts, { [releaseB]: 1 })
+})
+
+test('a retry that fails because of the host keeps the first failure', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  const first = scenario.remembered.treatment
+  scenario.tell({ tag: 'retry', release: releaseB })
+  scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  scenario.tell({ tag: 'failed', op: scenario.world.state.op!.op, reason: 'disk' })
+  t.alike(scenario.remembered.treatment, first)
+  scenario.pass(HOUR)
+  scenario.upgrade(releaseB)
+  t.is(scenario.treatment, 'b failed 2 crash-loop', 'the count continues')
+})
+
+test('a retry rolled back for a host reason is no longer running', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  scenario.world.rules = {}
+  scenario.tell({ tag: 'retry', release: releaseB })
+  // With an unhealthy baseline, the next failure is blamed on the host.
+  scenario.tell({ tag: 'unhealthy', slot: 'a' })
+  scenario.upgrade(releaseB)
+  scenario.tell({ tag: 'unhealthy', slot: 'b' })
+  t.is(scenario.world.state.op?.state, 'back', 'the old version is still unhealthy')
+  scenario.tell({ tag: 'healthy', slot: 'a' })
+  t.is(scenario.treatment, 'b failed 1 taken-back')
+})
+
+test('an undo by the fleet ends the treatment and is no failure', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  scenario.pass(HOUR)
+  const atMs = scenario.world.nowMs
+  scenario.tell({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
+  scenario.tell({ tag: 'tick' })
+  t.is(scenario.world.state.pointer?.release, releaseA)
+  t.is(scenario.treatment, 'none')
+})
+
+test('an operator rollback ends the treatment', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  scenario.tell({ tag: 'rollback' })
+  t.is(scenario.treatment, 'none')
+})
+
+test('the next release replaces the treatment', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  scenario.pass(HOUR)
+  scenario.upgrade(releaseC)
+  t.is(scenario.treatment, 'c running 0 none')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1, [releaseC]: 1 })
+})
+
+test('a first install counts as an attempt but not as a treatment', (t) => {
+  const scenario = new Scenario()
+  scenario.world.state = { ...scenario.world.state, pointer: null, slots: { a: null, b: null } }
+  scenario.upgrade(releaseB)
+  t.is(scenario.world.state.op?.state, 'trial')
+  t.is(scenario.treatment, 'none')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
+})
+
+test('operator approval is consumed when the release runs', (t) => {
+  const scenario = new Scenario()
+  scenario.remembered = { ...initial, applied: [releaseB, releaseC] }
+  scenario.upgrade(releaseB)
+  t.alike(scenario.remembered.applied, [releaseC])
+})
+
+test('attempts of the newest eight releases are kept', (t) => {
+  const scenario = new Scenario()
+  const names = 'cdefghijkl'.split('').map((letter) => letter.repeat(52))
+  scenario.world.rules = { start: Object.fromEntries(names.map((name) => [name, 'exit'] as const)) }
+  for (const name of names) scenario.upgrade(name)
+  t.alike(Object.keys(scenario.remembered.attempts), names.slice(-8))
+})
+
+test('the state round-trips through notes, and only changes are written', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  const after = { ...scenario.remembered, cores: [releaseA], applied: [releaseC] }
+  const notes = changedNotes(initial, after)
+  t.alike(
+    notes.map(([key]) => key),
+    ['treatment', 'attempts', 'cores', 'applied']
+  )
+  t.alike(readPersistedState(new Map(notes)), after)
+  t.alike(changedNotes(after, after), [])
+  t.alike(changedNotes(after, { ...after, cores: [] }), [['cores', '[]']])
+  t.alike(readPersistedState(new Map()), initial)
+})

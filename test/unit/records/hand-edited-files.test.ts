@@ -1,0 +1,92 @@
+// Encodings and typos in hand-edited files.
+import test from 'brittle'
+import * as fc from 'fast-check'
+import { fromText, type Bytes } from '../../../lib/base/bytes.ts'
+import { isOtaError } from '../../../lib/base/errors.ts'
+import { decodeUserText } from '../../../lib/base/user-text.ts'
+import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
+
+function utf16(text: string, order: 'little' | 'big'): Bytes {
+  const bytes = new Uint8Array(text.length * 2)
+  const view = new DataView(bytes.buffer)
+  for (let at = 0; at < text.length; at++) {
+    view.setUint16(at * 2, text.charCodeAt(at), order === 'little')
+  }
+  return bytes
+}
+
+const savedAs: readonly ((text: string) => Bytes)[] = [
+  fromText,
+  (text) => fromText(`\ufeff${text}`),
+  (text) => utf16(text, 'little'),
+  (text) => utf16(text, 'big'),
+  (text) => utf16(`\ufeff${text}`, 'little'),
+  (text) => utf16(`\ufeff${text}`, 'big')
+]
+
+test('text decodes the same in every supported encoding and line ending', (t) => {
+  const texts = fc.string({ unit: 'grapheme', maxLength: 40 }).map((text) => `k = ${text}`)
+  const lineEnds = fc.constantFrom('\n', '\r\n', '\r')
+  fc.assert(
+    fc.property(texts, lineEnds, fc.constantFrom(...savedAs), (text, end, save) => {
+      const plain = text.replaceAll(/\r\n?/g, '\n')
+      return decodeUserText(save(plain.replaceAll('\n', end))) === plain
+    })
+  )
+  const latin = new Uint8Array(Buffer.from('a = 1\nb = "Caf\u00e9"\n', 'latin1'))
+  t.alike(decodeUserText(latin), {
+    line: 2,
+    column: null,
+    reason: 'is not UTF-8',
+    hint: 'save the file as UTF-8'
+  })
+})
+
+function refused(bytes: Bytes): string {
+  try {
+    decodeOtaJson(bytes)
+  } catch (error) {
+    if (isOtaError(error, 'BAD_TREE')) return `${error.message} | ${error.hint}`
+    throw error
+  }
+  return 'accepted'
+}
+
+const minimal = '{ "ota": 1, "name": "a",\n"start": ["a"], "state": { "class": "none" }'
+
+test('signed files must be UTF-8 without a byte order mark', (t) => {
+  const text = `${minimal} }`
+  t.is(refused(fromText(text.replaceAll('\n', '\r\n'))), 'accepted')
+  const [, marked, ...wide] = savedAs.map((save) => refused(save(text)))
+  t.ok(marked?.startsWith('ota.json: begins with a byte order mark | '))
+  t.alike(new Set(wide), new Set(['ota.json: is UTF-16 | save the file as UTF-8']))
+})
+
+test('syntax errors give the position, the token and a hint', (t) => {
+  const typos: readonly (readonly [slip: string, said: string])[] = [
+    [
+      ', \u201cversion": "1" }',
+      'need a key in double quotes, have \u201c | \u201c is no plain quote'
+    ],
+    [", 'version': '1' }", 'need a key in double quotes, have \' | write " in place of it'],
+    [', version: "1" }', 'have version | put texts and keys in double quotes'],
+    [',\u00a0"version": "1" }', 'have U+00A0 | U+00A0 cannot be seen'],
+    [', "version"\uff1a "1" }', 'need ":", have \uff1a | \uff1a is a wide character: write :'],
+    [', "version": "a\tb" }', 'need a value, have " | a text ends on its line'],
+    [', "version": "C:\\dir" }', 'need a value, have " | write a backslash as \\\\'],
+    [', }', 'have } | delete the comma before it'],
+    [' } // the end', 'need the end of the file, have // | JSON has no comments'],
+    [' "version": "1" }', 'need "," or "}", have " | a comma or a colon is missing before it'],
+    [', "startTimeout": 1,5 }', 'have 5 | write numbers as 90, 0.5 or 1e6'],
+    [', "x-a": True }', 'have True | write true, false or null in small letters'],
+    [', "x-a": NaN }', 'have NaN | JSON has no such value'],
+    ['', 'need "," or "}", have the end of the file | the file is empty, or its end was cut off']
+  ]
+  for (const [typo, expected] of typos) {
+    const all = refused(fromText(minimal + typo))
+    t.ok(/^ota\.json: line 2, column \d+: /.test(all) && all.includes(expected), all)
+  }
+  t.ok(refused(fromText('```json\n{}\n```')).includes('delete the lines with ```'))
+  const hidden = refused(fromText(`${minimal}, "level": "1\u200b" }`))
+  t.ok(hidden.includes('have "1<U+200B>"'), hidden)
+})

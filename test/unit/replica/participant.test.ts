@@ -1,0 +1,82 @@
+import test from 'brittle'
+import { OwnEvidenceLog } from '../../../lib/authority/own-evidence-log.ts'
+import { OtaError } from '../../../lib/base/errors.ts'
+import { HOUR, SECOND } from '../../../lib/base/units.ts'
+import { Pool } from '../../../lib/evidence/pool.ts'
+import { Participant } from '../../../lib/replica/participant.ts'
+import type { VoteChoice } from '../../../lib/rollout/approval/draft-vote.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
+import { NodeHarness } from '../../support/node/node-harness.ts'
+import { codeOf } from '../../support/subscribe/subscription-helpers.ts'
+import { trustStateWith } from '../../support/role-evidence.ts'
+import { MemoryDisk } from '../../support/memory-disk.ts'
+import {
+  foundNetwork,
+  idOfStatement,
+  makeRelease,
+  person,
+  signRelease,
+  testNowMs
+} from '../../support/statements.ts'
+
+const network = foundNetwork({ issuedMs: testNowMs - 900 * HOUR })
+const { policy } = readPolicyFile(
+  { plan: 'short', votes: { need: 50, within: '1d' } },
+  { nodes: 100 }
+)
+const statement = signRelease(network.id, makeRelease(network.id, { policy }))
+const release = idOfStatement(statement)
+const signer = { network: network.id, pair: person(30) }
+const nowMs = testNowMs + SECOND
+
+async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Promise<boolean>> {
+  const believed = trustStateWith(network, statement)
+  const seat = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true } as const
+  const pool = new Pool(believed, { seatOf: () => seat })
+  const participant = new Participant({
+    authority: { trustState: believed },
+    pool,
+    said: await OwnEvidenceLog.open(disk, 'said', signer),
+    wire: { publish: (bytes) => pool.offer(bytes, nowMs) },
+    nodeKey: signer.pair.key,
+    persist: () => Promise.resolve()
+  })
+  return (choice) => participant.vote({ release, choice, reason: '' }, nowMs)
+}
+
+async function storedNumbers(disk: MemoryDisk): Promise<number[]> {
+  const said = await OwnEvidenceLog.open(disk.fork(), 'said', signer)
+  return said.all().map(({ seq }) => seq)
+}
+
+test('concurrent votes are numbered in order', async (t) => {
+  const disk = new MemoryDisk()
+  const vote = await openVoter(disk)
+  t.alike(await Promise.all([vote('yes'), vote('no'), vote('no')]), [true, true, false])
+  t.alike(await storedNumbers(disk), [1, 2])
+})
+
+test('evidence signed after a partial write survives a restart', async (t) => {
+  const disk = new MemoryDisk()
+  const vote = await openVoter(disk)
+  await vote('yes')
+  const append = disk.append.bind(disk)
+  disk.append = async (path, bytes) => {
+    disk.append = append
+    await append(path, bytes.subarray(0, 5))
+    throw new OtaError('NO_SPACE', 'the disk is full')
+  }
+  t.is(await codeOf(vote('no')), 'NO_SPACE')
+  await vote('no')
+  t.alike(await storedNumbers(disk), [1, 2])
+})
+
+test('a refused vote does not stop the daemon', async (t) => {
+  const box = await NodeHarness.open(network)
+  t.teardown(() => box.close())
+  await box.deliver(network.first, statement)
+  t.is(await codeOf(box.node.vote(toZ32(release), 'yes', '')), 'NOT_ELIGIBLE')
+  t.alike(box.failures, [])
+  t.ok(await box.node.hold())
+})

@@ -1,0 +1,96 @@
+// One signer brakes a rollout and the brake expires unattended. What happens next depends only on
+// the evidence the fleet has collected.
+import test from 'brittle'
+import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
+
+/** Three stages with bakes of half an hour. */
+function plan(nodes: number): Policy {
+  return readPolicyFile(
+    {
+      plan: 'custom',
+      stages: [40, 70, 100].map((share) => ({ share, bake: '30m' })),
+      prefetch: '1m',
+      shadow: { policy: 'off' },
+      gate: { settle: '30s', checkpoints: ['2m', '10m', '60m', '3h', '6h'] },
+      deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
+    },
+    { nodes }
+  ).policy
+}
+
+const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
+const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage ?? 0
+const eValue = (node: TestFleetNode | undefined) => node?.decision?.view.e ?? 0
+
+/** Runs 60 nodes until the first stage has upgraded. */
+function startFirstStage(): { world: TestFleet; release: Bytes; watcher: TestFleetNode } {
+  const world = new TestFleet({ nodes: 60, latencyMs: 30_000 })
+  world.installed(world.release(1, plan(60)))
+  world.run(MINUTE)
+  const release = world.release(2, plan(60))
+  world.run(3 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'baking'))
+  // Upgrades are spread over a quarter of the bake.
+  world.run(8 * MINUTE)
+  const hex = toHex(release)
+  const watcher = world.nodes.find(({ running }) => toHex(running!) !== hex)!
+  return { world, release, watcher }
+}
+
+/** Makes `count` upgraded nodes fail. */
+function fail(world: TestFleet, release: Bytes, count: number): void {
+  const hex = toHex(release)
+  const treated = world.nodes.filter(({ running }) => toHex(running!) === hex)
+  for (const node of treated.slice(0, count)) {
+    node.failsAtMs = world.nowMs
+    node.nextMs = world.nowMs
+  }
+}
+
+test('without failures, the stage bakes again after expiry and the rollout completes', (t) => {
+  const { world, release, watcher } = startFirstStage()
+  const upgraded = world.running(release)
+  t.is(world.brake(release, DAY), 'accepted')
+  world.run(DAY - 1)
+  t.is(world.running(release), upgraded, 'no upgrades while braked')
+  t.alike(watcher.decision?.halted, [], 'a brake halts nothing')
+  world.brake(release, DAY)
+  world.run(20 * MINUTE)
+  t.is(stageOf(watcher), 1, 'the bake restarts after expiry')
+  world.run(8 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'completed'))
+  world.run(HOUR)
+  t.is(world.running(release), 60)
+})
+
+test('with some failures, the rollout stalls until the signers resume it', (t) => {
+  const { world, release, watcher } = startFirstStage()
+  fail(world, release, 5)
+  world.run(MINUTE)
+  t.ok(eValue(watcher) >= 10 && eValue(watcher) < 100, `E ${eValue(watcher)} holds and does not halt`)
+  const upgraded = world.running(release)
+  world.brake(release, DAY)
+  world.run(DAY + 6 * HOUR)
+  t.is(world.running(release), upgraded, 'no further upgrades')
+  t.is(stageOf(watcher), 1)
+  t.is(phaseOf(watcher), 'stalled', 'waits for the signers')
+  t.alike(watcher.decision?.halted, [])
+  // The signers find the failures unrelated to the release.
+  world.control(release, { action: 'resume', resume: 1 })
+  world.run(8 * HOUR, () => stageOf(watcher) > 1)
+  t.ok(stageOf(watcher) > 1, 'a resume resets the evidence')
+})
+
+test('with many failures, the fleet halts while braked', (t) => {
+  const { world, release, watcher } = startFirstStage()
+  world.brake(release, DAY)
+  world.run(5 * MINUTE)
+  fail(world, release, 100)
+  world.run(20 * MINUTE)
+  t.is(world.running(release), 0)
+  t.alike(watcher.decision?.halted, [release])
+  world.run(DAY + HOUR)
+  t.is(world.running(release), 0, 'expiry does not undo the halt')
+})

@@ -1,0 +1,106 @@
+// A release can require endorsement by one external key in addition to the quorum.
+import test from 'brittle'
+import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { Pool } from '../../../lib/evidence/pool.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
+import { signEvidence } from '../../../lib/trust/sign.ts'
+import { person } from '../../support/statements.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
+
+const auditor = 40
+
+function policy(by: number | null) {
+  const endorse = by === null ? null : { key: toZ32(person(by).key), name: 'Acme audit' }
+  return readPolicyFile({ plan: 'small', endorse }, { nodes: 3 }).policy
+}
+
+interface EndorseOptions {
+  readonly by?: number
+  readonly network?: Bytes
+  readonly given?: boolean
+  readonly seq?: number
+  readonly ttlMs?: number
+}
+
+function setup() {
+  const world = new TestFleet({ nodes: 3 })
+  const first = world.release(1, policy(null))
+  world.installed(first)
+  world.run(5 * SECOND)
+  const release = world.release(2, policy(auditor))
+  const endorse = (about: Bytes, options: EndorseOptions = {}) => {
+    const { by = auditor, network = world.network.id, given = true, seq = 1, ttlMs = 0 } = options
+    const body = { tag: 'endorse', endorse: { release: about, given } } as const
+    const place = { subject: about.slice(0, 16), stage: 0, interval: 0, seq, ttlS: ttlMs / SECOND }
+    const tsS = Math.floor(world.nowMs / SECOND)
+    return signEvidence(network, person(by), { ...place, body }, tsS)
+  }
+  const condition = () =>
+    world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'endorsement') ?? null
+  return { world, first, release, endorse, line: condition }
+}
+
+/** A pool that verifies signatures. */
+function verifyingPool(believed: TrustState): Pool {
+  return new Pool(believed)
+}
+
+test('no node upgrades until the named key endorses the release', (t) => {
+  const { world, release, endorse, line: condition } = setup()
+  world.run(2 * HOUR)
+  t.is(world.running(release), 0)
+  t.alike([condition()?.ok, condition()?.code], [false, 'NOT_ENDORSED'])
+  t.is(condition()?.text, 'Acme audit has not endorsed it')
+  t.is(world.deliver(endorse(release)), 'accepted')
+  world.run(3 * HOUR)
+  t.is(world.running(release), 3)
+})
+
+test('an endorsement with the wrong key, release, network or signature does not count', (t) => {
+  const { world, first, release, endorse } = setup()
+  const pool = verifyingPool(world.trustState)
+  const offer = (wire: Uint8Array) => pool.offer(wire, world.nowMs).answer
+  t.is(offer(endorse(release, { by: 1 }).wire), 'ignored', 'wrong key')
+  t.is(offer(endorse(first).wire), 'ignored', 'that release needs no endorsement')
+  t.is(offer(endorse(release, { network: toBytes(9) }).wire), 'rejected', 'another network')
+  const forged = Uint8Array.from(endorse(release).wire)
+  forged[forged.byteLength - 1] = (forged.at(-1) ?? 0) ^ 1
+  t.is(offer(forged), 'rejected')
+  t.is(pool.endorsement(toHex(release), world.nowMs).state, 'missing')
+  t.is(offer(endorse(release).wire), 'accepted')
+  t.is(pool.endorsement(toHex(release), world.nowMs).state, 'given')
+})
+
+test('an expired or withdrawn endorsement stops further upgrades', (t) => {
+  const { world, release, endorse, line: condition } = setup()
+  world.deliver(endorse(release, { ttlMs: 10 * MINUTE }))
+  world.run(HOUR, () => world.running(release) === 1)
+  t.is(world.running(release), 1)
+  world.run(4 * HOUR)
+  t.is(world.running(release), 1, 'upgraded nodes keep the release')
+  t.is(condition()?.text, 'Acme audit endorsed it, but the endorsement has expired')
+  world.deliver(endorse(release, { seq: 2 }))
+  world.run(MINUTE)
+  world.deliver(endorse(release, { seq: 3, given: false }))
+  world.run(SECOND)
+  t.is(condition()?.text, 'Acme audit has withdrawn its endorsement')
+})
+
+test('an endorsement survives a restart and is voided by a conflicting one', (t) => {
+  const { world, release, endorse } = setup()
+  const pool = verifyingPool(world.trustState)
+  const hex = toHex(release)
+  pool.offer(endorse(release).wire, world.nowMs)
+  const restored = verifyingPool(world.trustState)
+  restored.restore(pool.kept(), world.nowMs)
+  t.is(restored.endorsement(hex, world.nowMs).state, 'given')
+  restored.offer(endorse(release, { given: false }).wire, world.nowMs)
+  t.is(restored.endorsement(hex, world.nowMs).state, 'contradicts')
+})
+
+function toBytes(fill: number): Bytes {
+  return new Uint8Array(32).fill(fill)
+}

@@ -1,0 +1,104 @@
+import { toHex, type Bytes } from '../../../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/base/units.ts'
+import { readPolicyFile } from '../../../../lib/rollout/plan/read-policy-file.ts'
+import { channelReleases } from '../../../../lib/rollout/decide/release-facts.ts'
+import { rolloutStatus } from '../../../../lib/rollout/decide/release-queue.ts'
+import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+
+export interface ChannelStep {
+  /** A signer action or fleet event. */
+  readonly do?: string
+  /** Time to advance, such as "5m". */
+  readonly after?: string
+  /** A release name and the state to wait for. */
+  readonly until?: string
+  /** The expected state of each release, by name. */
+  readonly is: Readonly<Record<string, string>>
+}
+
+export interface ChannelScenario {
+  readonly story: string
+  /** Releases that crash on every node. */
+  readonly crash?: readonly string[]
+  readonly steps: readonly ChannelStep[]
+}
+
+const nodes = 24
+const timeoutMs = 30 * DAY
+const units: Readonly<Record<string, number>> = { s: SECOND, m: MINUTE, h: HOUR }
+
+const { policy } = readPolicyFile(
+  {
+    plan: 'custom',
+    stages: [50, 100].map((share) => ({ share, bake: '8m' })),
+    prefetch: '1m',
+    fillWithin: '2h',
+    undoSpread: '1m',
+    shadow: { policy: 'off' },
+    gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
+    deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
+  },
+  { nodes }
+)
+
+/** Runs a scenario of successive releases on one channel against a simulated fleet. */
+export class ChannelRunner {
+  readonly #world: TestFleet
+  readonly #names = new Map<string, Bytes>()
+  readonly #crashes: Set<string>
+
+  constructor({ crash = [] }: ChannelScenario) {
+    this.#crashes = new Set(crash)
+    const behaves = (_: unknown, release: string) => {
+      const [name = ''] = [...this.#names].find(([, id]) => toHex(id) === release) ?? []
+      return this.#crashes.has(name) ? 'crash' : 'good'
+    }
+    this.#world = new TestFleet({ nodes, latencyMs: 5_000, behaves })
+    this.#world.installed(this.#world.release(1, policy))
+    this.#world.run(MINUTE)
+  }
+
+  play({ do: action, after, until }: ChannelStep): void {
+    const world = this.#world
+    if (action !== undefined) {
+      this.#do(action.split(' '))
+      world.run(SECOND)
+    }
+    const [, count, unit = ''] = /^(\d+)([smh])$/.exec(after ?? '') ?? []
+    if (count !== undefined) world.run(Number(count) * (units[unit] ?? NaN))
+    const [name = '', state] = until?.split(' ') ?? []
+    if (state !== undefined) world.run(timeoutMs, () => this.stateOf(name) === state)
+  }
+
+  /** A release's state on the first node: its rollout phase, `queued` or `ended`. */
+  stateOf(name: string): string {
+    const node = this.#world.nodes[0]!
+    const input = this.#world.inputOf(node)
+    const hex = toHex(this.#idOf(name))
+    const facts = channelReleases(input.trustState, 'stable').find((release) => release.hex === hex)
+    if (facts === undefined) return 'unknown'
+    const status = rolloutStatus(input, facts)
+    if (status === 'ended') return status
+    return input.memory.runs[hex]?.phase ?? (status === 'new' ? 'queued' : status)
+  }
+
+  #do([command = '', name = '', , next = '']: readonly string[]): void {
+    const world = this.#world
+    const seq = 2 + this.#names.size
+    if (command === 'release') this.#names.set(name, world.release(seq, policy))
+    else if (command === 'supersede') {
+      this.#names.set(next, world.release(seq, policy, { supersedes: this.#idOf(name) }))
+    } else if (command === 'abort') world.control(this.#idOf(name), { action: 'abort' })
+    else if (command === 'resume') world.control(this.#idOf(name), { action: 'resume', resume: 1 })
+    else if (command === 'mend') this.#crashes.delete(name)
+    else if (command === 'mute' || command === 'speak') {
+      for (const node of world.nodes) node.mute = command === 'mute'
+    } else throw new Error(`unknown scenario action "${command}"`)
+  }
+
+  #idOf(name: string): Bytes {
+    const id = this.#names.get(name)
+    if (id === undefined) throw new Error(`there is no release "${name}"`)
+    return id
+  }
+}

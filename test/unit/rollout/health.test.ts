@@ -1,0 +1,105 @@
+// Both arms report failures of the running app: a crash loop immediately, and bad health at the
+// next checkpoint.
+import test from 'brittle'
+import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
+
+const file = {
+  plan: 'custom',
+  stages: [50, 100].map((share) => ({ share, bake: '2h' })),
+  jitter: 0,
+  prefetch: '1s',
+  shadow: { policy: 'off' },
+  gate: { settle: '5s', checkpoints: ['5m', '15m', '1h', '4h', '1d'] }
+}
+
+const armOf = ({ memory }: TestFleetNode, release: Bytes) =>
+  memory.runs[toHex(release)]?.mine[0]?.arm ?? null
+
+/** Twenty minutes into the first stage, with one node of either arm. */
+function setupArms() {
+  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const { policy } = readPolicyFile(file, { nodes: 40 })
+  world.installed(world.release(1, policy))
+  const release = world.release(2, policy)
+  world.run(20 * MINUTE)
+  const of = (arm: string) => world.nodes.find((node) => armOf(node, release) === arm)!
+  return { world, pair: [of('treated'), of('control')] }
+}
+
+const lastOutcome = (world: TestFleet, { index }: TestFleetNode) => {
+  const sent = world.published.findLast(
+    ({ node, draft }) => node === index && draft.body.tag === 'outcome'
+  )
+  const body = sent?.draft.body
+  return body?.tag === 'outcome'
+    ? {
+        atMs: sent!.atMs,
+        seq: sent!.draft.seq,
+        result: body.outcome.result,
+        cause: body.outcome.cause
+      }
+    : null
+}
+
+test('a crash loop after the trial is reported immediately in both arms', (t) => {
+  const { world, pair } = setupArms()
+  for (const node of pair) {
+    t.is(lastOutcome(world, node)?.result, 'ok')
+    node.health = { loopedMs: world.nowMs, isBad: false }
+  }
+  world.wake()
+  const nowMs = world.nowMs
+  world.run(MINUTE)
+  for (const node of pair) {
+    const sent = lastOutcome(world, node)
+    t.alike([sent?.result, sent?.cause, sent?.seq], ['fail', 'crash-loop', 3])
+    t.ok(sent!.atMs - nowMs < 1_000)
+  }
+  world.run(5 * HOUR)
+  for (const node of pair) t.is(lastOutcome(world, node)?.seq, 3, 'no later report follows')
+})
+
+test('bad health is reported only if it persists until the next checkpoint', (t) => {
+  const { world, pair } = setupArms()
+  const [unhealthy, recovered] = pair as [TestFleetNode, TestFleetNode]
+  for (const node of pair) node.health = { loopedMs: null, isBad: true }
+  world.run(10 * MINUTE)
+  t.is(lastOutcome(world, unhealthy)?.result, 'ok', 'before the checkpoint')
+  recovered.health = { loopedMs: null, isBad: false }
+  world.run(HOUR)
+  t.alike([lastOutcome(world, unhealthy)?.result, lastOutcome(world, unhealthy)?.cause], ['fail', 'health'])
+  t.is(lastOutcome(world, recovered)?.result, 'ok')
+})
+
+test('a crash loop from before the stage is not reported', (t) => {
+  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const { policy } = readPolicyFile(file, { nodes: 40 })
+  world.installed(world.release(1, policy))
+  for (const node of world.nodes) node.health = { loopedMs: world.nowMs, isBad: false }
+  world.release(2, policy)
+  world.run(30 * MINUTE)
+  const failed = world.nodes.filter((node) => lastOutcome(world, node)?.result === 'fail')
+  t.is(failed.length, 0)
+})
+
+test('an already unhealthy node upgrades but joins neither arm', (t) => {
+  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const { policy } = readPolicyFile(file, { nodes: 40 })
+  world.installed(world.release(1, policy))
+  const unhealthy = world.nodes.filter(({ index }) => index % 8 === 0)
+  for (const node of unhealthy) node.health = { loopedMs: null, isBad: true }
+  const release = world.release(2, policy)
+  world.run(2 * HOUR)
+  const sent = world.published.filter(
+    ({ draft: { body } }) => body.tag === 'enrol' || body.tag === 'outcome'
+  )
+  t.ok(sent.length > 30)
+  t.absent(sent.some(({ node }) => node % 8 === 0))
+  const switched = unhealthy.filter(
+    ({ running }) => running !== null && toHex(running) === toHex(release)
+  )
+  t.ok(switched.length > 0 && switched.length < unhealthy.length, `${switched.length} of five`)
+})

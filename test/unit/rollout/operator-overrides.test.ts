@@ -1,0 +1,238 @@
+// Tests manual upgrades, operator maintenance windows and barrier releases in a fleet.
+import test from 'brittle'
+import { equal, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
+import type { Policy, Window } from '../../../lib/records/authority/policy.ts'
+import { findOperatorBlock, type OperatorPolicy } from '../../../lib/rollout/decide/operator-conditions.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
+
+function plan(nodes: number, overrides: object = {}): Policy {
+  const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
+  const times = { migrate: '10s', start: '10s', shadow: '10s' }
+  const shadow = { policy: 'off' }
+  const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
+  const bakes = { plan: 'custom', stages, prefetch: '1m', fillWithin: '30m' }
+  return readPolicyFile({ ...bakes, shadow, gate, deadlines: times, ...overrides }, { nodes }).policy
+}
+
+function fleet(nodes = 100): { readonly world: TestFleet; readonly first: Bytes } {
+  const world = new TestFleet({ nodes, latencyMs: 10_000 })
+  const first = world.release(1, plan(nodes))
+  world.installed(first)
+  world.run(MINUTE)
+  return { world, first }
+}
+
+const runs = (node: TestFleetNode, release: Bytes): boolean =>
+  node.running !== null && equal(node.running, release)
+const conditionOf = (node: TestFleetNode, id: string) =>
+  node.decision?.conditions.find((entry) => entry.id === id)
+const enrolments = (node: TestFleetNode, release: Bytes) => node.memory.runs[toHex(release)]?.mine ?? []
+
+/** Finds a node whose stage has not opened yet. */
+function findWaitingNode(world: TestFleet, release: Bytes): TestFleetNode {
+  world.run(2 * HOUR, () => world.running(release) > 5)
+  const found = world.nodes.find((node) => conditionOf(node, 'place')?.ok === false)
+  if (found === undefined) throw new Error('no waiting node')
+  return found
+}
+
+function operatorPolicy(fields: Partial<OperatorPolicy>): OperatorPolicy {
+  const none = { windows: [], zone: () => 0, urgentWaits: false, skipWindow: [] }
+  return { ...none, consent: 'none', jitterMs: 0, holdText: '', unfit: [], ...fields }
+}
+
+test('--now upgrades out of turn and excludes the node from the evidence', (t) => {
+  const { world } = fleet()
+  const release = world.release(2, plan(100))
+  const node = findWaitingNode(world, release)
+  node.self = { appliedNow: [release] }
+  node.nextMs = world.nowMs
+  world.run(2 * MINUTE)
+  t.ok(runs(node, release))
+  const treated = enrolments(node, release).filter(({ arm }) => arm === 'treated')
+  t.alike(
+    treated.map(({ speaks, over }) => [speaks, over]),
+    [[false, true]]
+  )
+  world.run(6 * HOUR)
+  const sent = world.published.filter((entry) => entry.node === node.index && entry.atMs > world.nowMs - DAY)
+  t.absent(
+    sent.some(({ draft }) => draft.body.tag === 'outcome'),
+    'no outcome is reported'
+  )
+})
+
+test('--now does not bypass a brake', (t) => {
+  const { world } = fleet()
+  const release = world.release(2, plan(100))
+  const node = findWaitingNode(world, release)
+  world.brake(release, DAY)
+  node.self = { appliedNow: [release] }
+  world.wake()
+  world.run(HOUR)
+  t.absent(runs(node, release))
+  t.is(conditionOf(node, 'brake')?.ok, false)
+})
+
+test('--now works on an isolated node', (t) => {
+  const { world } = fleet(3)
+  const release = world.release(2, plan(100))
+  const [node, ...others] = world.nodes
+  if (node === undefined) return t.fail('no node')
+  for (const other of others) other.off = true
+  world.coverage = 0
+  world.run(2 * HOUR)
+  t.absent(runs(node, release), 'waits without --now')
+  node.self = { appliedNow: [release] }
+  node.nextMs = world.nowMs
+  world.run(10 * MINUTE)
+  t.ok(runs(node, release))
+})
+
+test('--now works for successive releases on an isolated node', (t) => {
+  const { world } = fleet(3)
+  const [node, ...others] = world.nodes
+  if (node === undefined) return t.fail('no node')
+  for (const other of others) other.off = true
+  world.coverage = 0
+  for (const seq of [2, 3, 4]) {
+    const release = world.release(seq, plan(100))
+    world.run(2 * HOUR)
+    t.absent(runs(node, release), 'waits without --now')
+    node.self = { appliedNow: [release] }
+    node.nextMs = world.nowMs
+    world.run(10 * MINUTE)
+    t.ok(runs(node, release), `release ${seq}`)
+  }
+})
+
+test('a node that skips ahead manually neither blocks nor counts in the earlier rollout', (t) => {
+  for (const nodes of [6, 100]) {
+    const small = readPolicyFile({ plan: 'small' }, { nodes }).policy
+    const { world } = fleet(nodes)
+    const second = world.release(2, nodes === 6 ? small : plan(nodes))
+    world.run(2 * HOUR, () => world.running(second) > 0)
+    const node = world.nodes.find((entry) => !runs(entry, second) && entry.goingTo === null)
+    if (node === undefined) return t.fail('no waiting node')
+    const third = world.release(3, nodes === 6 ? small : plan(nodes))
+    node.self = { appliedNow: [third] }
+    node.nextMs = world.nowMs
+    world.run(2 * MINUTE)
+    t.ok(runs(node, third), 'it does not wait for the rollout before')
+    node.self = {}
+    world.run(6 * DAY, () => world.running(third) === nodes)
+    t.is(world.running(third), nodes, 'both rollouts complete')
+    const passed = world.nodes.filter(({ attempts }) => attempts.includes(toHex(second)))
+    t.ok(
+      passed.length >= 0.9 * (nodes - 1) && !passed.includes(node),
+      `${passed.length} took the second`
+    )
+    t.ok(enrolments(node, second).every(({ over }) => over))
+  }
+})
+
+// The simulated time is 09:30 UTC.
+const night: Window = { days: 127, startMinute: 0, lengthMs: HOUR, tz: 'UTC' }
+
+test('an upgrade waits for the maintenance window unless it is urgent', (t) => {
+  const { world } = fleet()
+  const own = operatorPolicy({ windows: [night] })
+  for (const node of world.nodes.slice(0, 50)) node.self = { wishes: own }
+  const release = world.release(2, plan(100))
+  world.run(12 * HOUR)
+  const upgraded = world.nodes.slice(0, 50).filter((node) => runs(node, release))
+  t.is(upgraded.length, 0)
+  const { how } = plan(100)
+  const urgent = world.release(
+    3,
+    { ...plan(100), how: { ...how, urgent: true } },
+    {
+      supersedes: release
+    }
+  )
+  world.run(4 * HOUR)
+  t.ok(world.nodes.slice(0, 50).some((node) => runs(node, urgent)))
+})
+
+test('with urgent = "no" windows hold for urgent releases as well', (t) => {
+  const { world } = fleet(1)
+  const [node] = world.nodes
+  if (node === undefined) return t.fail('no node')
+  node.self = { wishes: operatorPolicy({ windows: [night], urgentWaits: true }) }
+  const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy
+  const release = world.release(2, { ...small, how: { ...small.how, urgent: true } })
+  world.run(5 * HOUR)
+  t.absent(runs(node, release))
+  world.run(DAY)
+  t.ok(runs(node, release))
+})
+
+test('a critical release skips the node delay unless the operator opts out', (t) => {
+  for (const urgentWaits of [false, true]) {
+    const { world } = fleet(1)
+    const [node] = world.nodes
+    if (node === undefined) return t.fail('no node')
+    node.self = { wishes: operatorPolicy({ jitterMs: 90 * DAY, urgentWaits }) }
+    const small = readPolicyFile({ plan: 'small', critical: true }, { nodes: 1 }).policy
+    const release = world.release(2, small)
+    world.run(5 * HOUR)
+    t.is(runs(node, release), !urgentWaits)
+  }
+})
+
+test('windows and holds are checked again before the handover', (t) => {
+  const { world } = fleet(1)
+  const [node] = world.nodes
+  if (node === undefined) return t.fail('no node')
+  node.self = {
+    wishes: operatorPolicy({ windows: [{ ...night, startMinute: 9 * 60, lengthMs: 3 * HOUR }] })
+  }
+  const release = world.release(2, plan(1))
+  const input = world.inputOf(node)
+  t.is(findOperatorBlock(input, release), null)
+  const later = findOperatorBlock({ ...input, nowMs: input.nowMs + 4 * HOUR }, release)
+  t.is(later?.id, 'window')
+  t.is(findOperatorBlock({ ...input, self: { ...input.self, hold: true } }, release)?.id, 'hold')
+  t.is(findOperatorBlock({ ...input, self: { ...input.self, skipped: [release] } }, release)?.id, 'hold')
+  t.is(findOperatorBlock(input, Uint8Array.of(1)), null, 'an unknown release is not evaluated')
+})
+
+test('S50 a returning node installs the barrier release before later ones', (t) => {
+  const world = new TestFleet({ nodes: 3, latencyMs: 10_000 })
+  const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
+  const first = world.release(1, small)
+  world.installed(first)
+  world.run(MINUTE)
+  const everywhere = (release: Bytes) => () => world.running(release) === 3
+  const barrier = world.release(2, small)
+  world.run(9 * DAY)
+  t.ok(everywhere(barrier)())
+  const barriers = [{ release: barrier, reason: 'state' }]
+  const third = world.release(3, { ...small, who: { ...small.who, barriers } })
+  world.run(9 * DAY)
+  t.ok(everywhere(third)(), 'nodes past the barrier upgrade directly')
+  const away = world.addNode()
+  away.running = first
+  away.nextMs = world.nowMs
+  const order = [toHex(first)]
+  world.run(9 * DAY, () => {
+    const hex = away.running === null ? '' : toHex(away.running)
+    if (order.at(-1) !== hex) order.push(hex)
+    return hex === toHex(third)
+  })
+  t.alike(order, [first, barrier, third].map(toHex))
+})
+
+test('S50 a node blocked by a barrier reports the reason', (t) => {
+  const { world } = fleet(1)
+  const [node] = world.nodes
+  if (node === undefined) return t.fail('no node')
+  const base = plan(1)
+  const barriers = [{ release: Uint8Array.from({ length: 32 }, () => 9), reason: 'state' }]
+  const release = world.release(2, { ...base, who: { ...base.who, barriers } })
+  world.run(HOUR)
+  t.absent(runs(node, release))
+  t.ok(conditionOf(node, 'barrier')?.text.endsWith('comes first: state'))
+})

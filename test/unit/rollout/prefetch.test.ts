@@ -1,0 +1,35 @@
+// Only one release can be staged at a time. Tests the choice when a lagging node has two.
+import test from 'brittle'
+import { toHex } from '../../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import { longTimeout } from '../../support/sim/simulation.ts'
+import { fiveMinutePlan } from './quick-plan.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
+
+test('a lagging node does not alternate between fetching two releases', longTimeout, (t) => {
+  const nodes = 60
+  const world = new TestFleet({ nodes, latencyMs: 10_000 })
+  world.installed(world.release(1, fiveMinutePlan(nodes)))
+  world.run(MINUTE)
+  const second = world.release(2, fiveMinutePlan(nodes))
+  const isCompleted = () =>
+    world.nodes.every(({ memory }) => memory.runs[toHex(second)]?.phase === 'completed')
+  world.run(6 * HOUR, isCompleted)
+  const late = world.nodes.filter(({ running }) => toHex(running!) !== toHex(second))
+  t.ok(isCompleted() && late.length > 0, `${late.length} nodes are held back until the end`)
+  world.release(3, fiveMinutePlan(nodes))
+  const fetched = new Map(late.map((node) => [node, ['']]))
+  world.run(10 * MINUTE, () => {
+    for (const [{ decision }, names] of fetched) {
+      const name = decision?.act.tag === 'fetch' ? toHex(decision.act.release) : null
+      if (name !== null && name !== names.at(-1)) names.push(name)
+    }
+    return [...fetched.values()].some((names) => names.length > 9)
+  })
+  t.ok(
+    late.every(({ attempts }) => attempts.length === 1),
+    'each upgraded exactly once'
+  )
+  const maxFetches = Math.max(...[...fetched.values()].map((names) => names.length - 1))
+  t.ok(maxFetches <= 3, `${maxFetches} fetches at most`)
+})

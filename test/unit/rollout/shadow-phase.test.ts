@@ -1,0 +1,140 @@
+// Tests the shadow phase, in which a few nodes try a release in a sandbox before any cutover.
+import test from 'brittle'
+import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+
+type ShadowResult = 'ok' | 'fail' | 'unable'
+
+const nodes = 120
+
+function policyWith(shadow: object): Policy {
+  return readPolicyFile(
+    {
+      plan: 'custom',
+      stages: [10, 50, 100].map((share, i) => ({ share, bake: i === 0 ? '8m' : '4m' })),
+      undoSpread: '1m',
+      shadow,
+      gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
+      deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
+    },
+    { nodes }
+  ).policy
+}
+
+interface Fixture {
+  readonly world: TestFleet
+  readonly release: Bytes
+}
+
+/** Creates a fleet on the first release and publishes the second. */
+function setup(shadow: object, options: Partial<TestFleetOptions> = {}): Fixture {
+  const world = new TestFleet({ latencyMs: 1_000, nodes, ...options })
+  world.installed(world.release(1, policyWith({ policy: 'off' })))
+  world.run(MINUTE)
+  return { world, release: world.release(2, policyWith(shadow)) }
+}
+
+const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
+
+function shadowLine({ world }: Fixture): string {
+  const lines = world.nodes[0]?.decision?.conditions ?? []
+  return lines.find(({ id }) => id === 'shadow')?.text ?? ''
+}
+
+/** Yields the given shadow results in order, then repeats the last. */
+function shadowResults(...results: readonly ShadowResult[]): (node: TestFleetNode) => ShadowResult {
+  let at = 0
+  return () => results[Math.min(at++, results.length - 1)] ?? 'ok'
+}
+
+const cutOver = ({ world }: Fixture) => world.nodes.filter(({ attempts }) => attempts.length > 0)
+
+test('S115 no node cuts over until the first shadow runs pass', (t) => {
+  const fixture = setup({ wait: '20m' })
+  const { world, release } = fixture
+  world.run(HOUR, () => phaseOf(world.nodes[0]) === 'filling')
+  t.is(phaseOf(world.nodes[0]), 'filling')
+  t.is(cutOver(fixture).length, 0, 'until the stage opened')
+  t.alike(world.pool.shadows(toHex(release)), {
+    ok: 5,
+    failed: 0,
+    unable: 0,
+    operators: 0,
+    causes: []
+  })
+  t.is(shadowLine(fixture), 'shadows: 5 passed, 0 failed, 0 could not look')
+  world.run(10 * MINUTE)
+  t.ok(cutOver(fixture).length > 5, 'the stage then opens without a solo canary')
+})
+
+test('S115 two failed shadows halt a release that no node ever ran', (t) => {
+  const fixture = setup({ wait: '20m' }, { shadows: shadowResults('fail') })
+  const { world, release } = fixture
+  world.run(HOUR)
+  t.alike(world.nodes[0]?.decision?.halted, [release])
+  t.is(cutOver(fixture).length, 0)
+  t.ok(world.pool.shadows(toHex(release)).failed >= 2)
+})
+
+test('S115 one failed shadow quarantines the release only on that node', (t) => {
+  const fixture = setup({ wait: '20m' }, { shadows: shadowResults('fail', 'ok') })
+  const { world, release } = fixture
+  world.run(HOUR, () => world.running(release) >= 5)
+  t.ok(world.running(release) >= 5)
+  t.is(world.nodes.filter(({ quarantine }) => quarantine.length > 0).length, 1)
+})
+
+test('S115 if no node can run a shadow, a solo canary goes first', (t) => {
+  const fixture = setup({ wait: '20m' }, { shadows: shadowResults('unable') })
+  const { world } = fixture
+  world.run(19 * MINUTE)
+  t.is(phaseOf(world.nodes[0]), 'shadow', 'not before the wait is over')
+  t.is(cutOver(fixture).length, 0)
+  world.run(3 * MINUTE)
+  t.is(cutOver(fixture).length, 1, 'one alone, until it has reported')
+  t.ok(shadowLine(fixture).startsWith('unchecked, which is no pass: 0 passed'), shadowLine(fixture))
+  world.run(20 * MINUTE)
+  t.ok(cutOver(fixture).length > 1)
+  t.ok(shadowLine(fixture).startsWith('unchecked'), 'still marked unchecked')
+})
+
+const tries = (world: TestFleet): number =>
+  world.nodes.reduce((all, { attempts }) => all + attempts.length, 0)
+
+/** Makes a node go silent after upgrading. */
+function goSilent(node: TestFleetNode): 'good' {
+  node.mute = true
+  return 'good'
+}
+
+test('S115 the rollout stalls after two solo canaries fail or go silent', (t) => {
+  const shadows = shadowResults('unable')
+  const crashing = setup({ wait: '5m' }, { shadows, behaves: () => 'crash' })
+  const silent = setup({ wait: '5m' }, { shadows, behaves: goSilent })
+  for (const { world } of [crashing, silent]) {
+    world.run(7 * MINUTE)
+    t.is(tries(world), 1)
+    world.run(4 * HOUR)
+    t.is(tries(world), 2, 'only two nodes tried it')
+    t.is(phaseOf(world.nodes[0]), 'stalled')
+    const reasons = world.nodes[0]?.decision?.view.reasons ?? []
+    t.ok(reasons.some((reason) => reason.startsWith('2 nodes went alone')))
+  }
+})
+
+test('S115 a required shadow blocks the rollout if no node can run one', (t) => {
+  const fixture = setup({ wait: '5m', policy: 'require' }, { shadows: shadowResults('unable') })
+  fixture.world.run(4 * HOUR)
+  t.is(cutOver(fixture).length, 0)
+  t.is(phaseOf(fixture.world.nodes[0]), 'shadow')
+})
+
+test('S61 in an open network failed shadows hold for a time, and never halt', (t) => {
+  const fixture = setup({ wait: '5m' }, { shadows: shadowResults('fail'), open: true })
+  fixture.world.run(4 * HOUR)
+  t.is(cutOver(fixture).length, 0)
+  t.alike(fixture.world.nodes[0]?.decision?.halted, [])
+})

@@ -1,0 +1,41 @@
+/** Tests that a sharp drop in the census holds a rollout. */
+import test from 'brittle'
+import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
+
+const nodes = 120
+
+/** The first bake lasts as long as the test. */
+const { policy } = readPolicyFile(
+  {
+    plan: 'custom',
+    stages: [20, 50, 100].map((share) => ({ share, bake: '5h' })),
+    prefetch: '1m',
+    undoSpread: '1m',
+    fillWithin: '2h',
+    shadow: { policy: 'off' },
+    gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
+    deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
+  },
+  { nodes }
+)
+
+test('S63 losing 40 % of the fleet holds the rollout until the nodes return', (t) => {
+  const world = new TestFleet({ latencyMs: 10_000, nodes })
+  world.installed(world.release(1, policy))
+  world.run(MINUTE)
+  world.release(2, policy)
+  const reasons = (): readonly string[] => world.nodes[0]?.decision?.view.reasons ?? []
+  const isShrunk = (): boolean => reasons().some((text) => text.startsWith('the fleet has shrunk'))
+  world.run(3 * HOUR)
+  t.absent(isShrunk(), 'three quiet hours')
+  const gone = world.nodes.slice(-48)
+  for (const node of gone) node.mute = true
+  // The nodes must miss two censuses, since the current one may be incomplete.
+  world.run(3 * HOUR, isShrunk)
+  t.ok(reasons().includes('the fleet has shrunk from 120 to 72 nodes'), reasons().join('; '))
+  for (const node of gone) node.mute = false
+  world.run(2 * HOUR, () => !isShrunk())
+  t.absent(isShrunk())
+})

@@ -1,0 +1,32 @@
+// Tests computing a stage's exact size from a complete census.
+import test from 'brittle'
+import { toHex } from '../../../lib/base/bytes.ts'
+import { MINUTE } from '../../../lib/base/units.ts'
+import { armOf } from '../../../lib/evidence/stage-bands.ts'
+import { drawPosition } from '../../../lib/evidence/draws.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { countAssignedNodes } from '../../../lib/rollout/stages/stage-size.ts'
+import { longTimeout } from '../../support/sim/simulation.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
+
+test('the stage size is known unless the census misses too many nodes', longTimeout, (t) => {
+  const policy = compilePlan('short', { nodes: 100 })
+  const world = new TestFleet({ nodes: 100 })
+  world.installed(world.release(1, policy))
+  world.run(5 * MINUTE)
+  const rollout = world.pool.rollout(toHex(world.release(2, policy)))!
+  const { bands, lottery } = rollout
+  const at = { pool: world.pool, nowMs: world.nowMs }
+  const counts = bands.list.map(({ stage }) => countAssignedNodes(at, rollout, stage))
+  const expected = bands.list.map(
+    ({ stage }) =>
+      world.nodes.filter(
+        ({ key }) =>
+          armOf(bands, stage, { u: drawPosition(lottery.seed, key), who: 0, lag: 0 }) === 'treated'
+      ).length
+  )
+  t.is(world.pool.members(world.nowMs).length, 100, 'the census is complete')
+  t.alike(counts, expected)
+  const larger = { ...rollout, bands: { ...bands, nodes: 112 } }
+  t.is(countAssignedNodes(at, larger, 1), null, 'a tenth of the fleet is missing')
+})

@@ -1,0 +1,84 @@
+// A plan can stratify the fleet by labels, so that arms are compared within each stratum.
+import test from 'brittle'
+import { toHex } from '../../../lib/base/bytes.ts'
+import { isOtaError } from '../../../lib/base/errors.ts'
+import { MINUTE } from '../../../lib/base/units.ts'
+import { rolloutsOf } from '../../../lib/evidence/rollouts.ts'
+import { strataOf, withStrata } from '../../../lib/records/authority/strata-extension.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { checkPolicy } from '../../../lib/rollout/plan/validate-policy.ts'
+import { longTimeout } from '../../support/sim/simulation.ts'
+import { makeArtifact } from '../../support/statements.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
+
+const fastPlan = {
+  plan: 'custom',
+  stages: [25, 50, 100].map((share) => ({ share, bake: '8m' })),
+  prefetch: '1m',
+  shadow: { policy: 'off' },
+  deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
+}
+const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
+
+function read(strata: unknown, overrides: object = {}) {
+  return readPolicyFile({ ...fastPlan, gate: { ...gate, strata }, ...overrides }, { nodes: 60 }).policy
+}
+
+function errorMessage(fn: () => unknown): string {
+  try {
+    fn()
+  } catch (error) {
+    if (isOtaError(error, 'POLICY_INVALID')) return error.message
+    throw error
+  }
+  return 'taken'
+}
+
+test('strata are signed as label selectors, and invalid ones are rejected', (t) => {
+  const policy = read(['site = a', ' rack in (1, 2) '])
+  t.alike(strataOf(policy.ext), ['site = a', 'rack in (1, 2)'])
+  t.is(strataOf(read([]).ext), 'none')
+  t.is(toHex(withStrata([], ['a = b'])[0]!.bytes), '010561203d2062')
+  t.alike(withStrata(policy.ext, []), [])
+  t.ok(errorMessage(() => read(['site'])).includes('gate.strata[0]'))
+  t.ok(errorMessage(() => read(['a = b', 'a = b'])).includes('two are the same'))
+  t.ok(errorMessage(() => read(Array.from({ length: 8 }, (_, i) => `a = ${i}`))).includes('at most 7'))
+  t.ok(errorMessage(() => read(['a = b'], { plan: 'small', stages: [] })).includes('plan small'))
+  const odd = { ...policy, ext: withStrata([], ['site ~ a']) }
+  t.ok(errorMessage(() => checkPolicy(odd)).includes('gate.strata'), 'nodes reject it too')
+  const broken = { ...policy, ext: [{ tag: 3, bytes: Uint8Array.of(9, 9) }] }
+  t.ok(errorMessage(() => checkPolicy(broken)).includes('gate.strata'))
+})
+
+test('each stratum is counted separately, with unlabelled nodes in their own', longTimeout, (t) => {
+  const world = new TestFleet({ nodes: 60, latencyMs: 10_000 })
+  world.installed(world.release(1, read([])))
+  for (const node of world.nodes) {
+    const site = ['a', 'b', 'c'][node.index % 3]
+    node.self = { labels: site === 'c' ? {} : { site: site ?? '' } }
+  }
+  world.run(MINUTE)
+  const release = world.release(2, read(['site = a', 'site = b']))
+  world.run(30 * MINUTE)
+  const { strata } = world.pool.fold(toHex(release))
+  t.alike(
+    strata.map(({ stratum }) => stratum >> 4),
+    [0, 1, 2]
+  )
+  t.ok(strata.every(({ n }) => n >= 10 && n <= 20))
+  const enrolled = world.published.flatMap(({ node, draft: { body } }) =>
+    body.tag === 'enrol' ? [{ node, part: body.enrol.stratum >> 4 }] : []
+  )
+  t.ok(enrolled.every(({ node, part }) => part === (node % 3 === 2 ? 0 : 1 + (node % 3))))
+})
+
+function strataFor(platforms: number): number | undefined {
+  const world = new TestFleet({ nodes: 1 })
+  const artifacts = Array.from({ length: platforms }, (_, i) => makeArtifact(i + 1, `os-${i}`))
+  const id = world.release(1, read(['a = 1', 'a = 2', 'a = 3']), { artifacts })
+  return rolloutsOf(world.trustState).get(toHex(id))?.strata.length
+}
+
+test('label strata are dropped if they do not fit in four bits with the platforms', (t) => {
+  t.alike([1, 4, 5].map(strataFor), [3, 3, 0])
+})

@@ -1,0 +1,69 @@
+// Higher tiers upgrade later. A fleet with few or no leaf nodes must still complete.
+import test from 'brittle'
+import { toHex } from '../../../lib/base/bytes.ts'
+import { DAY, MINUTE } from '../../../lib/base/units.ts'
+import { armShares, computeBands, noTiers } from '../../../lib/evidence/stage-bands.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
+
+function plan(overrides: object = {}) {
+  const file = {
+    plan: 'custom',
+    stages: [10, 30, 60, 100].map((share, i) => ({ share, bake: i === 0 ? '16m' : '8m' })),
+    prefetch: '1m',
+    shadow: { policy: 'off' },
+    gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
+    deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
+    ...overrides
+  }
+  return readPolicyFile(file, { nodes: 80 }).policy
+}
+
+function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
+  const world = new TestFleet({ nodes: 80, latencyMs: 10_000, lags })
+  world.installed(world.release(1, plan()))
+  world.run(MINUTE)
+  const release = world.release(2, plan(overrides))
+  const first = new Map<number, number>()
+  world.run(2 * DAY, () => {
+    for (const { index, memory } of world.nodes) {
+      const enrolment = memory.runs[toHex(release)]?.mine.find(({ arm }) => arm === 'treated')
+      if (enrolment !== undefined && !first.has(index)) first.set(index, enrolment.stage)
+    }
+    return world.running(release) === 80
+  })
+  return { done: world.running(release), first }
+}
+
+test('arm sizes depend on the tier distribution', (t) => {
+  const bands = computeBands(compilePlan('short', { nodes: 1_000 }))
+  const [one, two] = bands.list
+  t.alike(armShares(bands, one!, noTiers), { treatedPpm: 50_000, controlsPpm: 950_000 })
+  t.alike(armShares(bands, one!, [0, 7, 0]), { treatedPpm: 0, controlsPpm: 1_000_000 })
+  t.alike(armShares(bands, two!, [0, 7, 0]), { treatedPpm: 50_000, controlsPpm: 950_000 })
+  t.alike(armShares(bands, two!, [50, 50, 0]), { treatedPpm: 50_000, controlsPpm: 925_000 })
+})
+
+test('a fleet of normal nodes only begins one stage later, and completes', (t) => {
+  const { done, first } = fleet([1])
+  t.is(done, 80)
+  t.is(Math.min(...first.values()), 2)
+})
+
+test('leaf nodes upgrade first and critical nodes two stages later', (t) => {
+  const lags = [0, 1, 0, 2] as const
+  const { done, first } = fleet(lags)
+  t.is(done, 80)
+  const earliest = (lag: number) =>
+    Math.min(...[...first].filter(([index]) => lags[index % 4] === lag).map(([, stage]) => stage))
+  t.is(earliest(0), 1)
+  t.ok(earliest(1) >= 2)
+  t.ok(earliest(2) >= 3)
+})
+
+test('`order: "random"` ignores tiers', (t) => {
+  const { done, first } = fleet([2], { order: 'random' })
+  t.is(done, 80)
+  t.is(Math.min(...first.values()), 1)
+})
