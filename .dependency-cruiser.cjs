@@ -73,12 +73,17 @@ module.exports = {
     forbid(
       'launcher-stays-small',
       { path: inModules('host/launcher') },
-      { pathNot: [inModules('base', 'records', 'cutover', 'host'), 'fs-native-extensions'], dependencyTypesNot: ['core'] }
+      {
+        pathNot: [inModules('base', 'records', 'cutover', 'host'), 'fs-native-extensions'],
+        dependencyTypesNot: ['core']
+      }
     ),
     // The jail mounts no package except koffi.
     forbid(
       'jail-scripts-load-no-packages',
-      { path: ['dist/lib/deploy/shadow/jail-main.js', 'dist/lib/host/sandbox/egress/probe-main.js'] },
+      {
+        path: ['dist/lib/deploy/shadow/jail-main.js', 'dist/lib/host/sandbox/egress/probe-main.js']
+      },
       { path: '^node_modules/', pathNot: '^node_modules/koffi/', reachable: true }
     ),
     forbid('bin-imports-only-cli', { path: '^dist/bin/' }, { pathNot: inModules('cli') })

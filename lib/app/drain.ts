@@ -125,7 +125,8 @@ export async function drain(server: Server, options: DrainOptions = {}): Promise
     const elapsedMs = performance.now() - startMs
     if (elapsedMs >= drainMaxMs) break
     // Only Node knows whether connections opened before tracking are idle.
-    if (existing === undefined && elapsedMs >= lingerMs && isHttp(server)) server.closeIdleConnections()
+    if (existing === undefined && elapsedMs >= lingerMs && isHttp(server))
+      server.closeIdleConnections()
     if (elapsedMs >= lingerMs) endIdle(tracker, Math.min(lingerMs, drainMaxMs - elapsedMs))
     await sleep(Math.min(pollMs, Math.max(1, drainMaxMs - elapsedMs)))
   }
@@ -167,7 +168,11 @@ function isHttp(server: Server): server is Server & HttpLike {
 }
 
 /** Adds `listener` once another listener is registered for the event. */
-function addWhenListened(server: Server, name: string, listener: (request: IncomingMessage) => void): void {
+function addWhenListened(
+  server: Server,
+  name: string,
+  listener: (request: IncomingMessage) => void
+): void {
   let isAdded = false
   server.on('newListener', (added) => {
     if (isAdded || added !== name) return

@@ -52,7 +52,9 @@ export class Door {
     this.#server = server
     const inherited = sockets().get(name)
     this.#targets =
-      inherited === undefined ? [fallback] : [inherited.fd, ...inherited.spares].map((fd) => ({ fd }))
+      inherited === undefined
+        ? [fallback]
+        : [inherited.fd, ...inherited.spares].map((fd) => ({ fd }))
   }
 
   /**

@@ -64,7 +64,8 @@ export class ByteReader {
 
   /** Returns a view of the next `size` bytes. */
   bytes(size: number): Bytes {
-    if (size > this.remaining) throw this.error(`needs ${size} more bytes and has ${this.remaining}`)
+    if (size > this.remaining)
+      throw this.error(`needs ${size} more bytes and has ${this.remaining}`)
     const part = this.#bytes.subarray(this.#offset, this.#offset + size)
     this.#offset += size
     return part
@@ -72,7 +73,8 @@ export class ByteReader {
 
   /** Skips `size` bytes and returns their offset. Avoids allocating a view in hot loops. */
   skip(size: number): number {
-    if (size > this.remaining) throw this.error(`needs ${size} more bytes and has ${this.remaining}`)
+    if (size > this.remaining)
+      throw this.error(`needs ${size} more bytes and has ${this.remaining}`)
     const from = this.#offset
     this.#offset += size
     return from

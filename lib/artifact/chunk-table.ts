@@ -74,8 +74,7 @@ class OrderReader {
 
   read(): number[] {
     while (this.#produced < this.#size) this.#applyOp(this.#reader.varint())
-    if (this.#seen !== this.#chunks.length)
-      throw this.#reader.error('has chunks that no file uses')
+    if (this.#seen !== this.#chunks.length) throw this.#reader.error('has chunks that no file uses')
     return this.order
   }
 
@@ -95,7 +94,8 @@ class OrderReader {
     if (this.#seen + value > this.#chunks.length) {
       throw this.#reader.error('uses more chunks than it has')
     }
-    for (const end = this.#seen + value; this.#seen < end; this.#seen += 1) this.#appendChunk(this.#seen)
+    for (const end = this.#seen + value; this.#seen < end; this.#seen += 1)
+      this.#appendChunk(this.#seen)
     this.#wasRun = true
   }
 

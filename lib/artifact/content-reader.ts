@@ -29,7 +29,8 @@ interface ChunkSpan {
 export class ContentReader {
   readonly #source: BlockSource
   readonly #spans: readonly ChunkSpan[]
-  #lastChunk: { readonly index: number; readonly fromCore: boolean; readonly raw: Bytes } | null = null
+  #lastChunk: { readonly index: number; readonly fromCore: boolean; readonly raw: Bytes } | null =
+    null
   /** Stored size of each block read. The sum must not exceed the signed total (S32). */
   readonly #sizes = new Map<number, number>()
   #storedBytes: number

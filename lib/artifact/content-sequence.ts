@@ -186,7 +186,12 @@ export async function readExactly(
 }
 
 /** Like `readExactly`, but fills an existing buffer. */
-export async function readInto(disk: Disk, path: string, offset: number, into: Bytes): Promise<void> {
+export async function readInto(
+  disk: Disk,
+  path: string,
+  offset: number,
+  into: Bytes
+): Promise<void> {
   const size = into.byteLength
   const bytes = requireLength(path, offset, size, await disk.readAt(path, offset, size, into))
   if (bytes.buffer !== into.buffer) into.set(bytes)

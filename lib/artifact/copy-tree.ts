@@ -7,7 +7,14 @@ import { encodeManifest, treeDigest, type Manifest, type TreeEntry } from './man
 import { badPath } from './path-rules.ts'
 import { scanTree } from './scan.ts'
 import { readExactly } from './content-sequence.ts'
-import { makeFolders, makeLinks, installedFileMode, prepareStagingFolder, writeBufferBytes, sealStagingFolder } from './staging-folder.ts'
+import {
+  makeFolders,
+  makeLinks,
+  installedFileMode,
+  prepareStagingFolder,
+  writeBufferBytes,
+  sealStagingFolder
+} from './staging-folder.ts'
 
 /** The expected artifact and the destination folder, which is removed on error. */
 export interface CopyTreeOptions {
@@ -50,7 +57,8 @@ async function writeTree(
     const at = `${into}/${entry.path}`
     const hash = await copyFile(disk, { from: `${from}/${entry.path}`, at }, entry)
     // The file may have changed since the scan.
-    if (!equal(hash, entry.hash)) throw badPath(`${from}/${entry.path}`, 'changed while it was read')
+    if (!equal(hash, entry.hash))
+      throw badPath(`${from}/${entry.path}`, 'changed while it was read')
   }
   await makeLinks(disk, into, entries)
   await sealStagingFolder(disk, into, entries)
@@ -66,7 +74,12 @@ async function copyFile(
   const hasher = new Hasher()
   await disk.create(at, alloc(0), 0o600)
   for (let offset = 0; offset < entry.size; offset += writeBufferBytes) {
-    const piece = await readExactly(disk, from, offset, Math.min(writeBufferBytes, entry.size - offset))
+    const piece = await readExactly(
+      disk,
+      from,
+      offset,
+      Math.min(writeBufferBytes, entry.size - offset)
+    )
     hasher.update(piece)
     await disk.append(at, piece)
   }

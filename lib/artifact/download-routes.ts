@@ -44,7 +44,12 @@ export interface RouteInput {
  * always included as the fallback. Deterministic, so similar nodes choose the same route.
  */
 export function rankRoutes(input: RouteInput): readonly DownloadRoute[] {
-  const routes: DownloadRoute[] = [...patchRoutes(input), ...chainRoutes(input), chunkRoute(input), ...solidRoutes(input)]
+  const routes: DownloadRoute[] = [
+    ...patchRoutes(input),
+    ...chainRoutes(input),
+    chunkRoute(input),
+    ...solidRoutes(input)
+  ]
   return routes
     .map((route, index) => ({ route, index }))
     .toSorted((a, b) => a.route.cost - b.route.cost || a.index - b.index)
@@ -53,7 +58,8 @@ export function rankRoutes(input: RouteInput): readonly DownloadRoute[] {
 
 function patchRoutes({ items, local, lgwinMax }: RouteInput): readonly DownloadRoute[] {
   return items.flatMap((item): DownloadRoute[] => {
-    if (item.kind !== 'patch' || item.place.lgwin > lgwinMax || !includesDigest(local, item.from)) return []
+    if (item.kind !== 'patch' || item.place.lgwin > lgwinMax || !includesDigest(local, item.from))
+      return []
     return [{ tag: 'patch', from: item.from, place: item.place, cost: wireCost(item.place) }]
   })
 }
@@ -82,7 +88,13 @@ interface Path {
 }
 
 /** The cheapest chain of two to four patches that starts from a local tree. */
-function chainRoutes({ artifact, items, local, others, lgwinMax }: RouteInput): readonly DownloadRoute[] {
+function chainRoutes({
+  artifact,
+  items,
+  local,
+  others,
+  lgwinMax
+}: RouteInput): readonly DownloadRoute[] {
   let frontier: { readonly from: Bytes; readonly path: Path }[] = [
     { from: artifact.treeDigest, path: { steps: [{ artifact, items }], cost: 0 } }
   ]

@@ -3,7 +3,12 @@ import { isOtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { hash } from '../trust/hash.ts'
 import { scanTree } from './scan.ts'
-import { chunkTree, readSequence, buildContentSequence, type ContentSequence } from './content-sequence.ts'
+import {
+  chunkTree,
+  readSequence,
+  buildContentSequence,
+  type ContentSequence
+} from './content-sequence.ts'
 import type { Chunk } from './chunk-table.ts'
 
 interface LocalTree {

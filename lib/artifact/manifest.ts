@@ -44,11 +44,17 @@ export function totalFileBytes(manifest: Manifest): number {
 }
 
 /** Whether two trees are identical apart from the entries at `paths`. */
-export function manifestsEqualExcept(left: Manifest, right: Manifest, paths: readonly string[]): boolean {
+export function manifestsEqualExcept(
+  left: Manifest,
+  right: Manifest,
+  paths: readonly string[]
+): boolean {
   const [a, b] = [left, right].map(({ entries }) =>
     entries.filter(({ path }) => !paths.includes(path)).toSorted(byPath)
   )
-  return a?.length === b?.length && (a ?? []).every((entry, index) => isSameEntry(entry, b?.[index]))
+  return (
+    a?.length === b?.length && (a ?? []).every((entry, index) => isSameEntry(entry, b?.[index]))
+  )
 }
 
 function byPath(a: TreeEntry, b: TreeEntry): number {
@@ -155,7 +161,8 @@ function checkTree(entries: readonly TreeEntry[], platform: string): void {
   for (const entry of entries) {
     checkPath(entry.path, platform)
     const folder = entry.path.slice(0, entry.path.lastIndexOf('/') + 1)
-    if (folder !== lastFolder) for (const parent of ancestorFolders(entry.path)) addImpliedFolder(parent)
+    if (folder !== lastFolder)
+      for (const parent of ancestorFolders(entry.path)) addImpliedFolder(parent)
     lastFolder = folder
     registerPath(entry.path)
     names.set(entry.path, entry.tag)

@@ -7,9 +7,20 @@ import { hash } from '../trust/hash.ts'
 import { CoreHasher, leafHash } from './core-hasher.ts'
 import { compress, type Compressor } from './compression.ts'
 import { encodeHead, headBlocks } from './tree-head.ts'
-import { totalFileBytes, decodeManifest, encodeManifest, treeDigest, type Manifest } from './manifest.ts'
+import {
+  totalFileBytes,
+  decodeManifest,
+  encodeManifest,
+  treeDigest,
+  type Manifest
+} from './manifest.ts'
 import { scanTree } from './scan.ts'
-import { chunkTree, readSequence, buildContentSequence, type ContentSequence } from './content-sequence.ts'
+import {
+  chunkTree,
+  readSequence,
+  buildContentSequence,
+  type ContentSequence
+} from './content-sequence.ts'
 import type { Chunk } from './chunk-table.ts'
 
 /** A packed folder: its digest, its core key and lazy access to its blocks. */

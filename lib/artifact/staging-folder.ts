@@ -23,7 +23,11 @@ export function installedFileMode(entry: { readonly exec: boolean }): number {
  * Checks the destination and creates its parents. Throws `USAGE` if it is not empty and `NO_SPACE`
  * if the tree would take more than half of the free space.
  */
-export async function prepareStagingFolder(disk: Disk, into: string, artifact: Artifact): Promise<void> {
+export async function prepareStagingFolder(
+  disk: Disk,
+  into: string,
+  artifact: Artifact
+): Promise<void> {
   if ((await disk.list(into)).length > 0) {
     throw new OtaError('USAGE', `"${into}" is not empty`, {
       hint: 'name a folder that does not exist yet'

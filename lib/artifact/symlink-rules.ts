@@ -35,7 +35,8 @@ function resolveLink(path: string, target: string, pathTypes: PathTypes): string
   }
   // Reject intermediate links: the kernel does not resolve `link/..` lexically.
   for (const ancestor of ancestorFolders(resolved)) {
-    if (pathTypes.get(ancestor) === 'link') throw badPath(path, `is a link through the link "${ancestor}"`)
+    if (pathTypes.get(ancestor) === 'link')
+      throw badPath(path, `is a link through the link "${ancestor}"`)
   }
   return resolved
 }

@@ -19,11 +19,23 @@ import {
   StreamedLiterals,
   type Literals
 } from './patch/literals.ts'
-import { decodePatchHeader, payloadSize, maxPatchHeaderBytes, type PatchHeader } from './patch/format.ts'
+import {
+  decodePatchHeader,
+  payloadSize,
+  maxPatchHeaderBytes,
+  type PatchHeader
+} from './patch/format.ts'
 import { badPatch } from './patch/byte-sink.ts'
 import { unpackStream } from './patch/stream-compression.ts'
 import { scanTree } from './scan.ts'
-import { makeFolders, makeLinks, installedFileMode, prepareStagingFolder, writeBufferBytes, sealStagingFolder } from './staging-folder.ts'
+import {
+  makeFolders,
+  makeLinks,
+  installedFileMode,
+  prepareStagingFolder,
+  writeBufferBytes,
+  sealStagingFolder
+} from './staging-folder.ts'
 import { verifyTree } from './verify.ts'
 
 /** Random access to a patch. `size` comes from the patch core index. */
@@ -54,7 +66,10 @@ export async function unpackPatch(disk: Disk, options: UnpackPatchOptions): Prom
   const base = await verifyBase(disk, from)
   const head = await options.patch.read(0, Math.min(maxPatchHeaderBytes, options.patch.size))
   const header = decodePatchHeader(head)
-  if (!matchesDigestPrefix(header.from, from?.treeDigest ?? null) || !matchesDigestPrefix(header.to, artifact.treeDigest)) {
+  if (
+    !matchesDigestPrefix(header.from, from?.treeDigest ?? null) ||
+    !matchesDigestPrefix(header.to, artifact.treeDigest)
+  ) {
     throw badPatch('is for another pair of trees')
   }
   if (header.size + payloadSize(header) !== options.patch.size) {
@@ -105,7 +120,11 @@ function entrySize(item: NewTree['entries'][number], sizes: readonly number[]): 
   return item.entry.tag === 'file' ? item.entry.size : 0
 }
 
-async function readStream(patch: PatchSource, offset: number, desc: StreamDescriptor): Promise<Bytes> {
+async function readStream(
+  patch: PatchSource,
+  offset: number,
+  desc: StreamDescriptor
+): Promise<Bytes> {
   return await unpackStream(await patch.read(offset, desc.packedSize), desc)
 }
 
@@ -115,10 +134,13 @@ async function openLiterals(
   offset: number,
   desc: StreamDescriptor
 ): Promise<Literals & { readonly close?: () => void }> {
-  if (desc.rawSize <= maxBufferedLiteralBytes) return bufferedLiterals(await readStream(patch, offset, desc))
+  if (desc.rawSize <= maxBufferedLiteralBytes)
+    return bufferedLiterals(await readStream(patch, offset, desc))
   const read = async (at: number, size: number): Promise<Bytes> =>
     await patch.read(offset + at, size)
-  return desc.codec === 0 ? uncompressedLiterals(read, desc.rawSize) : new StreamedLiterals(read, desc)
+  return desc.codec === 0
+    ? uncompressedLiterals(read, desc.rawSize)
+    : new StreamedLiterals(read, desc)
 }
 
 interface DecodedPatch {
@@ -251,12 +273,21 @@ class PatchUnpacker {
     const index = this.#hashes.length
     const targetEntry = this.#targets[index]
     const remaining = this.#decoded.tree.sizes[index]
-    if (targetEntry === undefined || remaining === undefined) throw badPatch('produces too many bytes')
+    if (targetEntry === undefined || remaining === undefined)
+      throw badPatch('produces too many bytes')
     const path = `${this.#options.into}/${targetEntry.path}`
     this.#written.add(path)
     const buffer = new Uint8Array(Math.min(remaining, writeBufferBytes))
     const hasher = new Hasher()
-    this.#currentFile = { path, mode: installedFileMode(targetEntry), remaining, hasher, buffer, size: 0, isNew: true }
+    this.#currentFile = {
+      path,
+      mode: installedFileMode(targetEntry),
+      remaining,
+      hasher,
+      buffer,
+      size: 0,
+      isNew: true
+    }
     return this.#currentFile
   }
 

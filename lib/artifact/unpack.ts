@@ -118,16 +118,22 @@ class TreeUnpacker {
   }
 
   async #writeFiles(): Promise<void> {
-    const contents = new Map(this.#head.sequence.contents.map((content) => [toHex(content.hash), content]))
+    const contents = new Map(
+      this.#head.sequence.contents.map((content) => [toHex(content.hash), content])
+    )
     for (const entry of this.#head.manifest.entries) {
       this.#options.signal?.throwIfAborted()
-      if (entry.tag === 'file') await this.#createFile(entry, contents.get(toHex(entry.hash)) ?? null)
+      if (entry.tag === 'file')
+        await this.#createFile(entry, contents.get(toHex(entry.hash)) ?? null)
     }
     await this.#pool.end()
   }
 
   /** Chunks are read sequentially, while files are written concurrently. */
-  async #createFile(entry: Extract<TreeEntry, { tag: 'file' }>, content: FileContent | null): Promise<void> {
+  async #createFile(
+    entry: Extract<TreeEntry, { tag: 'file' }>,
+    content: FileContent | null
+  ): Promise<void> {
     const path = `${this.#into}/${entry.path}`
     const mode = installedFileMode(entry)
     if (content === null) {

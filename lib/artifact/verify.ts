@@ -2,7 +2,13 @@ import { equal } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { totalFileBytes, encodeManifest, treeDigest, type Manifest, type TreeEntry } from './manifest.ts'
+import {
+  totalFileBytes,
+  encodeManifest,
+  treeDigest,
+  type Manifest,
+  type TreeEntry
+} from './manifest.ts'
 import { badPath } from './path-rules.ts'
 import { scanTree } from './scan.ts'
 
@@ -24,7 +30,9 @@ export async function verifyTree(
   if (manifest !== null) compareTrees(manifest, onDisk)
   if (onDisk.entries.length !== expected.entries || totalFileBytes(onDisk) !== expected.bytes) {
     const facts = { have: onDisk.entries.length, need: expected.entries }
-    throw new OtaError('BAD_TREE', `the entries of "${folder}" differ from the signed tree`, { facts })
+    throw new OtaError('BAD_TREE', `the entries of "${folder}" differ from the signed tree`, {
+      facts
+    })
   }
   if (!equal(treeDigest(encodeManifest(onDisk, expected.platform)), expected.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `"${folder}" does not have the signed tree digest`)

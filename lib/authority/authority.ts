@@ -7,10 +7,20 @@ import { advanceChain } from '../trust/state/derive-state.ts'
 import { statementId } from '../trust/ids.ts'
 import type { AdmissionResult } from '../trust/intake/admission.ts'
 import { toAdmissionVerdict, type AdmissionVerdict } from '../trust/intake/admit.ts'
-import { restoreTrustState, type StoredStatement, type TrustRoots } from '../trust/intake/restore.ts'
+import {
+  restoreTrustState,
+  type StoredStatement,
+  type TrustRoots
+} from '../trust/intake/restore.ts'
 import { parseJoin, type Join } from '../trust/join-string.ts'
 import { toZ32 } from '../trust/z32.ts'
-import { StatementStore, folderFor, writeOrder, type StatementFile, type ChannelHeight } from './statement-store.ts'
+import {
+  StatementStore,
+  folderFor,
+  writeOrder,
+  type StatementFile,
+  type ChannelHeight
+} from './statement-store.ts'
 import { DeferredStatements } from './deferred-statements.ts'
 import { TrustStateHistory } from './state-history.ts'
 import { IntakeBatch, type IncomingStatement } from './intake-batch.ts'
@@ -59,7 +69,8 @@ export class Authority {
    */
   static async open(disk: Disk, log: Log, options: AuthorityOptions): Promise<Authority> {
     const { join: joinOption } = options
-    const { network, checkpoint } = typeof joinOption === 'string' ? parseJoin(joinOption) : joinOption
+    const { network, checkpoint } =
+      typeof joinOption === 'string' ? parseJoin(joinOption) : joinOption
     const files = new StatementStore(disk, log, { folder: options.folder, network })
     const { join, heights } = await files.readSeen()
     const adopted = join?.checkpoint ?? null
@@ -152,7 +163,9 @@ export class Authority {
     this.#isBusy = false
   }
 
-  async #processBatch(arrivals: readonly IncomingStatement[]): Promise<readonly AdmissionVerdict[]> {
+  async #processBatch(
+    arrivals: readonly IncomingStatement[]
+  ): Promise<readonly AdmissionVerdict[]> {
     const parked = this.#deferred.clone()
     const batch = new IntakeBatch({
       start: this.#trustState,
@@ -194,7 +207,10 @@ export class Authority {
     for (const entry of removed) await this.#files.remove(folderFor(entry), entry.parsed.known.id)
     // These writes are independent, and disk latency delays propagation, so run them in parallel.
     const adoptedChanged = !sameAdopted(before, after)
-    await Promise.all([this.#history.recordHeights(after, adoptedChanged), this.#history.recordDigest(after)])
+    await Promise.all([
+      this.#history.recordHeights(after, adoptedChanged),
+      this.#history.recordDigest(after)
+    ])
   }
 
   async #write(changed: readonly HeldStatement[], before: TrustState['held']): Promise<void> {
@@ -229,9 +245,14 @@ export class Authority {
     for (const [hex, { parsed, status }] of this.#trustState.held) {
       const previous = before.held.get(hex)?.status.tag
       if (status.tag === previous) continue
-      const facts: Facts = { id: hex, type: parsed.tag, from: batch.senderOf(hex) ?? firstSender(batch) }
+      const facts: Facts = {
+        id: hex,
+        type: parsed.tag,
+        from: batch.senderOf(hex) ?? firstSender(batch)
+      }
       if (status.tag === 'admitted') this.#log('authority.admitted', facts)
-      else if (previous === 'admitted') this.#log('authority.lapsed', { ...facts, code: status.code })
+      else if (previous === 'admitted')
+        this.#log('authority.lapsed', { ...facts, code: status.code })
     }
     if (this.#trustState.fork.length > 0 && before.fork.length === 0) {
       this.#log('authority.alarm', { code: 'TRUST_FORK', from: firstSender(batch) })
@@ -264,7 +285,11 @@ const maxBatchSize = 64
 /** The set of logged refusals is cleared at this size, at the cost of some repeated lines. */
 const maxLoggedRefusals = 1_024
 
-function restoreState(roots: TrustRoots, stored: readonly StoredStatement[], files: StatementStore): TrustState {
+function restoreState(
+  roots: TrustRoots,
+  stored: readonly StoredStatement[],
+  files: StatementStore
+): TrustState {
   try {
     return restoreTrustState(roots, stored).trustState
   } catch (error) {

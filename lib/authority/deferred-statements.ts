@@ -44,7 +44,8 @@ export class DeferredStatements {
   add(arrival: Arrival): void {
     if (this.#arrivals.some((entry) => equal(entry.bytes, arrival.bytes))) return
     const all = [...this.#arrivals, arrival]
-    const drop = all.length > maxDeferred ? all.findIndex(({ from }) => from === busiestSender(all)) : -1
+    const drop =
+      all.length > maxDeferred ? all.findIndex(({ from }) => from === busiestSender(all)) : -1
     this.#arrivals = all.filter((_, index) => index !== drop)
   }
 

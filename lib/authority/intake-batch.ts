@@ -94,7 +94,10 @@ export class IntakeBatch {
   }
 
   /** Merges deferred copies into a newly pending statement and returns the best result. */
-  #mergeDeferred(ruling: AdmissionResult, earlier: ReturnType<DeferredStatements['takeById']>): AdmissionResult {
+  #mergeDeferred(
+    ruling: AdmissionResult,
+    earlier: ReturnType<DeferredStatements['takeById']>
+  ): AdmissionResult {
     let best = ruling
     for (const arrival of earlier) {
       const next = this.#takeOne(arrival)

@@ -87,7 +87,8 @@ export class OwnEvidenceLog {
     let offset = 0
     while (offset + 2 <= bytes.byteLength) {
       const end = offset + 2 + view.getUint16(offset, true)
-      const evidence = end <= bytes.byteLength ? this.#decode(bytes.subarray(offset + 2, end)) : null
+      const evidence =
+        end <= bytes.byteLength ? this.#decode(bytes.subarray(offset + 2, end)) : null
       if (evidence === null) break
       this.#byKey.set(draftKey(evidence), evidence)
       offset = end

@@ -38,7 +38,9 @@ export function offeredIds(trustState: TrustState, peerTrust: number): readonly 
 /** An encoded statement with its signatures, or null if it is not offered. */
 export function offeredBytes({ held }: TrustState, id: Bytes): Bytes | null {
   const entry = held.get(toHex(id))
-  return entry !== undefined && isOffered(entry) ? encodeStatement(entry.parsed.known.statement) : null
+  return entry !== undefined && isOffered(entry)
+    ? encodeStatement(entry.parsed.known.statement)
+    : null
 }
 
 /**
@@ -116,7 +118,8 @@ function toAuthId({ parsed }: HeldStatement): AuthId {
   const { id, signers } = parsed.known
   const base = { type: typeOf(parsed), id, a: 0, b: 0, sigs: signers.length }
   if (parsed.tag === 'trust') return { ...base, a: parsed.known.body.version }
-  if (parsed.tag === 'release') return { ...base, a: parsed.known.body.epoch, b: parsed.known.body.seq }
+  if (parsed.tag === 'release')
+    return { ...base, a: parsed.known.body.epoch, b: parsed.known.body.seq }
   return base
 }
 
@@ -124,7 +127,11 @@ function typeOf(parsed: ParsedStatement): number {
   return parsed.tag === 'other' ? parsed.known.body.type : STATEMENT[parsed.tag]
 }
 
-function rank({ parsed }: HeldStatement, { network, trust }: TrustState, peerTrust: number): number {
+function rank(
+  { parsed }: HeldStatement,
+  { network, trust }: TrustState,
+  peerTrust: number
+): number {
   if (parsed.tag !== 'trust') return parsed.tag === 'revoke' ? 3.5 : 3
   if (trust !== null && equal(parsed.known.id, trust.id)) return 0
   if (equal(parsed.known.id, network)) return 1

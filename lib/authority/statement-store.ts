@@ -164,7 +164,10 @@ export class StatementStore {
   }
 }
 
-function byChannel([a]: readonly [string, ChannelHeight], [b]: readonly [string, ChannelHeight]): number {
+function byChannel(
+  [a]: readonly [string, ChannelHeight],
+  [b]: readonly [string, ChannelHeight]
+): number {
   return a < b ? -1 : 1
 }
 

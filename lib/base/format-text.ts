@@ -39,4 +39,3 @@ export function formatTable(rows: readonly (readonly string[])[]): string[] {
 export function pluralize(count: number, noun: string, plural = `${noun}s`): string {
   return `${count} ${count === 1 ? noun : plural}`
 }
-

@@ -63,7 +63,10 @@ export function lookAlikeHint(text: string): string | null {
 
 /** Replaces invisible characters with their code points. */
 export function showHidden(text: string): string {
-  return text.replaceAll(/(?! )[\p{Cc}\p{Cf}\p{Z}]/gu, (character) => `<${showCharacter(character)}>`)
+  return text.replaceAll(
+    /(?! )[\p{Cc}\p{Cf}\p{Z}]/gu,
+    (character) => `<${showCharacter(character)}>`
+  )
 }
 
 /** The character, or its code point if it is invisible. */

@@ -13,7 +13,14 @@ import type { JailLimits } from '../host/sandbox/jail/job.ts'
 import { checkOut, type Checkout } from './checkout.ts'
 import { checkToolchain, findTools } from './toolchain.ts'
 import { checkDependencies, hashAt } from './vendored-dependencies.ts'
-import { removeWorkspace, buildCommandError, buildMountPoint, runInWorkspace, type BuildCommand, type BuildWorkspace } from './workspace.ts'
+import {
+  removeWorkspace,
+  buildCommandError,
+  buildMountPoint,
+  runInWorkspace,
+  type BuildCommand,
+  type BuildWorkspace
+} from './workspace.ts'
 import { applyExclusions } from '../artifact/exclude.ts'
 
 /** A release's source description, without the core that carries the bundle. */
@@ -68,7 +75,10 @@ export async function openSource(
  * Runs the recipe in the jail, without network and with fixed paths, dates and environment. Returns
  * the output folder in the workspace. Throws `CANNOT_BUILD` on any failure.
  */
-export async function buildSource(workspace: BuildWorkspace, source: VerifiedSource): Promise<string> {
+export async function buildSource(
+  workspace: BuildWorkspace,
+  source: VerifiedSource
+): Promise<string> {
   const { recipe, checkout } = source
   const tools = await findTools()
   const limits = limitsOf(recipe)
@@ -137,7 +147,9 @@ export async function packBuilt(disk: Disk, folder: string, platform: string): P
     return await packTree(included.disk, folder, platform)
   } catch (cause) {
     if (!(cause instanceof OtaError) || cause.code !== 'BAD_TREE') throw cause
-    throw new OtaError('CANNOT_BUILD', `the build output is not a valid tree: ${cause.message}`, { cause })
+    throw new OtaError('CANNOT_BUILD', `the build output is not a valid tree: ${cause.message}`, {
+      cause
+    })
   }
 }
 

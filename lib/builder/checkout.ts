@@ -3,7 +3,12 @@ import { OtaError } from '../base/errors.ts'
 import { encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
 import { scanTree } from '../artifact/scan.ts'
 import { gitEnv, gitMissingError, plainAttributes } from './git.ts'
-import { buildCommandError, buildMountPoint, runInWorkspace, type BuildWorkspace } from './workspace.ts'
+import {
+  buildCommandError,
+  buildMountPoint,
+  runInWorkspace,
+  type BuildWorkspace
+} from './workspace.ts'
 
 /** The checked-out files of a bundle's single ref. */
 export interface Checkout {
@@ -66,7 +71,8 @@ export async function checkOut(workspace: BuildWorkspace, bundle: string): Promi
   if (end.exit !== 0) throw buildCommandError('git on the bundle', end)
   const [commit = '', date = '', ...listing] = toText(end.stdout).split('\n')
   const dateS = Number(date)
-  if (!objectName.test(commit) || !/^\d{1,12}$/.test(date)) throw invalidBundle('its ref is not a commit')
+  if (!objectName.test(commit) || !/^\d{1,12}$/.test(date))
+    throw invalidBundle('its ref is not a commit')
   refuseSubmodules(listing.join('\n'))
   const manifest = await scanTree(disk, tree)
   await refuseFilters(workspace, tree, manifest)
@@ -82,7 +88,11 @@ function refuseSubmodules(listing: string): void {
 }
 
 /** Filtered files (LFS) are placeholders for content outside the bundle. */
-async function refuseFilters(workspace: BuildWorkspace, tree: string, manifest: Manifest): Promise<void> {
+async function refuseFilters(
+  workspace: BuildWorkspace,
+  tree: string,
+  manifest: Manifest
+): Promise<void> {
   for (const { tag, path } of manifest.entries) {
     if (tag !== 'file' || path.split('/').at(-1) !== '.gitattributes') continue
     const text = toText((await workspace.disk.read(`${tree}/${path}`)) ?? new Uint8Array(0))

@@ -81,7 +81,14 @@ export async function makeBundle(from: GitBundleSource, options: GitBundleOption
     const { repository, name } = from
     const ref = name === null ? 'HEAD' : `refs/tags/${name}`
     const inRepository = ['-C', repository]
-    await run([...inRepository, 'rev-parse', '--quiet', '--verify', '--end-of-options', `${ref}^{commit}`])
+    await run([
+      ...inRepository,
+      'rev-parse',
+      '--quiet',
+      '--verify',
+      '--end-of-options',
+      `${ref}^{commit}`
+    ])
     await run([...inRepository, 'bundle', 'create', '--quiet', file, ref])
   } catch (cause) {
     if (cause instanceof OtaError && cause.code === 'USAGE') throw noSource(from, cause)

@@ -54,7 +54,13 @@ export class SourceBuilder {
     const bundle = `${folder}/bundle`
     await writeSource(disk, bundle, { source, blocks })
     const { git } = this.#options
-    const workspace = { disk, jail, folder: `${folder}/shop`, signal, ...(git !== undefined && { git }) }
+    const workspace = {
+      disk,
+      jail,
+      folder: `${folder}/shop`,
+      signal,
+      ...(git !== undefined && { git })
+    }
     await buildRelease(workspace, { source, artifact, bundle, into })
   }
 

@@ -19,7 +19,10 @@ export interface BuildToolPaths {
 }
 
 /** Also mounts this process's Node prefix, unless that would expose the user's home. */
-export async function findTools(program = process.execPath, home = homedir()): Promise<BuildToolPaths> {
+export async function findTools(
+  program = process.execPath,
+  home = homedir()
+): Promise<BuildToolPaths> {
   const bin = dirname(await realpath(program))
   const prefix = dirname(bin)
   if (systemPath.split(':').includes(bin)) return { path: systemPath, places: [] }

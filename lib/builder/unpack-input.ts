@@ -36,7 +36,8 @@ export async function unpackInput(disk: Disk, path: string, into: string): Promi
   if (isArchive) await unpack(path, partial)
   else {
     await disk.clone(join(partial, basename(path)), path, executable)
-    for (const sidecar of sidecars) await disk.clone(join(partial, sidecar.name), sidecar.path, 0o644)
+    for (const sidecar of sidecars)
+      await disk.clone(join(partial, sidecar.name), sidecar.path, 0o644)
   }
   await disk.rename(partial, folder)
   return await treeRoot(disk, folder)

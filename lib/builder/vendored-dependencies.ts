@@ -1,11 +1,6 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
-import {
-  encodeManifest,
-  treeDigest,
-  type Manifest,
-  type TreeEntry
-} from '../artifact/manifest.ts'
+import { encodeManifest, treeDigest, type Manifest, type TreeEntry } from '../artifact/manifest.ts'
 import { isWithin, recipeFile, type Recipe } from '../records/build-recipe.ts'
 
 /** Folder names that hold third-party code. */

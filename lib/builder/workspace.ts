@@ -40,7 +40,10 @@ export interface BuildCommand {
 }
 
 /** Runs a command in the jail. The caller checks the exit status. */
-export async function runInWorkspace({ jail, signal }: BuildWorkspace, job: BuildCommand): Promise<JailExit> {
+export async function runInWorkspace(
+  { jail, signal }: BuildWorkspace,
+  job: BuildCommand
+): Promise<JailExit> {
   const { argv, env, writable, readOnly = [], limits = defaultLimits } = job
   const cwd = writable.some(({ at }) => at === buildMountPoint) ? buildMountPoint : '/tmp'
   return await runJailed(jail, { argv, cwd, readOnly, writable, env, limits, signal })
@@ -78,7 +81,11 @@ function startAndEnd(lines: readonly string[]): string {
 }
 
 /** A `CANNOT_BUILD` error with the command's exit status and output. */
-export function buildCommandError(label: string, end: JailExit, limits: JailLimits = defaultLimits): OtaError {
+export function buildCommandError(
+  label: string,
+  end: JailExit,
+  limits: JailLimits = defaultLimits
+): OtaError {
   const lines = toText(end.output).trim().split('\n')
   const errorLine = lines.find((line) => isErrorLine(line))
   const how = end.timedOut

@@ -25,7 +25,11 @@ export function indexKeyLines(text: string): ReadonlyMap<string, number> {
 
 /** Returns the line of `path` or of its nearest parent, or null if neither appears. */
 export function findKeyLine(lines: ReadonlyMap<string, number>, path: string): number | null {
-  for (let prefix = path; prefix !== ''; prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))) {
+  for (
+    let prefix = path;
+    prefix !== '';
+    prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))
+  ) {
     const line = lines.get(prefix)
     if (line !== undefined) return line
   }

@@ -110,7 +110,8 @@ const asText: Parse = (value) => value
 const asNumber: Parse = (value) => (/^\d+$/.test(value) ? Number(value) : value)
 const asList: Parse = (value) =>
   value.trim() === '' ? [] : value.split(',').map((item) => item.trim())
-const asBoolean: Parse = (value) => (value === 'true' || value === 'false' ? value === 'true' : value)
+const asBoolean: Parse = (value) =>
+  value === 'true' || value === 'false' ? value === 'true' : value
 const asBootstrap: Parse = (value) => (['public', 'none'].includes(value) ? value : asList(value))
 
 /** The keys that environment variables can set, each with its parser. */

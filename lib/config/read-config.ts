@@ -5,7 +5,14 @@ import { OtaError } from '../base/errors.ts'
 import { showHidden } from '../base/user-text.ts'
 import { suggest } from '../base/suggest.ts'
 import { readEnvFile } from './env-file.ts'
-import { isTable, mergeLayer, readEnv, readConfigFiles, type ConfigLayer, type ConfigSource } from './layers.ts'
+import {
+  isTable,
+  mergeLayer,
+  readEnv,
+  readConfigFiles,
+  type ConfigLayer,
+  type ConfigSource
+} from './layers.ts'
 import { findKeyLine, indexKeyLines } from './key-lines.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
 
@@ -106,7 +113,10 @@ export function formatConfigError({ key, origin, line, text }: ConfigError): str
 
 function toConfigError(
   issue: v.BaseIssue<unknown>,
-  context: { readonly origins: ReadonlyMap<string, string>; readonly sources: readonly ConfigSource[] }
+  context: {
+    readonly origins: ReadonlyMap<string, string>
+    readonly sources: readonly ConfigSource[]
+  }
 ): ConfigError {
   const key = v.getDotPath(issue) ?? ''
   const origin = originOf(key, context.origins) ?? 'configuration'
@@ -152,7 +162,11 @@ function issueText({ type, message, expected, received }: v.BaseIssue<unknown>):
 
 /** Returns the origin of a key, else of its nearest parent, else of a child. Null if unset. */
 export function originOf(key: string, origins: ReadonlyMap<string, string>): string | null {
-  for (let prefix = key; prefix !== ''; prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))) {
+  for (
+    let prefix = key;
+    prefix !== '';
+    prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))
+  ) {
     const origin = origins.get(prefix)
     if (origin !== undefined) return origin
   }

@@ -21,7 +21,9 @@ function parsedString<T>(parse: (text: string) => T, expectation?: string) {
       } catch (error) {
         if (!isOtaError(error)) throw error
         const { message } = error
-        addIssue({ message: expectation === undefined ? message : `${expectation}, got "${dataset.value}"` })
+        addIssue({
+          message: expectation === undefined ? message : `${expectation}, got "${dataset.value}"`
+        })
         return NEVER
       }
     })
@@ -36,7 +38,10 @@ export const duration = parsedString(
 
 /** Bytes as a number, or as `512MiB`. */
 export const size = v.union(
-  [v.pipe(v.number(), v.integer(), v.minValue(1)), parsedString((text) => parseSize(text, 'the value'))],
+  [
+    v.pipe(v.number(), v.integer(), v.minValue(1)),
+    parsedString((text) => parseSize(text, 'the value'))
+  ],
   'the value must be a size: a number of bytes, or text like "512MiB"'
 )
 
@@ -50,14 +55,20 @@ const hostPortPattern = '[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?:[0-9]{1,5}'
 
 export const hostPort = v.pipe(
   v.string(),
-  v.regex(RegExp(`^${hostPortPattern}$`), 'an address must be HOST:PORT; "public" and "none" cannot be listed')
+  v.regex(
+    RegExp(`^${hostPortPattern}$`),
+    'an address must be HOST:PORT; "public" and "none" cannot be listed'
+  )
 )
 
 /** Peers by address and key, which is in z-base-32 or hex. */
 export const peers = v.array(
   v.pipe(
     v.string(),
-    v.regex(RegExp(`^${hostPortPattern}#(?:[a-z0-9]{52}|[0-9a-f]{64})$`), 'a peer must be HOST:PORT#KEY')
+    v.regex(
+      RegExp(`^${hostPortPattern}#(?:[a-z0-9]{52}|[0-9a-f]{64})$`),
+      'a peer must be HOST:PORT#KEY'
+    )
   )
 )
 

@@ -48,7 +48,11 @@ export interface DaemonListener {
 }
 
 /** Streams the daemon's events. Resolves when the connection ends or `signal` aborts. */
-export function streamDaemonEvents(socket: string, listener: DaemonListener, signal: AbortSignal): Promise<void> {
+export function streamDaemonEvents(
+  socket: string,
+  listener: DaemonListener,
+  signal: AbortSignal
+): Promise<void> {
   return new Promise((resolve) => {
     const message = request({ socketPath: socket, path: '/events', signal }, (response) => {
       response.setEncoding('utf8')
@@ -86,7 +90,9 @@ async function readJson(response: IncomingMessage): Promise<object> {
 
 function toError(value: object): OtaError {
   const { code, message, hint } = value as Record<string, unknown>
-  const errorCode = typeof code === 'string' && Object.hasOwn(EXIT, code) ? (code as Code) : 'INTERNAL'
-  const text = typeof message === 'string' ? message : 'the daemon returned an error without a message'
+  const errorCode =
+    typeof code === 'string' && Object.hasOwn(EXIT, code) ? (code as Code) : 'INTERNAL'
+  const text =
+    typeof message === 'string' ? message : 'the daemon returned an error without a message'
   return new OtaError(errorCode, text, typeof hint === 'string' ? { hint } : {})
 }

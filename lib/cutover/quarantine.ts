@@ -60,7 +60,10 @@ export function liftedByCompletion(
 }
 
 /** A fail-fast plan retries a first failure once. */
-export function liftedByPlan(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByPlan(
+  state: CutoverState,
+  release: ReleaseName
+): readonly UnquarantineLine[] {
   return liftedOnce(state, release, 'plan')
 }
 
@@ -75,21 +78,30 @@ function liftedOnce(
 }
 
 /** `quarantine clear` lifts every quarantine of the release. */
-export function liftedByClear(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByClear(
+  state: CutoverState,
+  release: ReleaseName
+): readonly UnquarantineLine[] {
   return state.quarantine
     .filter((entry) => entry.active && entry.release === release)
     .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'operator' }))
 }
 
 /** `apply` lifts a `host` quarantine, assuming that the operator has fixed the cause. */
-export function liftedByApply(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByApply(
+  state: CutoverState,
+  release: ReleaseName
+): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
   const lifted = { tag: 'unquarantine', release, why: 'host', by: 'operator' } as const
   return entry?.active === true ? [lifted] : []
 }
 
 /** Freed disk space lifts a `disk` quarantine before its scheduled retry. */
-export function liftedByFreeSpace(state: CutoverState, release: ReleaseName): readonly UnquarantineLine[] {
+export function liftedByFreeSpace(
+  state: CutoverState,
+  release: ReleaseName
+): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
   const lifted = { tag: 'unquarantine', release, why: 'host', by: 'retry' } as const
   return entry?.active === true && entry.code === 'disk' ? [lifted] : []
@@ -115,6 +127,10 @@ export function applyQuarantine(
 /** How long the previous version is kept after its successor is completed or superseded. */
 export const previousRetentionMs = DAY
 
-function find(state: CutoverState, release: ReleaseName, why: QuarantineReason): Quarantine | undefined {
+function find(
+  state: CutoverState,
+  release: ReleaseName,
+  why: QuarantineReason
+): Quarantine | undefined {
   return state.quarantine.find((entry) => entry.release === release && entry.why === why)
 }

@@ -49,7 +49,10 @@ export function recover(input: RecoveryInput, nowMs: number): Step {
  * A lost or outdated journal must not resume an op that is over, run its clean-up timer, or reuse
  * an op number: generations are discarded by that number.
  */
-function resetStaleJournal(step: StepBuilder, { lines, pointer, lastStateOp = 0 }: RecoveryInput): void {
+function resetStaleJournal(
+  step: StepBuilder,
+  { lines, pointer, lastStateOp = 0 }: RecoveryInput
+): void {
   const { state } = step
   const { confirmed, proposed } = journalPointers(lines)
   const lastOp = Math.max(state.lastOp, pointer?.op ?? 0, lastStateOp)
@@ -131,7 +134,8 @@ function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
 /** Abandons an interrupted control restart and keeps the old process. */
 function abandonRestart(step: StepBuilder, op: Op): void {
   const { live, slots } = step.state
-  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
+  const mayHaveReleased =
+    op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
   if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
   step.drop(0, 'host-lost')
 }
@@ -143,7 +147,8 @@ function backToWaiting(step: StepBuilder, op: Op, alive: boolean): void {
     if (slot?.release === op.release) step.end(name, false)
   }
   const { live, slots } = step.state
-  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
+  const mayHaveReleased =
+    op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
   if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
   // A daemon crash is not the release's fault, but a host crash may be.
   const rehearsals = alive ? Math.max(0, op.rehearsals - 1) : op.rehearsals
@@ -176,7 +181,8 @@ function enterTrial(step: StepBuilder, op: Op): void {
   }
   const { live } = step.state
   const old = step.state.slots[otherSlot(live)]
-  if (op.handover === 'exclusive' && bothUseControlStream(op) && isUp(old?.status)) markReleased(step, otherSlot(live))
+  if (op.handover === 'exclusive' && bothUseControlStream(op) && isUp(old?.status))
+    markReleased(step, otherSlot(live))
   const status = step.state.slots[otherSlot(live)]?.status
   const warm = old?.release === op.from?.release && staysWarm(op, status)
   const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs

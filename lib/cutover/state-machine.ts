@@ -1,6 +1,14 @@
 import { assert, unreachable } from '../base/assert.ts'
 import { beginRestart } from './edges/control-restart.ts'
-import { advanceStaging, dropBeforeHandover, onCommandFailed, onHalted, retryFetch, onSealed, beginUpgrade } from './edges/staging.ts'
+import {
+  advanceStaging,
+  dropBeforeHandover,
+  onCommandFailed,
+  onHalted,
+  retryFetch,
+  onSealed,
+  beginUpgrade
+} from './edges/staging.ts'
 import { continueRollback } from './edges/rollback.ts'
 import { abortHandover } from './edges/handover.ts'
 import * as rehearsal from './edges/rehearsal.ts'
@@ -8,7 +16,12 @@ import { onSlotEvent } from './edges/slot-events.ts'
 import { restoreParams, beginParamsTrial } from './edges/params-update.ts'
 import { beginTrial, finishCommit, scheduleFlipRetry } from './edges/trial.ts'
 import { park } from './edges/era-parking.ts'
-import { keepInstalled, onResume, onManualRollback, scheduleUndo } from './edges/rollback-requests.ts'
+import {
+  keepInstalled,
+  onResume,
+  onManualRollback,
+  scheduleUndo
+} from './edges/rollback-requests.ts'
 import {
   liftedByCompletion,
   liftedByClear,
@@ -42,7 +55,10 @@ function forget(builder: StepBuilder): boolean {
   return isFree && pointer !== null && pointer.prev !== null && dropPrevious(builder)
 }
 
-function dispatch(builder: StepBuilder, event: Exclude<Event, { tag: 'park' | 'forget' }>): boolean {
+function dispatch(
+  builder: StepBuilder,
+  event: Exclude<Event, { tag: 'park' | 'forget' }>
+): boolean {
   switch (event.tag) {
     case 'want':
       return beginUpgrade(builder, event.release, event.kind)
@@ -152,7 +168,10 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'completed':
       return onCompleted(builder, event.release)
     case 'superseded':
-      return dropBeforeHandover(builder, event.release, 'superseded') || onInstalledSuperseded(builder, event.release)
+      return (
+        dropBeforeHandover(builder, event.release, 'superseded') ||
+        onInstalledSuperseded(builder, event.release)
+      )
     case 'hold': {
       if (builder.state.held === event.on) return false
       builder.line({ tag: 'hold', on: event.on })
@@ -205,7 +224,10 @@ function onFlipped(builder: StepBuilder, seq: number): boolean {
   return true
 }
 
-function onFlipFailed(builder: StepBuilder, event: Extract<Event, { tag: 'flip-failed' }>): boolean {
+function onFlipFailed(
+  builder: StepBuilder,
+  event: Extract<Event, { tag: 'flip-failed' }>
+): boolean {
   const { op, pending } = builder.state
   if (pending?.seq === event.seq) {
     builder.set({ pending: null })
@@ -243,7 +265,11 @@ function onInstalledSuperseded(builder: StepBuilder, release: ReleaseName): bool
 }
 
 /** Starts the previous version's retention period, regardless of when the local trial ended. */
-function recordRolloutEnd(builder: StepBuilder, release: ReleaseName, how: 'completed' | 'superseded'): void {
+function recordRolloutEnd(
+  builder: StepBuilder,
+  release: ReleaseName,
+  how: 'completed' | 'superseded'
+): void {
   const prev = builder.state.pointer?.prev ?? null
   const gcAt = prev === null ? null : (builder.state.gcAt ?? builder.nowMs + previousRetentionMs)
   builder.line({ tag: 'completed', release, how, gcAt })

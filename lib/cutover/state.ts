@@ -55,16 +55,17 @@ export interface HandoverPlan {
 }
 
 /** Defaults for an op that is not yet prepared, and for journals that lack these fields. */
-export const defaultHandoverPlan: Omit<HandoverPlan, 'gen' | 'handover' | 'warmMs' | 'observeMs'> = {
-  level: 0,
-  split: false,
-  back: 'code',
-  transition: false,
-  maxPauseMs: null,
-  restarts: true,
-  shadow: 'off',
-  phoneHome: 'off'
-}
+export const defaultHandoverPlan: Omit<HandoverPlan, 'gen' | 'handover' | 'warmMs' | 'observeMs'> =
+  {
+    level: 0,
+    split: false,
+    back: 'code',
+    transition: false,
+    maxPauseMs: null,
+    restarts: true,
+    shadow: 'off',
+    phoneHome: 'off'
+  }
 
 /** One attempt to upgrade. */
 export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {

@@ -188,8 +188,19 @@ export function nextSeq({ pointer, pending, op }: CutoverState): number {
 }
 
 /** The versions in use, which cleanup must keep. */
-export function versionsInUse({ pointer, lastGood, op, slots }: CutoverState): readonly ReleaseName[] {
-  const referenced = [pointer?.release, pointer?.prev?.release, lastGood, op?.release, op?.from?.release]
+export function versionsInUse({
+  pointer,
+  lastGood,
+  op,
+  slots
+}: CutoverState): readonly ReleaseName[] {
+  const referenced = [
+    pointer?.release,
+    pointer?.prev?.release,
+    lastGood,
+    op?.release,
+    op?.from?.release
+  ]
   const running = [slots.a, slots.b].flatMap((slot) => [slot?.release, slot?.tree])
   return [...new Set([...referenced, ...running])].filter((name) => typeof name === 'string')
 }

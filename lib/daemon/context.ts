@@ -39,7 +39,11 @@ export interface DaemonContext {
 }
 
 /** Reads a home's keys and statements. Throws the errors of `resolveNetwork`. */
-export async function openDaemonContext(home: string, config: NodeConfig, log: Log): Promise<DaemonContext> {
+export async function openDaemonContext(
+  home: string,
+  config: NodeConfig,
+  log: Log
+): Promise<DaemonContext> {
   compileLess()
   const clock = realClock()
   const dice = realRandom()
@@ -58,8 +62,23 @@ export async function openDaemonContext(home: string, config: NodeConfig, log: L
   })
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
   const { urls } = config.mirrors
-  const mirrors = new MirrorSet({ clock, random: dice, disk, log }, { urls, network: networkJoin.network })
-  return { home, config, clock, random: dice, disk, log, join: networkJoin, identity, authority, pool, mirrors }
+  const mirrors = new MirrorSet(
+    { clock, random: dice, disk, log },
+    { urls, network: networkJoin.network }
+  )
+  return {
+    home,
+    config,
+    clock,
+    random: dice,
+    disk,
+    log,
+    join: networkJoin,
+    identity,
+    authority,
+    pool,
+    mirrors
+  }
 }
 
 /** Creates the core store. It is only a cache, and is deleted if it fails to open. */

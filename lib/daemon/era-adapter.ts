@@ -61,7 +61,8 @@ export function createEraStartupCheck({
   disk,
   home
 }: DaemonContext): NonNullable<DeployerOptions['parked']> {
-  const supportedBy = async (name: string) => await readSupportedEras(disk, join(home, 'versions', name))
+  const supportedBy = async (name: string) =>
+    await readSupportedEras(disk, join(home, 'versions', name))
   return async (notes, releases) => {
     const { trustState } = authority
     return await parkedAtStart(notes, releases, { trustState, nowMs: clock.wallMs(), supportedBy })

@@ -43,7 +43,18 @@ export interface OpenNodeOptions {
 /** Opens a home's components in dependency order and returns its `Node`. */
 export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
   const { own, local, onFatal, self } = options
-  const { clock, disk, log, home, authority, pool, identity, config, mirrors, join: networkJoin } = context
+  const {
+    clock,
+    disk,
+    log,
+    home,
+    authority,
+    pool,
+    identity,
+    config,
+    mirrors,
+    join: networkJoin
+  } = context
   const { user = null } = options.machine
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
   const deployer = new Deployer(clock, disk, log, {
@@ -69,7 +80,8 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const node: Node = new Node(
     { clock, disk, log },
     {
-      unfitText: async (name) => await explainIncompatibility(name, { disk, home: deployer.home, local, facts: hostFacts }),
+      unfitText: async (name) =>
+        await explainIncompatibility(name, { disk, home: deployer.home, local, facts: hostFacts }),
       authority,
       pool,
       said: ownEvidence,
@@ -111,7 +123,11 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   return node
 }
 
-function createDeploymentReader(disk: Disk, deployer: Deployer, user: AppUser | null): ControlDeps['machine'] {
+function createDeploymentReader(
+  disk: Disk,
+  deployer: Deployer,
+  user: AppUser | null
+): ControlDeps['machine'] {
   const failures = () => deployer.failures.all
   const configFault = () => deployer.configFault
   const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
@@ -178,6 +194,9 @@ function releaseFacts({ authority }: DaemonContext, name: string): ReleaseFacts 
 }
 
 /** Local sources of trees: other homes, and building from source. */
-async function localSources({ mirrors, policy }: DaemonContext['config'], disk: DaemonContext['disk']) {
+async function localSources(
+  { mirrors, policy }: DaemonContext['config'],
+  disk: DaemonContext['disk']
+) {
   return { homes: mirrors.homes, builder: policy.build ? await loadSourceBuilder(disk) : null }
 }

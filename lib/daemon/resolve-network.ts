@@ -28,7 +28,8 @@ export async function resolveNetwork(
 ): Promise<ResolvedNetwork> {
   const invite = await loadInvite(disk, home, { config, nowMs })
   const configured = config.network === null ? null : parseJoin(config.network)
-  const join = configured ?? (invite === null ? await joinFromHome(disk, home, config) : joinOfInvite(invite))
+  const join =
+    configured ?? (invite === null ? await joinFromHome(disk, home, config) : joinOfInvite(invite))
   if (join === null) {
     throw new OtaError('CONFIG_INVALID', 'no network is configured', {
       hint: 'give --network JOIN or --invite FILE, or run: ota-node join JOIN'
@@ -63,7 +64,11 @@ async function loadInvite(
 }
 
 /** Once the invite is deleted, the home's stored statements identify the network. */
-async function joinFromHome(disk: Disk, home: string, { invite }: NetworkSettings): Promise<Join | null> {
+async function joinFromHome(
+  disk: Disk,
+  home: string,
+  { invite }: NetworkSettings
+): Promise<Join | null> {
   const network = invite === null ? null : await readHomeNetwork(disk, home)
   return network === null ? null : { network, checkpoint: null }
 }

@@ -11,7 +11,13 @@ import { toZ32 } from '../trust/z32.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { waitForAbort } from './run-daemon.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
-import { ResourceGroup, openDaemonContext, createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
+import {
+  ResourceGroup,
+  openDaemonContext,
+  createNodeStore,
+  createNodeNetwork,
+  type DaemonContext
+} from './context.ts'
 
 /** Number of releases per channel that a seeder stores in full. */
 const releasesPerChannel = 3
@@ -89,7 +95,8 @@ class ReleaseDownloader {
     for (const { body } of trustState.releases) {
       const count = (perChannel.get(body.channel) ?? 0) + 1
       perChannel.set(body.channel, count)
-      if (count <= releasesPerChannel) for (const artifact of body.artifacts) this.#schedule(artifact)
+      if (count <= releasesPerChannel)
+        for (const artifact of body.artifacts) this.#schedule(artifact)
     }
   }
 

@@ -5,7 +5,8 @@ import type { Event } from '../cutover/events.ts'
 import type { Rehearsal, RehearsalCommand } from './shadow/rehearsal.ts'
 import type { StateCommand, Migrator } from './state/migrator.ts'
 
-export type BackgroundCommand = RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
+export type BackgroundCommand =
+  RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
 
 export interface BackgroundJobsDeps {
   readonly rehearsal: Pick<Rehearsal, 'perform' | 'end'>

@@ -134,7 +134,11 @@ export class Deployer extends Resource {
    * Persists a step's lines and notes in one write, before its commands may run. On `NO_SPACE` or
    * `NO_PERMISSION` the step must not be taken.
    */
-  async append(lines: readonly JournalDraft[], state: CutoverState, notes: Notes = []): Promise<void> {
+  async append(
+    lines: readonly JournalDraft[],
+    state: CutoverState,
+    notes: Notes = []
+  ): Promise<void> {
     const journal = this.#requireJournal()
     await journal.append(lines, notes)
     this.#state = state

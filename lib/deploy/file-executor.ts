@@ -277,7 +277,8 @@ export class FileExecutor {
     const { seq } = pointer
     const current = await this.#home.pointer()
     const isSame = current?.seq === seq
-    const isRollback = current?.prev?.release === pointer.release && current.release !== pointer.release
+    const isRollback =
+      current?.prev?.release === pointer.release && current.release !== pointer.release
     if (!isSame && !isRollback && pointer.phase === 'trial' && current !== null) {
       const hookRan = (await this.#home.gens.metaOf(pointer.gen))?.op === pointer.op
       if (!hookRan && !(await this.#runHook('before', pointer))) {

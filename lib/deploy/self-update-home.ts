@@ -4,7 +4,13 @@ import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import { encodePointer, isReleaseName } from '../records/current-pointer.ts'
-import { makeRunSpec, noLocalApp, readOtaJson, writeRunSpec, type HostFacts } from './app/runspec.ts'
+import {
+  makeRunSpec,
+  noLocalApp,
+  readOtaJson,
+  writeRunSpec,
+  type HostFacts
+} from './app/runspec.ts'
 import { Home } from './home/home.ts'
 import { findDaemonScript } from '../host/launcher/self-update/daemon-script.ts'
 
@@ -13,7 +19,11 @@ import { findDaemonScript } from '../host/launcher/self-update/daemon-script.ts'
  * ordinary version, so that the first release follows the normal rollout and can be rolled back.
  * Idempotent.
  */
-export async function prepareSelfUpdateHome(disk: Disk, path: string, facts: HostFacts): Promise<void> {
+export async function prepareSelfUpdateHome(
+  disk: Disk,
+  path: string,
+  facts: HostFacts
+): Promise<void> {
   const packaged = toText((await disk.read(join(path, 'packaged'))) ?? fromText('')).trim()
   if (!isReleaseName(packaged)) {
     throw new OtaError('INTERNAL', `the launcher of "${path}" did not say which daemon it has`, {

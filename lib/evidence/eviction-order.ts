@@ -20,10 +20,20 @@ export interface EvidenceStores {
  * evidence on releases whose successor has reports, finished censuses, and reports on other
  * channels. Current evidence for this node's channel is never evicted.
  */
-export function measureEvidence({ rollouts, preflight, censuses, permanent, channel }: EvidenceStores): EvidenceUsage {
+export function measureEvidence({
+  rollouts,
+  preflight,
+  censuses,
+  permanent,
+  channel
+}: EvidenceStores): EvidenceUsage {
   const ordered = rollouts.toSorted((a, b) => issuedMs(a) - issuedMs(b))
-  const superseded = ordered.filter((evidence) => ordered.some((other) => isSuperseded(evidence, other)))
-  const otherChannels = ordered.filter((evidence) => channel !== null && channelOf(evidence) !== channel)
+  const superseded = ordered.filter((evidence) =>
+    ordered.some((other) => isSuperseded(evidence, other))
+  )
+  const otherChannels = ordered.filter(
+    (evidence) => channel !== null && channelOf(evidence) !== channel
+  )
   const preflightOf = (subset: readonly RolloutEvidence[]): readonly Evictable[] =>
     subset.flatMap(({ rollout }) => preflight.evictable(rollout.hex) ?? [])
   const reports = ordered.map((evidence) => evidence.reports())

@@ -14,7 +14,12 @@ export interface EvidenceUsage {
 }
 
 /** Memory overhead per item in bytes, excluding the wire form. Measured on Node 20. */
-export const OVERHEAD_BYTES = { statement: 260, reporter: 700, census: 1_200, voice: 1_900 } as const
+export const OVERHEAD_BYTES = {
+  statement: 260,
+  reporter: 700,
+  census: 1_200,
+  voice: 1_900
+} as const
 
 /** Records between checks. This many use less than a thirtieth of the default budget. */
 const checkInterval = 1_024

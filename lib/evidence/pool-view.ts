@@ -1,6 +1,12 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Evidence } from '../records/evidence/types.ts'
-import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness } from './roles/types.ts'
+import type {
+  Attestations,
+  Brakes,
+  WithholdingClaim,
+  Endorsement,
+  Freshness
+} from './roles/types.ts'
 import type { CensusEstimate } from './census/census-store.ts'
 import type { CensusMember } from './census/census-set.ts'
 import type { U64 } from './draws.ts'

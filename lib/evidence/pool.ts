@@ -6,11 +6,23 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 import { verifyEvidence } from '../trust/sign.ts'
 import { RoleEvidence } from './roles/role-evidence.ts'
 import type { HadDigest } from './roles/withholding.ts'
-import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness, PersistedRecord } from './roles/types.ts'
+import type {
+  Attestations,
+  Brakes,
+  WithholdingClaim,
+  Endorsement,
+  Freshness,
+  PersistedRecord
+} from './roles/types.ts'
 import { ignored, rejected, maxClockSkewMs } from './offer-results.ts'
 import { measureEvidence } from './eviction-order.ts'
 import { EvidenceBudget, type EvidenceUsage } from './evidence-budget.ts'
-import { CensusStore, mergeEraCensus, type CensusEstimate, type EraCensus } from './census/census-store.ts'
+import {
+  CensusStore,
+  mergeEraCensus,
+  type CensusEstimate,
+  type EraCensus
+} from './census/census-store.ts'
 import { hourly, tenMinutes, censusTtlMs, type CensusMember } from './census/census-set.ts'
 import { verdictRank, type U64 } from './draws.ts'
 import { summariseFleet, type FleetSummary } from './census/fleet-summary.ts'
@@ -220,7 +232,11 @@ export class Pool implements EvidencePool, PoolView {
   lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean {
     const evidence = this.#rollouts.get(hex)
     if (evidence === undefined) return false
-    return evidence.verdicts.hasRoom(kind, verdictRank(evidence.rollout.lottery, nodeKey), toHex(nodeKey))
+    return evidence.verdicts.hasRoom(
+      kind,
+      verdictRank(evidence.rollout.lottery, nodeKey),
+      toHex(nodeKey)
+    )
   }
 
   shadows(hex: string): ShadowSummary {
@@ -298,7 +314,10 @@ export class Pool implements EvidencePool, PoolView {
 
   #measure(): EvidenceUsage {
     const rollouts = this.#rollouts.all
-    const permanent = [...rollouts.flatMap((evidence) => evidence.verdictViews()), ...this.#roles.views()]
+    const permanent = [
+      ...rollouts.flatMap((evidence) => evidence.verdictViews()),
+      ...this.#roles.views()
+    ]
     const censuses = [this.#census, this.#eraCensus]
     const { channel = null } = this.#options
     return measureEvidence({ rollouts, preflight: this.#preflight, censuses, permanent, channel })

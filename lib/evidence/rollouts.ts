@@ -63,7 +63,10 @@ function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
   const previous = admittedReleases(trustState, body.channel).find(
     (other) => compareOrder(other.body, body) < 0
   )
-  const reporterCutoffMs = Math.max(previous?.body.head.issuedMs ?? 0, issuedMs - youngNetworkMs + 1)
+  const reporterCutoffMs = Math.max(
+    previous?.body.head.issuedMs ?? 0,
+    issuedMs - youngNetworkMs + 1
+  )
   const platforms = [...new Set(body.artifacts.map(({ platform }) => platform))].toSorted()
   return {
     known,

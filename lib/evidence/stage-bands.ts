@@ -69,7 +69,10 @@ export function computeBands({ plan }: Policy): Bands {
     ends[who]?.push(reachPpm === PPM ? rankSpace : shareBound(reachPpm))
     const widthPpm = reachPpm - previousPpm
     const reporters = stage.kT + stage.kC
-    const canDouble = !small && 2 * reporters <= stageReportersMax && extraReporters + reporters <= extraReportersMax
+    const canDouble =
+      !small &&
+      2 * reporters <= stageReportersMax &&
+      extraReporters + reporters <= extraReportersMax
     if (canDouble) extraReporters += reporters
     const factor = canDouble ? 2 : 1
     return {

@@ -60,7 +60,10 @@ export function heldByWeight(
 
 const delayCache = new WeakMap<readonly SeatedNode[], Map<string, ReadonlyMap<string, number>>>()
 
-function computeDelays(rollout: Rollout, seated: readonly SeatedNode[]): ReadonlyMap<string, number> {
+function computeDelays(
+  rollout: Rollout,
+  seated: readonly SeatedNode[]
+): ReadonlyMap<string, number> {
   const total = totalWeight(seated)
   const delays = new Map<string, number>()
   const heavyNodes: HeavyNode[] = []

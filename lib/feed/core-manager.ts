@@ -66,7 +66,8 @@ export class CoreManager {
       const core = this.#passiveStore.get({ discoveryKey, active: false })
       await withStoreErrors('open core', async () => await core.ready())
       try {
-        if ((core.core.header?.manifest?.prologue ?? null) !== null) bytes += await estimateStoredBytes(core)
+        if ((core.core.header?.manifest?.prologue ?? null) !== null)
+          bytes += await estimateStoredBytes(core)
       } finally {
         await core.close()
       }

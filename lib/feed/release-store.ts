@@ -90,7 +90,8 @@ export class ReleaseStore extends Resource {
         await this.#session?.close()
       }
     })
-    if (this.#options.cache === true && this.#options.corestore === undefined) this.#scheduleDiskCheck()
+    if (this.#options.cache === true && this.#options.corestore === undefined)
+      this.#scheduleDiskCheck()
   }
 
   #sessionDeps(): StoreSessionDeps {

@@ -20,7 +20,11 @@ const seederRatio = 4
  * key, selects a stable quarter of the nodes per core. Without a ticket, `full` always seeds and
  * `sparse` never does.
  */
-export function shouldSeedFully(policy: SeedingPolicy, ticket: Bytes | null, core: CoreRef): boolean {
+export function shouldSeedFully(
+  policy: SeedingPolicy,
+  ticket: Bytes | null,
+  core: CoreRef
+): boolean {
   if (policy === 'off') return false
   if (policy === 'full' && (core.bytes <= largeBytes || ticket === null)) return true
   if (ticket === null) return false

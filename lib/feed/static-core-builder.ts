@@ -122,7 +122,11 @@ async function appendBatches(core: Hypercore, blocks: AsyncIterable<Bytes>): Pro
 }
 
 /** Runs at startup. Deletes the temporary core of a build that a crash interrupted. */
-export async function cleanUpInterruptedBuild({ cores, disk, journal }: CoreBuilderDeps): Promise<void> {
+export async function cleanUpInterruptedBuild({
+  cores,
+  disk,
+  journal
+}: CoreBuilderDeps): Promise<void> {
   const line = await disk.read(journal)
   if (line === null) return
   const [source = '', target = ''] = toText(line).trim().split(' ')

@@ -93,7 +93,10 @@ export class StaticCores {
   }
 
   async open(): Promise<void> {
-    await withStoreErrors('clear a half-built core', async () => await cleanUpInterruptedBuild(this.#builderDeps))
+    await withStoreErrors(
+      'clear a half-built core',
+      async () => await cleanUpInterruptedBuild(this.#builderDeps)
+    )
   }
 
   async close(): Promise<void> {
@@ -213,7 +216,10 @@ export class StaticCores {
     await checkStoreSpace(this.#deps.disk, this.#folder, pack.core.bytes)
     const wasWatched = this.#presence.isWatched(pack.core.key)
     await this.#presence.leave(pack.core.key)
-    await withStoreErrors('delete a sparse core', async () => await this.#cores.erase(pack.core.key))
+    await withStoreErrors(
+      'delete a sparse core',
+      async () => await this.#cores.erase(pack.core.key)
+    )
     await buildCore(this.#builderDeps, pack.core, pack.blocks())
     if (wasWatched) this.#presence.watch(pack.core.key)
     await this.#announce(pack.core.key)
@@ -222,14 +228,23 @@ export class StaticCores {
   async #downloadTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
     const { clock, disk, log, work, lgwinMax } = this.#deps
     const progress = new ProgressTracker(clock, options.onProgress)
-    const sessions = new Map<string, { readonly ref: CoreRef; readonly fetch: Promise<CoreDownload> }>()
+    const sessions = new Map<
+      string,
+      { readonly ref: CoreRef; readonly fetch: Promise<CoreDownload> }
+    >()
     const open = async (ref: CoreRef): Promise<CoreDownload> => {
       const name = toHex(ref.key)
-      const entry = sessions.get(name) ?? { ref, fetch: this.#downloads.open(ref, progress, options) }
+      const entry = sessions.get(name) ?? {
+        ref,
+        fetch: this.#downloads.open(ref, progress, options)
+      }
       sessions.set(name, entry)
       return await entry.fetch
     }
-    const space = new DiskSpaceGuard({ clock, disk }, { artifact, into: options.into, store: this.#folder })
+    const space = new DiskSpaceGuard(
+      { clock, disk },
+      { artifact, into: options.into, store: this.#folder }
+    )
     await space.check()
     const isAlone = (): boolean => this.#streams().length === 0
     const failures = this.#failuresFor(artifact)
@@ -256,7 +271,11 @@ export class StaticCores {
     }
   }
 
-  async #finishDownload(ref: CoreRef, opening: Promise<CoreDownload>, route: string | null): Promise<void> {
+  async #finishDownload(
+    ref: CoreRef,
+    opening: Promise<CoreDownload>,
+    route: string | null
+  ): Promise<void> {
     await this.#downloads.close(await opening)
     if (await this.#cores.isComplete(ref.key, ref.blocks)) await this.#announce(ref.key)
     // Unload after a failure: a refused channel is not retried while the core is in memory.

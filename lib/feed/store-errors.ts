@@ -29,7 +29,10 @@ export function translateStoreError(error: unknown, operation: string): unknown 
   }
   for (const [fragment, otaCode, text] of knownMessages) {
     if (!error.message.includes(fragment)) continue
-    return new OtaError(otaCode, `${operation}: ${text}`, { cause: error, hint: hints[otaCode] ?? '' })
+    return new OtaError(otaCode, `${operation}: ${text}`, {
+      cause: error,
+      hint: hints[otaCode] ?? ''
+    })
   }
   return new OtaError('INTERNAL', `${operation}: ${error.message}`, { cause: error })
 }

@@ -74,7 +74,10 @@ export class StoreSession {
     this.#cores = cores
     const bytesPerSecond = options.uploadBytesPerSecond ?? Infinity
     const { isLast } = deps
-    this.#resources = [new UploadThrottle(clock, handle.corestore, { bytesPerSecond, isLast }), handle]
+    this.#resources = [
+      new UploadThrottle(clock, handle.corestore, { bytesPerSecond, isLast }),
+      handle
+    ]
     const stallMs = options.stallMs ?? 60 * SECOND
     this.feedSet = new FeedSet(clock, log, cores, {
       disk,
@@ -149,7 +152,10 @@ async function openCorestore(log: Log, options: StoreOptions): Promise<Corestore
   }
 }
 
-async function tryOpen({ folder, writeBufferBytes = 4 * MIB }: StoreOptions): Promise<CorestoreHandle> {
+async function tryOpen({
+  folder,
+  writeBufferBytes = 4 * MIB
+}: StoreOptions): Promise<CorestoreHandle> {
   const settings = { writeBufferSize: writeBufferBytes }
   const corestore = new Corestore(Hypercore.defaultStorage(`${folder}/cores`, settings))
   try {

@@ -26,7 +26,8 @@ export function createAuthoritySource(authority: GossipAuthority): AuthoritySour
     if (trustState === cachedState) return heads
     cachedState = trustState
     const version = trustState.trust?.body.version ?? 0
-    heads = version === 0 ? emptyHeads : { trustVersion: version, digest: authorityDigest(trustState) }
+    heads =
+      version === 0 ? emptyHeads : { trustVersion: version, digest: authorityDigest(trustState) }
     return heads
   }
   return {

@@ -14,7 +14,12 @@ import { pickPeerToRotate } from './discovery/peer-rotation.ts'
 import { Peer } from './peer.ts'
 import { sampleItems } from './collections.ts'
 import type { GossipContext } from './context.ts'
-import { bothCertified, verifyMembershipProof, sendMembershipProof, type Credential } from './membership-proof.ts'
+import {
+  bothCertified,
+  verifyMembershipProof,
+  sendMembershipProof,
+  type Credential
+} from './membership-proof.ts'
 import { subnetOf } from './subnet.ts'
 
 /** Connection limit per public /24 or /48. */
@@ -147,7 +152,9 @@ export class ConnectionManager {
   rotateOutbound(isDue: boolean): void {
     const { guest, credential } = this.#options
     const hasSlot = credential !== null
-    const peer = guest ? null : pickPeerToRotate(this.#context.random, this.peers, { isDue, hasSlot })
+    const peer = guest
+      ? null
+      : pickPeerToRotate(this.#context.random, this.peers, { isDue, hasSlot })
     if (peer === null) return
     this.#context.log('gossip-turn', { peer: peer.label, isMember: peer.member !== null })
     this.#disconnect(peer, BYE.leaving, HOUR / SECOND)

@@ -59,11 +59,19 @@ export class GossipNetwork extends Resource {
   readonly #peerCache: PeerCache
   readonly #maintenance: SwarmMaintenance
   readonly #timers: TimerGroup
-  readonly #streams = new ReplicationStreams(() => ({ links: this.#connections, data: this.#handlers.data }))
+  readonly #streams = new ReplicationStreams(() => ({
+    links: this.#connections,
+    data: this.#handlers.data
+  }))
   readonly #listeners = new Set<(change: GossipChange) => void>()
 
   /** Throws `USAGE` for an invalid peer address. */
-  constructor(clock: Clock, random: Random, log: Log, deps: GossipDeps & { options: GossipOptions }) {
+  constructor(
+    clock: Clock,
+    random: Random,
+    log: Log,
+    deps: GossipDeps & { options: GossipOptions }
+  ) {
     super()
     const { authority, pool, options } = deps
     this.#options = options
@@ -186,7 +194,10 @@ export class GossipNetwork extends Resource {
    */
   settled(sinceSteadyMs: number): boolean {
     const nowMs = this.#context.clock.steadyMs()
-    return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, { sinceSteadyMs, nowMs })
+    return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, {
+      sinceSteadyMs,
+      nowMs
+    })
   }
 
   /**
@@ -217,7 +228,10 @@ export class GossipNetwork extends Resource {
     return this.#connections.peers.filter(({ counted }) => counted)
   }
 
-  #createContext(runtime: { clock: Clock; random: Random; log: Log }, deps: GossipDeps): GossipContext {
+  #createContext(
+    runtime: { clock: Clock; random: Random; log: Log },
+    deps: GossipDeps
+  ): GossipContext {
     const { network, settleMs } = this.#options
     const authority = createAuthoritySource(deps.authority)
     const beaconDigests = new BeaconDigestTracker(network, authority)
@@ -338,7 +352,9 @@ export class GossipNetwork extends Resource {
   #onAuthorityChange(): void {
     this.#publishMembership()
     this.#handlers.broadcast.retryIgnored()
-    this.#timers.once('rewalk', this.#context.scaled(2 * SECOND), () => this.#handlers.antiEntropy.startSome(2))
+    this.#timers.once('rewalk', this.#context.scaled(2 * SECOND), () =>
+      this.#handlers.antiEntropy.startSome(2)
+    )
   }
 
   #publishMembership(): void {
@@ -346,7 +362,8 @@ export class GossipNetwork extends Resource {
     if (membership === null) return
     // Delayed, because the pool learns of the new trust state from the same event.
     this.#timers.once('membership', membershipDelayMs, () => {
-      if (this.#context.authority.heads().trustVersion > 0) this.#handlers.broadcast.publish(membership)
+      if (this.#context.authority.heads().trustVersion > 0)
+        this.#handlers.broadcast.publish(membership)
     })
   }
 
@@ -354,7 +371,8 @@ export class GossipNetwork extends Resource {
   #scheduleRefresh(delayMs: number): void {
     this.#timers.once('refresh', this.#context.scaled(delayMs), () => {
       this.#swarm.refresh(this.#errorLogger('refresh'))
-      if (this.#connections.peers.length < 4) this.#scheduleRefresh(Math.min(10 * MINUTE, 2 * delayMs))
+      if (this.#connections.peers.length < 4)
+        this.#scheduleRefresh(Math.min(10 * MINUTE, 2 * delayMs))
     })
   }
 

@@ -35,7 +35,11 @@ export type ProofResult =
   | { readonly tag: 'false'; readonly why: string }
 
 /** Verifies a peer's CERT frame. */
-export function verifyMembershipProof(context: GossipContext, peer: Peer, bytes: Bytes): ProofResult {
+export function verifyMembershipProof(
+  context: GossipContext,
+  peer: Peer,
+  bytes: Bytes
+): ProofResult {
   let proof: Proof
   let key: Bytes
   try {

@@ -63,7 +63,10 @@ export class Peer {
   /** Whether our certificate has been sent to the peer. */
   proofSent = false
   readonly #disconnect: () => void
-  readonly #shortIdCache = new Map<string, { readonly of: SetView['members']; sids: Map<string, Bytes> }>()
+  readonly #shortIdCache = new Map<
+    string,
+    { readonly of: SetView['members']; sids: Map<string, Bytes> }
+  >()
 
   constructor(info: ConnectionInfo, channel: GossipChannel, disconnect: () => void) {
     this.key = info.key
@@ -87,7 +90,8 @@ export class Peer {
    * does not distort it, because the old connections deliver no more frames (S47).
    */
   updateSkew(clock: Clock): void {
-    if (this.#clockOffsetMs !== null) this.skewMs = this.#clockOffsetMs + clock.steadyMs() - clock.wallMs()
+    if (this.#clockOffsetMs !== null)
+      this.skewMs = this.#clockOffsetMs + clock.steadyMs() - clock.wallMs()
   }
 
   get ready(): boolean {
@@ -140,7 +144,8 @@ export class Peer {
     this.#shortIdCache.delete(name)
     this.#shortIdCache.set(name, { of: view.members, sids })
     const [oldest] = this.#shortIdCache.keys()
-    if (this.#shortIdCache.size > maxCachedSets && oldest !== undefined) this.#shortIdCache.delete(oldest)
+    if (this.#shortIdCache.size > maxCachedSets && oldest !== undefined)
+      this.#shortIdCache.delete(oldest)
     return sids
   }
 }

@@ -6,4 +6,9 @@ export interface TrafficCounters {
   bytesOut: number
 }
 
-export const createTrafficCounters = (): TrafficCounters => ({ framesIn: 0, bytesIn: 0, framesOut: 0, bytesOut: 0 })
+export const createTrafficCounters = (): TrafficCounters => ({
+  framesIn: 0,
+  bytesIn: 0,
+  framesOut: 0,
+  bytesOut: 0
+})

@@ -13,7 +13,11 @@ import { refusals } from '../trust/queries/release-permission.ts'
  * Translates a rollout decision into ordered events for the cutover state machine. Events that
  * would have no effect are omitted, since each would be logged at every reconcile.
  */
-export function cutoverEvents(decision: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
+export function cutoverEvents(
+  decision: Decision,
+  state: CutoverState,
+  believed: TrustState
+): readonly Event[] {
   // Nothing can be appended to an unusable journal.
   if (state.fault !== null) return floorEvents(state, believed)
   return [
@@ -39,7 +43,11 @@ function floorEvents(state: CutoverState, believed: TrustState): readonly Event[
   return isKnown ? [] : [{ tag: 'floor', barred, dead }]
 }
 
-function haltEvents({ halted }: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
+function haltEvents(
+  { halted }: Decision,
+  state: CutoverState,
+  believed: TrustState
+): readonly Event[] {
   const events: Event[] = []
   const names = halted.map((id) => toZ32(id))
   for (const id of halted) {
@@ -49,7 +57,9 @@ function haltEvents({ halted }: Decision, state: CutoverState, believed: TrustSt
     const isQuarantined = state.quarantine.some(
       (entry) => entry.active && entry.why === 'fleet' && entry.release === release
     )
-    const hasEffect = isOp ? isStoppable(state) : !isQuarantined && state.pointer?.release !== release
+    const hasEffect = isOp
+      ? isStoppable(state)
+      : !isQuarantined && state.pointer?.release !== release
     if (hasEffect) {
       events.push({ tag: 'halted', release, why })
     }
@@ -66,7 +76,11 @@ function haltEvents({ halted }: Decision, state: CutoverState, believed: TrustSt
   return events
 }
 
-function completionEvents({ completed }: Decision, state: CutoverState, believed: TrustState): readonly Event[] {
+function completionEvents(
+  { completed }: Decision,
+  state: CutoverState,
+  believed: TrustState
+): readonly Event[] {
   const events: Event[] = []
   for (const id of completed) {
     const release = toZ32(id)
@@ -82,7 +96,8 @@ function completionEvents({ completed }: Decision, state: CutoverState, believed
     if (isRunning || mayRetry) events.push({ tag: 'completed', release })
   }
   for (const release of supersededReleases(believed)) {
-    const isOp = state.op?.release === release && isBeforeHandover(state) && !isControlRestart(state.op)
+    const isOp =
+      state.op?.release === release && isBeforeHandover(state) && !isControlRestart(state.op)
     const isPrevious = state.pointer?.release === release && state.pointer.prev !== null
     if (isOp || (isPrevious && state.gcAt === null)) events.push({ tag: 'superseded', release })
   }
@@ -100,7 +115,11 @@ function supersededReleases(believed: TrustState): ReadonlySet<string> {
   return names
 }
 
-function actionEvents(act: RolloutAction, state: CutoverState, believed: TrustState): readonly Event[] {
+function actionEvents(
+  act: RolloutAction,
+  state: CutoverState,
+  believed: TrustState
+): readonly Event[] {
   switch (act.tag) {
     case 'wait':
       return []
@@ -123,7 +142,9 @@ function actionEvents(act: RolloutAction, state: CutoverState, believed: TrustSt
       const release = toZ32(act.release)
       const isKnown = state.undo?.release === release || state.pointer?.release !== release
       const isRollingBack = state.op?.state === 'back' || state.op?.state === 'stuck'
-      return isKnown || isRollingBack ? [] : [{ tag: 'undo', release, atMs: act.atMs, why: act.why }]
+      return isKnown || isRollingBack
+        ? []
+        : [{ tag: 'undo', release, atMs: act.atMs, why: act.why }]
     }
     default:
       return []

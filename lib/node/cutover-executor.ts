@@ -200,7 +200,8 @@ export class CutoverExecutor {
     const { cores } = this.#persisted
     const removed = cores.filter((release) => !keep.includes(release))
     const remaining = [...new Set([...cores.filter((release) => keep.includes(release)), ...keep])]
-    if (remaining.join() !== cores.join()) await this.persist({ ...this.#persisted, cores: remaining })
+    if (remaining.join() !== cores.join())
+      await this.persist({ ...this.#persisted, cores: remaining })
     this.#fetcher.drop(removed, keep)
   }
 
@@ -212,7 +213,9 @@ export class CutoverExecutor {
 
   #platformArtifact({ body }: KnownRelease): Artifact | null {
     const { platform } = this.#deps.options
-    const found = body.artifacts.find((artifact) => artifact.platform === platform && artifact.component === '')
+    const found = body.artifacts.find(
+      (artifact) => artifact.platform === platform && artifact.component === ''
+    )
     return found ?? null
   }
 

@@ -12,7 +12,12 @@ import { fromZ32 } from '../trust/z32.ts'
 import type { NodeOptions, NodeDeps } from './dependencies.ts'
 import { measuredSinceMs } from './metric-history.ts'
 import type { PersistedState } from './persisted-state.ts'
-import { decodeIds, buildOperatorPolicy, type IneligibleRelease, type OperatorOverrides } from './operator/overrides.ts'
+import {
+  decodeIds,
+  buildOperatorPolicy,
+  type IneligibleRelease,
+  type OperatorOverrides
+} from './operator/overrides.ts'
 
 /** Thresholds on the responsibility scale of 0 to 100. */
 const [tier1Threshold, tier2Threshold] = [34, 67]

@@ -18,7 +18,10 @@ export interface IntegrityCheckDeps {
  * Checks once after startup that the running release's files still match the signed tree. Returns a
  * function that cancels the check.
  */
-export function scheduleIntegrityCheck(clock: Clock, { verify, runs, alarm }: IntegrityCheckDeps): () => void {
+export function scheduleIntegrityCheck(
+  clock: Clock,
+  { verify, runs, alarm }: IntegrityCheckDeps
+): () => void {
   const check = async (): Promise<void> => {
     const release = runs()
     const reason = release === null ? null : await verify?.(release)

@@ -9,7 +9,12 @@ import { emptyMemory } from '../rollout/decide/memory.ts'
 import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
 import { noEras } from '../rollout/eras/state-machine.ts'
 import { noOverrides, type OperatorOverrides } from './operator/overrides.ts'
-import type { RehearsalRecord, PersistedState, RestartRecord, ShadowRecord } from './persisted-state.ts'
+import type {
+  RehearsalRecord,
+  PersistedState,
+  RestartRecord,
+  ShadowRecord
+} from './persisted-state.ts'
 
 /** A value that the journal stores as JSON text under a fixed key. */
 interface Note<T> {

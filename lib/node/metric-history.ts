@@ -59,7 +59,10 @@ export class MetricHistory {
   static async open(disk: Disk, log: Log, path: string): Promise<MetricHistory> {
     try {
       const bytes = await disk.read(path)
-      return new MetricHistory(disk, log, { path, spans: bytes === null ? [] : decodeSpans(toText(bytes)) })
+      return new MetricHistory(disk, log, {
+        path,
+        spans: bytes === null ? [] : decodeSpans(toText(bytes))
+      })
     } catch (error) {
       if (!isOtaError(error)) throw error
       log('readings-unread', { path })
@@ -104,8 +107,12 @@ export class MetricHistory {
     const earlier = this.#spans.filter(({ fromMs }) => fromMs < sinceMs)
     const baselineRelease = earlier.at(-1)?.release
     const baseline = earlier.filter(({ release }) => release === baselineRelease)
-    const current = this.#spans.filter((entry) => entry.fromMs >= sinceMs && entry.release === running)
-    const buckets = specs.map((spec) => bucket(spec, mergeTallies(baseline, spec.name), mergeTallies(current, spec.name)))
+    const current = this.#spans.filter(
+      (entry) => entry.fromMs >= sinceMs && entry.release === running
+    )
+    const buckets = specs.map((spec) =>
+      bucket(spec, mergeTallies(baseline, spec.name), mergeTallies(current, spec.name))
+    )
     const before = buckets.reduce<number>(
       (mask, entry, i) => mask | (entry === undefined ? 0 : 1 << i),
       0

@@ -10,8 +10,20 @@ import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { fromZ32, toZ32 } from '../trust/z32.ts'
 import { signedDateMs } from '../trust/queries/signed-date.ts'
 import { EraController } from './eras/era-controller.ts'
-import type { ApplyResult, ApplyOptions, ChangeResult, HoldOptions, RollbackOptions, RollbackResult } from './operator/command-types.ts'
-import { clearQuarantine, removePrevious, rollBack, keepStuckRelease } from './operator/cutover-commands.ts'
+import type {
+  ApplyResult,
+  ApplyOptions,
+  ChangeResult,
+  HoldOptions,
+  RollbackOptions,
+  RollbackResult
+} from './operator/command-types.ts'
+import {
+  clearQuarantine,
+  removePrevious,
+  rollBack,
+  keepStuckRelease
+} from './operator/cutover-commands.ts'
 import { evaluateGuards, type GuardResult } from './release-guards.ts'
 import { CutoverExecutor } from './cutover-executor.ts'
 import { scheduleIntegrityCheck } from './integrity-check.ts'
@@ -76,14 +88,41 @@ export class Node extends Resource {
     }))
     const { machine, unfitText = noText } = parts
     const changed = () => this.#controller.scheduleReconcile()
-    const operator = new OperatorSettings({ machine, queue, executor, events, unfitText, onChange: changed })
+    const operator = new OperatorSettings({
+      machine,
+      queue,
+      executor,
+      events,
+      unfitText,
+      onChange: changed
+    })
     this.#operator = operator
     const { clock } = ports
-    this.#eras = new EraController({ clock, parts, queue, executor, events, nowMs, onChange: changed })
+    this.#eras = new EraController({
+      clock,
+      parts,
+      queue,
+      executor,
+      events,
+      nowMs,
+      onChange: changed
+    })
     const eras = this.#eras
     const alarms = this.#alarms
     const saveEvidence = async () => await this.#evidence?.write()
-    this.#controller = new RolloutController({ ports, parts, options, queue, executor, events, alarms, operator, eras, nowMs, saveEvidence })
+    this.#controller = new RolloutController({
+      ports,
+      parts,
+      options,
+      queue,
+      executor,
+      events,
+      alarms,
+      operator,
+      eras,
+      nowMs,
+      saveEvidence
+    })
   }
 
   /** Recovers and starts the app, without using the network. */
@@ -137,7 +176,10 @@ export class Node extends Resource {
     const snapshot = await this.#snapshot()
     const gen = snapshot.state.pointer?.gen
     const { gens } = this.#parts.machine.home
-    return buildStatus({ ...snapshot, stateDigest: gen === undefined ? null : await gens.digestOf(gen) })
+    return buildStatus({
+      ...snapshot,
+      stateDigest: gen === undefined ? null : await gens.digestOf(gen)
+    })
   }
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */
@@ -237,7 +279,8 @@ export class Node extends Resource {
   async apply(release: string, options: ApplyOptions = defaultApplyOptions): Promise<ApplyResult> {
     // Take a preceding command such as `unhold` into account.
     await this.#controller.flush()
-    const id = release === '' ? (this.#controller.decision?.about ?? null) : this.#resolveRelease(release)
+    const id =
+      release === '' ? (this.#controller.decision?.about ?? null) : this.#resolveRelease(release)
     if (id === null) throw new OtaError('NOTHING_TO_DO', 'there is no release to apply')
     const name = toZ32(id)
     if (this.runs() === name) {
@@ -247,9 +290,14 @@ export class Node extends Resource {
     const isLifted = await this.#executor.dispatch({ tag: 'apply', release: name })
     const snapshot = await this.#snapshot()
     const explanation = explainRelease(snapshot, id)
-    const remaining = explanation.conditions.filter((condition) => !isLifted || condition.id !== 'quarantine')
+    const remaining = explanation.conditions.filter(
+      (condition) => !isLifted || condition.id !== 'quarantine'
+    )
     const why = { ...explanation, conditions: remaining }
-    const refusal = applyRefusal(why, { isNotifyOnly: isNotifyOnly(snapshot, id), now: options.now })
+    const refusal = applyRefusal(why, {
+      isNotifyOnly: isNotifyOnly(snapshot, id),
+      now: options.now
+    })
     if (refusal !== null) throw refusal
     await this.#queue.add(async () => {
       const { persisted } = this.#executor
@@ -295,7 +343,10 @@ export class Node extends Resource {
   }
 
   #guardContext(release: Bytes): { readonly first: boolean; readonly halted: boolean } {
-    return { first: this.#executor.state.pointer === null, halted: this.#controller.isHalted(release) }
+    return {
+      first: this.#executor.state.pointer === null,
+      halted: this.#controller.isHalted(release)
+    }
   }
 
   /** Checks eras and release guards and, just before a handover, the operator's policy. */
@@ -304,7 +355,8 @@ export class Node extends Resource {
     const result = era ?? evaluateGuards(this.#moment(), known, this.#guardContext(known.id))
     const { op } = this.#executor.state
     const isHandoverNext = op?.turn === 'go' && op.release === toZ32(known.id)
-    const blocker = isHandoverNext && result.tag === 'confirmed' ? this.#controller.policyBlocker(known.id) : null
+    const blocker =
+      isHandoverNext && result.tag === 'confirmed' ? this.#controller.policyBlocker(known.id) : null
     if (blocker === null) return result
     return { tag: 'withhold', why: blocker.text, code: 'HELD' }
   }

@@ -175,14 +175,21 @@ function afterShadow(
 /** Restores the earlier failure when a retry ends through no fault of the release. */
 function restoreFailure(existing: TreatmentRecord, reason: Report['reason']): TreatmentRecord {
   if (existing.state === 'failed') return existing
-  return { ...existing, state: 'failed', cause: reason === null ? 'taken-back' : evidenceCause(reason) }
+  return {
+    ...existing,
+    state: 'failed',
+    cause: reason === null ? 'taken-back' : evidenceCause(reason)
+  }
 }
 
 function failedTries({ treatment }: PersistedState, release: string): number {
   return treatment?.release === release ? treatment.tries : 0
 }
 
-function countAttempt(attempts: PersistedState['attempts'], release: string): PersistedState['attempts'] {
+function countAttempt(
+  attempts: PersistedState['attempts'],
+  release: string
+): PersistedState['attempts'] {
   const count = (attempts[release] ?? 0) + 1
   const others = Object.entries(attempts).filter(([name]) => name !== release)
   return Object.fromEntries([...others, [release, count] as const].slice(-attemptsKept))

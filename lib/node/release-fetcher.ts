@@ -168,7 +168,8 @@ export class ReleaseFetcher {
     const names = await this.#deps.disk.list(`${home.path}/versions`)
     const versions = names.filter(isReleaseName)
     // Reuse a tree that is still on disk; `verify` hashes it again.
-    if (!versions.includes(release)) await this.#obtainWithDeadline(op, release, { ...found, versions })
+    if (!versions.includes(release))
+      await this.#obtainWithDeadline(op, release, { ...found, versions })
     // A fetch can take hours, during which the release may lose its quorum.
     if (isWithdrawn(this.#deps.checkRelease(release))) {
       this.#deps.emit({ tag: 'failed', op, reason: 'held' })
@@ -199,7 +200,12 @@ export class ReleaseFetcher {
   }
 
   /** Builds, copies or downloads the tree, after discarding any partial one left by a crash. */
-  async #obtain(op: number, release: string, target: FetchTarget, signal: AbortSignal): Promise<void> {
+  async #obtain(
+    op: number,
+    release: string,
+    target: FetchTarget,
+    signal: AbortSignal
+  ): Promise<void> {
     const { store, machine, publish } = this.#deps
     const { home } = machine
     await home.discard(op)
@@ -262,7 +268,8 @@ export class ReleaseFetcher {
       return true
     } catch (error) {
       if (!isOtaError(error)) throw error
-      if (mismatchCodes.some((code) => isOtaError(error, code))) throw this.#reportMismatch(release, error)
+      if (mismatchCodes.some((code) => isOtaError(error, code)))
+        throw this.#reportMismatch(release, error)
       if (fallbackCodes.every((code) => !isOtaError(error, code))) throw error
       log('not-built', { release, code: error.code, message: error.message })
       return false

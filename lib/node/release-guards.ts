@@ -1,5 +1,9 @@
 import type { Code } from '../base/error-codes.ts'
-import { firstFailedCheck, runAuthorityChecks, type AuthorityCheckInput } from '../rollout/decide/authority-checks.ts'
+import {
+  firstFailedCheck,
+  runAuthorityChecks,
+  type AuthorityCheckInput
+} from '../rollout/decide/authority-checks.ts'
 import { releaseAuthorization } from '../rollout/decide/release-facts.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 

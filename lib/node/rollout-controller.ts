@@ -67,7 +67,10 @@ export class RolloutController {
       nodeKey: deps.options.pair.key,
       persist: (memory, nowMs) => this.#persist(memory, nowMs)
     })
-    this.#diskSpace = new DiskSpaceMonitor({ executor, describeShortfall: parts.roomText ?? noShortfall })
+    this.#diskSpace = new DiskSpaceMonitor({
+      executor,
+      describeShortfall: parts.roomText ?? noShortfall
+    })
     this.#memory = rolloutNote.read(deps.parts.machine.notes)
   }
 
@@ -156,16 +159,23 @@ export class RolloutController {
     const nowMs = now()
     const leftMs = this.#settleMs(steadyMs)
     const { pointer } = executor.state
-    const installed = { running: pointer?.release ?? null, previous: pointer?.prev?.release ?? null }
+    const installed = {
+      running: pointer?.release ?? null,
+      previous: pointer?.prev?.release ?? null
+    }
     alarms.update(trustState, nowMs, installed)
     await this.#deps.operator.reconcile(nowMs)
     await this.#deps.eras.reconcile()
     await this.#diskSpace.poll(steadyMs)
     await this.#deps.saveEvidence()
-    const input = buildDecisionInput(parts, options, this.#decisionState(leftMs === 0), { nowMs, steadyMs })
+    const input = buildDecisionInput(parts, options, this.#decisionState(leftMs === 0), {
+      nowMs,
+      steadyMs
+    })
     const { decision, published } = this.#participant.step(input)
     const hasPublished = (await published) > 0
-    for (const { event, facts } of decisionEvents(this.#decision, decision)) events.publish(event, facts)
+    for (const { event, facts } of decisionEvents(this.#decision, decision))
+      events.publish(event, facts)
     this.#decision = decision
     const pending = cutoverEvents(decision, executor.state, trustState)
     for (const event of pending) await executor.step(event)

@@ -46,15 +46,21 @@ export interface BundleExportOptions {
  * Writes the known statements and the content of the selected releases to one file. Throws
  * `INCOMPLETE` if a tree is missing locally. Patches are included only if complete.
  */
-export async function exportBundle(storage: BundleStorage, options: BundleExportOptions): Promise<ExportSummary> {
+export async function exportBundle(
+  storage: BundleStorage,
+  options: BundleExportOptions
+): Promise<ExportSummary> {
   const { authority, disk } = storage
   const { trustState } = authority
   await checkOutputPath(disk, options.file)
-  const releases = options.release === null ? latestReleases(trustState, options.channel) : [options.release]
+  const releases =
+    options.release === null ? latestReleases(trustState, options.channel) : [options.release]
   const records = selectRecords(storage, options.release)
   const cores: CoreSource[] = []
   for (const release of releases) {
-    cores.push(...(await collectCores(storage, release, { platform: options.platform, partial: false })))
+    cores.push(
+      ...(await collectCores(storage, release, { platform: options.platform, partial: false }))
+    )
   }
   const { network } = trustState
   const { file, signal, onBytes } = options
@@ -90,13 +96,9 @@ export function selectExportRelease(believed: TrustState, query: string): KnownR
   const id = resolveRelease(believed, query)
   const release = believed.releases.find((candidate) => equal(candidate.id, id))
   if (release !== undefined) return release
-  throw new OtaError(
-    'USAGE',
-    `release ${toShortZ32(id)} is not in force and cannot be exported`,
-    {
-      hint: 'it lacks signatures from current keys, or its number is duplicated: see ota-node why'
-    }
-  )
+  throw new OtaError('USAGE', `release ${toShortZ32(id)} is not in force and cannot be exported`, {
+    hint: 'it lacks signatures from current keys, or its number is duplicated: see ota-node why'
+  })
 }
 
 function latestReleases(believed: TrustState, channel: string | null): readonly KnownRelease[] {
@@ -114,7 +116,9 @@ export async function collectCores(
   { platform, partial }: { readonly platform: string | null; readonly partial: boolean }
 ): Promise<readonly CoreSource[]> {
   const { body } = release
-  const wanted = body.artifacts.filter((artifact) => platform === null || artifact.platform === platform)
+  const wanted = body.artifacts.filter(
+    (artifact) => platform === null || artifact.platform === platform
+  )
   const cores: CoreSource[] = []
   for (const artifact of wanted) {
     const tree = await loadTreeCore(storage, release.id, artifact)

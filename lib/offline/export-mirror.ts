@@ -55,7 +55,10 @@ export function selectMirrorReleases(
 }
 
 /** Creates or updates the mirror folder. */
-export async function exportMirror(storage: BundleStorage, options: MirrorExportOptions): Promise<MirrorSummary> {
+export async function exportMirror(
+  storage: BundleStorage,
+  options: MirrorExportOptions
+): Promise<MirrorSummary> {
   const { authority, disk } = storage
   const { trustState } = authority
   const { folder, releases, signal, onBytes } = options

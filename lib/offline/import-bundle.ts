@@ -58,7 +58,10 @@ const maxRounds = 4
  * Throws the errors of `readBundle`, `NO_SPACE`, or the first rejection's code if nothing in the
  * file is usable.
  */
-export async function importBundle(storage: BundleStorage, options: BundleImportOptions): Promise<ImportSummary> {
+export async function importBundle(
+  storage: BundleStorage,
+  options: BundleImportOptions
+): Promise<ImportSummary> {
   const { authority, disk } = storage
   const { network } = authority.trustState
   const { file, signal } = options
@@ -78,7 +81,11 @@ export async function importBundle(storage: BundleStorage, options: BundleImport
 }
 
 /** Computes the trust state after the import, without side effects. */
-function simulateAdmission(start: TrustState, records: readonly SignedRecord[], nowMs: number): TrustState {
+function simulateAdmission(
+  start: TrustState,
+  records: readonly SignedRecord[],
+  nowMs: number
+): TrustState {
   const statements = records.flatMap(({ tag, bytes }) =>
     tag === 'statement' ? [decodeStatement(bytes)] : []
   )
@@ -101,15 +108,23 @@ interface SelectedCore {
 }
 
 /** Content is accepted only for releases that have a quorum on this node (S31, S33). */
-function selectCores(bundle: Bundle, { releases }: TrustState, platform: string | null): SelectedCore[] {
+function selectCores(
+  bundle: Bundle,
+  { releases }: TrustState,
+  platform: string | null
+): SelectedCore[] {
   return bundle.cores.flatMap((carried) => {
-    const release = releases.find((candidate) => referencedCores(candidate, platform).some(matchesCore(carried.core)))
+    const release = releases.find((candidate) =>
+      referencedCores(candidate, platform).some(matchesCore(carried.core))
+    )
     return release === undefined ? [] : [{ carried, release }]
   })
 }
 
 function referencedCores({ body }: KnownRelease, platform: string | null): readonly CoreRef[] {
-  const artifacts = body.artifacts.filter((candidate) => platform === null || candidate.platform === platform)
+  const artifacts = body.artifacts.filter(
+    (candidate) => platform === null || candidate.platform === platform
+  )
   const cores = artifacts.flatMap(({ tree, patch }) => (patch === null ? [tree] : [tree, patch]))
   return body.source === null ? cores : [...cores, body.source.core]
 }
@@ -144,7 +159,10 @@ async function storeCores(storage: BundleStorage, all: readonly CoreSource[]): P
 }
 
 /** Requires twice the size of the blocks, for the temporary copy made while writing (S75). */
-async function checkSpace({ disk, home }: BundleStorage, missing: readonly CoreSource[]): Promise<void> {
+async function checkSpace(
+  { disk, home }: BundleStorage,
+  missing: readonly CoreSource[]
+): Promise<void> {
   const bytes = missing.reduce((sum, { core }) => sum + core.bytes, 0)
   if (bytes === 0) return
   const [have, need] = [await disk.freeBytes(home), 2 * bytes + diskMarginBytes]
@@ -159,7 +177,10 @@ async function checkSpace({ disk, home }: BundleStorage, missing: readonly CoreS
   )
 }
 
-async function importStatements(storage: BundleStorage, records: readonly SignedRecord[]): Promise<AdmissionVerdict[]> {
+async function importStatements(
+  storage: BundleStorage,
+  records: readonly SignedRecord[]
+): Promise<AdmissionVerdict[]> {
   const verdicts: AdmissionVerdict[] = []
   for (const { tag, bytes } of records) {
     if (tag === 'statement') verdicts.push(await storage.authority.intake(bytes, 'bundle'))
@@ -167,16 +188,25 @@ async function importStatements(storage: BundleStorage, records: readonly Signed
   return verdicts
 }
 
-function importEvidence({ offerEvidence }: BundleStorage, records: readonly SignedRecord[]): number {
-  const offers = records.filter(({ tag }) => tag === 'evidence').map(({ bytes }) => offerEvidence(bytes))
+function importEvidence(
+  { offerEvidence }: BundleStorage,
+  records: readonly SignedRecord[]
+): number {
+  const offers = records
+    .filter(({ tag }) => tag === 'evidence')
+    .map(({ bytes }) => offerEvidence(bytes))
   return offers.filter(({ answer }) => answer === 'accepted').length
 }
 
 /** Removes the stored cores of releases that were not admitted after all. */
-async function dropUnreferenced({ authority, store }: BundleStorage, stored: readonly CoreRef[]): Promise<void> {
+async function dropUnreferenced(
+  { authority, store }: BundleStorage,
+  stored: readonly CoreRef[]
+): Promise<void> {
   const { releases } = authority.trustState
   for (const core of stored) {
-    if (releases.some((candidate) => referencedCores(candidate, null).some(matchesCore(core)))) continue
+    if (releases.some((candidate) => referencedCores(candidate, null).some(matchesCore(core))))
+      continue
     await store.drop(core)
   }
 }
@@ -239,7 +269,9 @@ function toRejection(verdict: AdmissionVerdict): readonly RejectedStatement[] {
 }
 
 function uniqueReleases(all: readonly KnownRelease[]): readonly KnownRelease[] {
-  const byId = new Map<string, KnownRelease>(all.map((candidate) => [toHex(candidate.id), candidate]))
+  const byId = new Map<string, KnownRelease>(
+    all.map((candidate) => [toHex(candidate.id), candidate])
+  )
   return [...byId.values()]
 }
 

@@ -33,7 +33,10 @@ export async function saveExcludePatterns(
   else await publisher.disk.writeDurable(pathOf(publisher, digest), fromText(patterns.join('\0')))
 }
 
-export async function loadExcludePatterns(publisher: PublisherContext, digest: Bytes): Promise<readonly string[]> {
+export async function loadExcludePatterns(
+  publisher: PublisherContext,
+  digest: Bytes
+): Promise<readonly string[]> {
   const bytes = await publisher.disk.read(pathOf(publisher, digest))
   return bytes === null ? [] : toText(bytes).split('\0')
 }

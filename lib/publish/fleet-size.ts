@@ -41,6 +41,9 @@ export async function estimateFleetSize(
 }
 
 /** Saves the count for `propose`, which runs offline. */
-export async function writeCensus({ disk, clock, places }: PublisherContext, nodes: number): Promise<void> {
+export async function writeCensus(
+  { disk, clock, places }: PublisherContext,
+  nodes: number
+): Promise<void> {
   await disk.writeDurable(`${places.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
 }

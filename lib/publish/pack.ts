@@ -94,27 +94,39 @@ export async function cachePack(
 }
 
 /** Removes a tree's cached metadata. */
-export async function removeCachedPack({ disk, places }: PublisherContext, digest: Bytes): Promise<void> {
+export async function removeCachedPack(
+  { disk, places }: PublisherContext,
+  digest: Bytes
+): Promise<void> {
   for (const end of ['manifest', 'folder', 'ota', 'params']) {
     await disk.remove(`${places.packs}/${toZ32(digest)}.${end}`)
   }
 }
 
 /** Returns the cached manifest of a packed or reviewed tree, or null. */
-export async function cachedManifest(publisher: PublisherContext, digest: Bytes): Promise<Manifest | null> {
+export async function cachedManifest(
+  publisher: PublisherContext,
+  digest: Bytes
+): Promise<Manifest | null> {
   const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.manifest`)
   if (bytes === null || !equal(treeDigest(bytes), digest)) return null
   return decodeManifest(bytes)
 }
 
 /** Returns the cached `ota.json`, verified against the manifest. */
-export async function cachedOtaJson(publisher: PublisherContext, digest: Bytes): Promise<OtaJson | null> {
+export async function cachedOtaJson(
+  publisher: PublisherContext,
+  digest: Bytes
+): Promise<OtaJson | null> {
   const bytes = await cachedFile(publisher, digest, { path: 'ota.json', end: 'ota' })
   return bytes === null ? null : decodeOtaJson(bytes)
 }
 
 /** Returns the cached `params.json`, or null. */
-export async function cachedParams(publisher: PublisherContext, digest: Bytes): Promise<Bytes | null> {
+export async function cachedParams(
+  publisher: PublisherContext,
+  digest: Bytes
+): Promise<Bytes | null> {
   return await cachedFile(publisher, digest, { path: paramsFile, end: 'params' })
 }
 
@@ -130,7 +142,10 @@ async function cachedFile(
 }
 
 /** The folder a tree was packed from on this machine; null if it never was. */
-export async function packedFolder(publisher: PublisherContext, digest: Bytes): Promise<string | null> {
+export async function packedFolder(
+  publisher: PublisherContext,
+  digest: Bytes
+): Promise<string | null> {
   const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.folder`)
   return bytes === null ? null : toText(bytes)
 }
@@ -178,7 +193,10 @@ export async function readOtaJson(publisher: PublisherContext, folder: string): 
 }
 
 /** Returns null unless `params.json` is a regular file. */
-export async function readParams(publisher: PublisherContext, folder: string): Promise<Bytes | null> {
+export async function readParams(
+  publisher: PublisherContext,
+  folder: string
+): Promise<Bytes | null> {
   const path = `${folder}/${paramsFile}`
   return (await publisher.disk.stat(path))?.type === 'file' ? await publisher.disk.read(path) : null
 }

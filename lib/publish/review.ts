@@ -120,9 +120,7 @@ export async function reviewRelease(
   for (const artifact of release.artifacts) {
     const build = builds.get(artifact) ?? null
     const { remember } = options
-    artifacts.push(
-      await reviewArtifact(publisher, artifact, { last, build, remember, trustState })
-    )
+    artifacts.push(await reviewArtifact(publisher, artifact, { last, build, remember, trustState }))
   }
   return {
     release,

@@ -71,7 +71,10 @@ export async function signDraft(
 }
 
 /** Reads a locally signed trust, which provides labels while offline. */
-export async function readTrustDraft(publisher: PublisherContext, id: Bytes): Promise<Bytes | null> {
+export async function readTrustDraft(
+  publisher: PublisherContext,
+  id: Bytes
+): Promise<Bytes | null> {
   return await publisher.disk.read(`${publisher.places.drafts}/${toZ32(id)}`)
 }
 

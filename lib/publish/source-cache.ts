@@ -28,11 +28,17 @@ export async function cacheSource(
 }
 
 /** Removes the bundle. The recipe is kept for comparison. */
-export async function removeCachedSource(publisher: PublisherContext, source: Source): Promise<void> {
+export async function removeCachedSource(
+  publisher: PublisherContext,
+  source: Source
+): Promise<void> {
   await publisher.disk.remove(bundlePath(publisher, source))
 }
 
-export async function cachedRecipe(publisher: PublisherContext, source: Source): Promise<Recipe | null> {
+export async function cachedRecipe(
+  publisher: PublisherContext,
+  source: Source
+): Promise<Recipe | null> {
   const bytes = await publisher.disk.read(recipePath(publisher, source))
   return bytes !== null && equal(hash([bytes]), source.recipeHash) ? decodeRecipe(bytes) : null
 }

@@ -37,7 +37,10 @@ export async function packSource(
 }
 
 /** Returns the cached bundle's path if its hash still matches. */
-export async function cachedBundle(publisher: PublisherContext, source: Source): Promise<string | null> {
+export async function cachedBundle(
+  publisher: PublisherContext,
+  source: Source
+): Promise<string | null> {
   const path = bundlePath(publisher, source)
   if ((await publisher.disk.stat(path)) === null) return null
   return equal(await hashBundle(publisher.disk, path), source.bundleHash) ? path : null

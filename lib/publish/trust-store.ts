@@ -27,7 +27,10 @@ export async function writeJoin(publisher: PublisherContext, join: Join): Promis
 }
 
 /** A home follows only one network. Pass null when creating a new one. */
-export async function refuseOtherNetwork(publisher: PublisherContext, network: Bytes | null): Promise<void> {
+export async function refuseOtherNetwork(
+  publisher: PublisherContext,
+  network: Bytes | null
+): Promise<void> {
   const before = await readJoin(publisher)
   if (before === null || (network !== null && equal(before.network, network))) return
   const other = formatJoin(before.network).slice(0, 8)
@@ -51,7 +54,10 @@ export async function requireAuthority(publisher: PublisherContext): Promise<Aut
   })
 }
 
-export async function openAuthorityFor(publisher: PublisherContext, join: Join): Promise<Authority> {
+export async function openAuthorityFor(
+  publisher: PublisherContext,
+  join: Join
+): Promise<Authority> {
   const { disk, clock, places } = publisher
   for (const folder of ['trusted', 'pending']) {
     await disk.makeFolder(`${places.home}/${folder}`, 0o700)

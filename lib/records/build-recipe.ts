@@ -60,7 +60,9 @@ export function decodeRecipe(bytes: Bytes): Recipe {
   if (steps.length === 0) get('steps').fail('names no step')
   const vendor = get('vendor').or([], (item) => item.set(16, readTreePath))
   const out = readTreePath(get('out'))
-  const overlapping = [...vendor, recipeFile].find((path) => isWithin(path, out) || isWithin(out, path))
+  const overlapping = [...vendor, recipeFile].find(
+    (path) => isWithin(path, out) || isWithin(out, path)
+  )
   if (overlapping !== undefined) get('out').fail(`is, holds or lies in "${overlapping}"`)
   return {
     toolchain: readToolchain(get('toolchain')),

@@ -102,7 +102,8 @@ export function asRecord(value: unknown): Readonly<Record<string, unknown>> {
 
 /** A non-negative integer; throws `JOURNAL_DAMAGED`. */
 export function asCount(value: unknown): number {
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) throw invalid('number')
+  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0)
+    throw invalid('number')
   return value
 }
 

@@ -203,7 +203,12 @@ function checkDraft(fields: Fields): JournalDraft {
     case 'edge':
       return checkEdge(fields)
     case 'exec':
-      return { tag, op: fields.count('op'), release: fields.release('release'), boots: fields.count('boots') }
+      return {
+        tag,
+        op: fields.count('op'),
+        release: fields.release('release'),
+        boots: fields.count('boots')
+      }
     case 'quarantine':
       return {
         tag,
@@ -278,12 +283,16 @@ function checkEdge(fields: Fields): EdgeLine {
     split: fields.withDefault('split', false, (key) => fields.flag(key)),
     back: fields.withDefault('back', 'code', (key) => fields.oneOf(key, ROLLBACK_MODES)),
     transition: fields.withDefault('transition', false, (key) => fields.flag(key)),
-    maxPauseMs: fields.withDefault('maxPauseMs', null, (name) => fields.orNull(name, (key) => fields.count(key))),
+    maxPauseMs: fields.withDefault('maxPauseMs', null, (name) =>
+      fields.orNull(name, (key) => fields.count(key))
+    ),
     pauseMs: fields.withDefault('pauseMs', 0, (key) => fields.count(key)),
     restarts: fields.withDefault('restarts', true, (key) => fields.flag(key)),
     shadow: fields.withDefault('shadow', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
     phoneHome: fields.withDefault('phoneHome', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
-    verdicts: fields.withDefault('verdicts', null, (key) => fields.orNull(key, () => checkVerdicts(fields.raw(key)))),
+    verdicts: fields.withDefault('verdicts', null, (key) =>
+      fields.orNull(key, () => checkVerdicts(fields.raw(key)))
+    ),
     loss: fields.withDefault('loss', false, (key) => fields.flag(key)),
     warm: fields.flag('warm'),
     boots: fields.count('boots'),
@@ -301,7 +310,10 @@ function checkEdge(fields: Fields): EdgeLine {
 
 function checkVerdicts(value: unknown): VerdictsLine {
   const fields = new Fields(asRecord(value))
-  return { shadow: fields.oneOf('shadow', VERDICTS), phoneHome: fields.oneOf('phoneHome', VERDICTS) }
+  return {
+    shadow: fields.oneOf('shadow', VERDICTS),
+    phoneHome: fields.oneOf('phoneHome', VERDICTS)
+  }
 }
 
 const QUARANTINE_REASONS = ['host', 'own', 'fleet'] as const

@@ -95,7 +95,8 @@ export function decodeCoreTable(bytes: Bytes, core: CoreRef): readonly BlockEntr
     sum += size
     entries.push({ size, leaf: bytes.slice(offset + 4, offset + entryBytes) })
   }
-  const isComplete = entries.length * entryBytes === bytes.byteLength && entries.length === core.blocks
+  const isComplete =
+    entries.length * entryBytes === bytes.byteLength && entries.length === core.blocks
   if (!isComplete || sum !== core.bytes) throw wrongSizes(core)
   return entries
 }

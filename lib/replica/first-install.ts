@@ -29,7 +29,11 @@ export class FirstInstallCheck {
   }
 
   /** Time left until the check passes: 0 if it does now, null if waiting is not enough. */
-  leftMs(believed: TrustState, { peers, isInstalled }: Observation, steadyMs: number): number | null {
+  leftMs(
+    believed: TrustState,
+    { peers, isInstalled }: Observation,
+    steadyMs: number
+  ): number | null {
     const { trust, checkpoint, fork } = believed
     if (trust === null || fork.length > 0) return null
     if (isInstalled) return 0

@@ -8,7 +8,12 @@ import type {
   Treatment
 } from '../rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
-import { earlierFailure, noFailure, type ScheduledFailure, type FailureModel } from './failure-model.ts'
+import {
+  earlierFailure,
+  noFailure,
+  type ScheduledFailure,
+  type FailureModel
+} from './failure-model.ts'
 
 /**
  * A simulated machine. It carries out rollout decisions and reports the facts a real host would.

@@ -1,5 +1,11 @@
 import type { Bytes } from '../base/bytes.ts'
-import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness } from '../evidence/roles/types.ts'
+import type {
+  Attestations,
+  Brakes,
+  WithholdingClaim,
+  Endorsement,
+  Freshness
+} from '../evidence/roles/types.ts'
 import type { Tiers } from '../evidence/stage-bands.ts'
 import type { ShadowSummary } from '../evidence/preflight/shadow-results.ts'
 import type { VoteTally } from '../evidence/preflight/votes.ts'

@@ -21,7 +21,11 @@ export function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: numbe
 /**
  * Time to simulate after the end, for rollbacks after a halt or the last upgrades on completion.
  */
-export function windDownMs({ bands, policy }: Rollout, ending: SimulationEnding, tickMs: number): number {
+export function windDownMs(
+  { bands, policy }: Rollout,
+  ending: SimulationEnding,
+  tickMs: number
+): number {
   const lastBakeMs = bands.list[bands.list.length - 1]?.bakeMs ?? 0
   if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
   return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
@@ -36,7 +40,10 @@ interface PrefetchContext {
 }
 
 /** Backdates the prefetch that the node would have started before it was instantiated. */
-export function backdatePrefetch(agent: Agent, { rollout, model, run, roundToTick, nowMs }: PrefetchContext): void {
+export function backdatePrefetch(
+  agent: Agent,
+  { rollout, model, run, roundToTick, nowMs }: PrefetchContext
+): void {
   if (agent.starts > 0) return
   const { policy, id } = rollout
   const requestedMs = roundToTick(run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))

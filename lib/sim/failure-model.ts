@@ -88,7 +88,8 @@ export class FailureModel {
     this.#shadows = options.shadows ?? null
     this.#metricCount = metricsOf(rollout.policy)?.length ?? 0
     const { effect } = options
-    this.#latencyBuckets = effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
+    this.#latencyBuckets =
+      effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
   }
 
   /** When the new version fails on a node. Each attempt is drawn independently. */
@@ -100,17 +101,32 @@ export class FailureModel {
     if (this.shadow(node) === 'fail') return { atMs: nowMs, stage, bake: 0 }
     const isAffected = this.#group === null || this.#group === groupOf(this.#seed, node)
     const rate = isAffected ? this.#newRate : this.#baseRate
-    return this.#drawFailure(node, rate, { stage, nowMs, stream: randomStreams.fails, round: tries })
+    return this.#drawFailure(node, rate, {
+      stage,
+      nowMs,
+      stream: randomStreams.fails,
+      round: tries
+    })
   }
 
   /** When the old version fails on a control that enrols now. */
   oldFails(node: number, stage: number, nowMs: number): ScheduledFailure {
-    return this.#drawFailure(node, this.#baseRate, { stage, nowMs, stream: randomStreams.old, round: stage })
+    return this.#drawFailure(node, this.#baseRate, {
+      stage,
+      nowMs,
+      stream: randomStreams.old,
+      round: stage
+    })
   }
 
   /** When the old version fails as a result of a control's restart. */
   restartFails(node: number, stage: number, nowMs: number): ScheduledFailure {
-    return this.#drawFailure(node, this.#restartRate, { stage, nowMs, stream: randomStreams.restart, round: stage })
+    return this.#drawFailure(node, this.#restartRate, {
+      stage,
+      nowMs,
+      stream: randomStreams.restart,
+      round: stage
+    })
   }
 
   /** A failure drawn for a later bake happens only if its stage is still current. */
@@ -124,7 +140,8 @@ export class FailureModel {
     // A node's readings vary by about ten per cent from hour to hour.
     const buckets = Array.from({ length: this.#metricCount }, (_, metric) => {
       let noise = -2
-      for (let i = 0; i < 4; i++) noise += randomFor(this.#seed, node, randomStreams.noise, 4 * metric + i)
+      for (let i = 0; i < 4; i++)
+        noise += randomFor(this.#seed, node, randomStreams.noise, 4 * metric + i)
       return Math.round(noise * noiseBuckets) + (isNew && metric === 0 ? this.#latencyBuckets : 0)
     })
     return { before: (1 << this.#metricCount) - 1, buckets }
@@ -180,7 +197,8 @@ export class FailureModel {
     const { bands, policy } = this.#rollout
     const { checkpointsMs } = policy.gate
     const band = bands.list[stage - 1]
-    const last = bands.small || band === undefined ? 2 : checkpointsInBake(this.#rollout, band.bakeMs)
+    const last =
+      bands.small || band === undefined ? 2 : checkpointsInBake(this.#rollout, band.bakeMs)
     return checkpointsMs[last - 1] ?? 0
   }
 }

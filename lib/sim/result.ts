@@ -79,7 +79,11 @@ export interface FleetCounts {
   readonly failed: number
 }
 
-export function toPhaseSnapshot(atMs: number, view: RolloutView, counts: FleetCounts): PhaseSnapshot {
+export function toPhaseSnapshot(
+  atMs: number,
+  view: RolloutView,
+  counts: FleetCounts
+): PhaseSnapshot {
   return {
     atMs,
     phase: view.phase,

@@ -24,7 +24,13 @@ import { backdatePrefetch, skipCensus, windDownMs } from './catch-up.ts'
 import { PartitionSide } from './partition-side.ts'
 import { Topology } from './topology.ts'
 import { absentHours, offlineUntilMs } from './downtime.ts'
-import { ProgressCurve, toPhaseSnapshot, type FleetCounts, type PhaseSnapshot, type SimulationResult } from './result.ts'
+import {
+  ProgressCurve,
+  toPhaseSnapshot,
+  type FleetCounts,
+  type PhaseSnapshot,
+  type SimulationResult
+} from './result.ts'
 
 /** Long enough for a stall, which takes a week to be declared. */
 const limitMsDefault = 60 * DAY
@@ -143,7 +149,8 @@ export class Simulation {
     }
     if ((nowMs - simEpochMs) % HOUR < tickMs) this.#startCensus(nowMs)
     const isShadowPhase = (index: number) => this.#topology.sideOf(index).view?.phase === 'shadow'
-    for (const index of [...due.shadows.filter(isShadowPhase), ...due.turns]) this.#wake(index, nowMs)
+    for (const index of [...due.shadows.filter(isShadowPhase), ...due.turns])
+      this.#wake(index, nowMs)
     for (const agent of due.agents) if (agent.nextMs === nowMs) this.#step(agent, nowMs)
     this.#curve.record(nowMs - simEpochMs, this.headcount())
     if (all.some(({ outbox }) => outbox.length > 0)) this.#scheduler.at(nowMs + tickMs)
@@ -234,7 +241,13 @@ export class Simulation {
       agent.memory = skipCensus(agent.memory, this.#rollout, nowMs)
     }
     const roundToTick = (atMs: number): number => this.#scheduler.tickAt(atMs)
-    backdatePrefetch(agent, { rollout: this.#rollout, model: this.#failureModel, run, roundToTick, nowMs })
+    backdatePrefetch(agent, {
+      rollout: this.#rollout,
+      model: this.#failureModel,
+      run,
+      roundToTick,
+      nowMs
+    })
   }
 
   #step(agent: Agent, nowMs: number): void {

@@ -143,7 +143,9 @@ export class WakePlanner {
     const { index, starts } = agent
     if (starts === 0 || this.#votes[index] === 1 || this.#inCensus[index] === 1) return false
     const enrolments = this.#enrolments(agent)
-    return enrolments.length > 0 && enrolments.every(({ over, reserve }) => over && reserve !== true)
+    return (
+      enrolments.length > 0 && enrolments.every(({ over, reserve }) => over && reserve !== true)
+    )
   }
 
   /** Whether the node must run `decide` on every event. */
@@ -155,7 +157,11 @@ export class WakePlanner {
     if (this.#inCensus[index] === 1 && !hasReported) return true
     const enrolments = this.#enrolments(agent)
     // A hold may request a report from this reserve node.
-    if (enrolments.some((entry) => entry.reserve === true && !entry.speaks && entry.stage === run.stage)) {
+    if (
+      enrolments.some(
+        (entry) => entry.reserve === true && !entry.speaks && entry.stage === run.stage
+      )
+    ) {
       return true
     }
     if (enrolments.some(needsRestart)) return true
@@ -175,7 +181,8 @@ export class WakePlanner {
     let untilMs = agent.nextEventMs
     for (const enrolment of this.#enrolments(agent)) {
       if (enrolment.over || needsRestart(enrolment)) continue
-      const sinceMs = enrolment.arm === 'treated' ? agent.startedMs : (enrolment.sinceMs ?? enrolment.enrolMs)
+      const sinceMs =
+        enrolment.arm === 'treated' ? agent.startedMs : (enrolment.sinceMs ?? enrolment.enrolMs)
       untilMs = Math.min(untilMs, sinceMs + (checkpointsMs[enrolment.seq] ?? Infinity))
     }
     if (agent.hasBytes) return untilMs

@@ -23,7 +23,11 @@ export class DecisionEvents {
   }
 
   /** `admitted` holds the channel's releases, newest first. Events are emitted oldest first. */
-  update({ halted, act }: Decision, admitted: readonly KnownRelease[], context: DecisionContext): void {
+  update(
+    { halted, act }: Decision,
+    admitted: readonly KnownRelease[],
+    context: DecisionContext
+  ): void {
     for (const known of admitted.toReversed()) {
       const hex = toHex(known.id)
       const release = toReleaseInfo(known, this.#platform)

@@ -55,7 +55,8 @@ export class EventStream<E extends Tagged = SubscriptionEvent> {
     try {
       for (;;) {
         const { value, done } = await queue.next()
-        if (done === true) throw new OtaError('USAGE', `closed before a "${tag}" event was received`)
+        if (done === true)
+          throw new OtaError('USAGE', `closed before a "${tag}" event was received`)
         if (hasTag(value, tag)) return value
       }
     } finally {

@@ -41,7 +41,11 @@ export class EvidenceEvents {
     const { acts, untilMs } = pool.brakes(hex, nowMs)
     const until = acts ? untilMs : null
     if (!this.#hasChanged(`brake ${hex}`, String(until), 'null')) return
-    this.#events.emit({ tag: 'brake', release: toReleaseInfo(known, this.#platform), untilMs: until })
+    this.#events.emit({
+      tag: 'brake',
+      release: toReleaseInfo(known, this.#platform),
+      untilMs: until
+    })
   }
 
   #checkAttestations(pool: EvidenceView, known: KnownRelease, nowMs: number): void {
@@ -50,7 +54,8 @@ export class EvidenceEvents {
     const hex = toHex(known.id)
     const { organisations, conflicts } = pool.attestations(hex, index, nowMs)
     const disputed = conflicts.length > 0
-    if (!this.#hasChanged(`attested ${hex}`, `${disputed} ${organisations.join()}`, 'false ')) return
+    if (!this.#hasChanged(`attested ${hex}`, `${disputed} ${organisations.join()}`, 'false '))
+      return
     const release = toReleaseInfo(known, this.#platform)
     this.#events.emit({ tag: 'attested', release, organisations, disputed })
   }
@@ -76,7 +81,10 @@ export class EvidenceEvents {
 }
 
 /** Converts the pool's freshness to its public form. */
-export function currentFreshness(pool: Pick<EvidenceView, 'freshness' | 'claim'>, nowMs: number): Freshness {
+export function currentFreshness(
+  pool: Pick<EvidenceView, 'freshness' | 'claim'>,
+  nowMs: number
+): Freshness {
   const fresh = pool.freshness(nowMs)
   const withheld = pool.claim(nowMs)?.majority === true
   return { state: fresh.state, ageMs: fresh.state === 'none' ? null : fresh.ageMs, withheld }

@@ -17,7 +17,10 @@ interface PermissionContext {
  * Returns the release if it may be fetched under the current trust (S19). Throws
  * `THRESHOLD_NOT_MET`, or `HALTED` if the fleet or a quorum stopped it.
  */
-export function requirePermitted(name: string, { trustState, admitted, halted }: PermissionContext): KnownRelease {
+export function requirePermitted(
+  name: string,
+  { trustState, admitted, halted }: PermissionContext
+): KnownRelease {
   const id = fromZ32(name)
   const known = admitted.find((candidate) => equal(candidate.id, id))
   if (known === undefined) {

@@ -32,12 +32,18 @@ export function requireArtifact({ id, body }: KnownRelease, platform: string): A
   const available = body.artifacts.map((candidate) => candidate.platform).join(', ') || 'none'
   const facts = { wanted: platform, has: available }
   if (code === 'INCOMPLETE') throw new OtaError(code, `release ${toZ32(id)}: ${text}`, { facts })
-  throw new OtaError('NOT_ELIGIBLE', `release ${toZ32(id)} is not for ${platform}, has ${available}`, {
-    facts
-  })
+  throw new OtaError(
+    'NOT_ELIGIBLE',
+    `release ${toZ32(id)} is not for ${platform}, has ${available}`,
+    {
+      facts
+    }
+  )
 }
 
 /** The index by which attestations refer to that artifact; -1 if there is none. */
 export function artifactIndex({ body }: KnownRelease, platform: string): number {
-  return body.artifacts.findIndex((candidate) => candidate.component === '' && candidate.platform === platform)
+  return body.artifacts.findIndex(
+    (candidate) => candidate.component === '' && candidate.platform === platform
+  )
 }

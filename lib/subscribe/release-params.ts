@@ -30,10 +30,16 @@ export async function readParams(
   if (params.size === 0) return null
   const own = await disk.read(`${folder}/params.json`)
   const current = currentText === null ? null : fromText(currentText)
-  return toText(encodeParams(own === null ? keepParams(current, params) : decodeParams(own, params)))
+  return toText(
+    encodeParams(own === null ? keepParams(current, params) : decodeParams(own, params))
+  )
 }
 
-export function withParams(cache: ParamsByRelease, release: string, text: string | null): ParamsByRelease {
+export function withParams(
+  cache: ParamsByRelease,
+  release: string,
+  text: string | null
+): ParamsByRelease {
   const others = Object.entries(cache).filter(([name]) => name !== release)
   const own = text === null ? [] : [[release, text] as const]
   return Object.fromEntries([...others, ...own].slice(-releasesKept))

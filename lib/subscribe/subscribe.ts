@@ -83,7 +83,8 @@ class NetworkSubscription implements Subscription {
 
   async fetch(release: string, folder: string, options: FetchOptions = {}): Promise<void> {
     const closeSignal = this.#abort.signal
-    const signal = options.signal === undefined ? closeSignal : AbortSignal.any([options.signal, closeSignal])
+    const signal =
+      options.signal === undefined ? closeSignal : AbortSignal.any([options.signal, closeSignal])
     await this.#node.fetch(release, folder, { ...options, signal })
   }
 

@@ -30,7 +30,11 @@ import { buildSubscriptionInput } from './decision-input.ts'
 import { SubscriptionStateFile } from './state-file.ts'
 import { currentFreshness, EvidenceEvents } from './evidence-events.ts'
 import { readParams, parseStoredParams, withParams, type ReleaseParams } from './release-params.ts'
-import { createSubscriptionStore, createSubscriptionNetwork, type SubscriptionIo } from './components.ts'
+import {
+  createSubscriptionStore,
+  createSubscriptionNetwork,
+  type SubscriptionIo
+} from './components.ts'
 import { peerInfo, PeerEvents } from './peer-events.ts'
 import { requirePermitted } from './fetch-permission.ts'
 import { CoalescingTimer } from './coalescing-timer.ts'
@@ -240,7 +244,11 @@ export class SubscriptionNode extends Resource {
       await store.fetchTree(artifact, {
         into: folder,
         reuse: reuse ?? [],
-        onProgress: createProgressReporter(this.#io.clock, this.#events, toReleaseInfo(known, this.#platform)),
+        onProgress: createProgressReporter(
+          this.#io.clock,
+          this.#events,
+          toReleaseInfo(known, this.#platform)
+        ),
         ...(signal === undefined ? {} : { signal })
       })
       await this.#readParams(name, folder)

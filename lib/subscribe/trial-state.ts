@@ -20,7 +20,11 @@ interface TrialContext {
 type Change = Partial<SubscriptionState>
 
 /** Records that `release` is running. A first install is not a trial, since it has no baseline. */
-export function afterRunning(before: SubscriptionState, release: string | null, context: TrialContext): Change {
+export function afterRunning(
+  before: SubscriptionState,
+  release: string | null,
+  context: TrialContext
+): Change {
   const { running, previous, trial } = before
   const base = { running: release, previous: running ?? previous }
   if (release === null) return base

@@ -63,7 +63,10 @@ export function draw64(tag: string, fields: readonly (Bytes | number)[]): bigint
 }
 
 /** A faster `draw64` for many inputs that differ only in a final 32-byte key. */
-export function batchDraw64(tag: string, fields: readonly (Bytes | number)[]): (key: Bytes) => bigint {
+export function batchDraw64(
+  tag: string,
+  fields: readonly (Bytes | number)[]
+): (key: Bytes) => bigint {
   const encoded = encodeFields(tag, [...fields, alloc(32)])
   const hashes = new BatchHasher(encoded.subarray(0, -32), { size: 32 })
   return (key) => hashes.digest(key).getBigUint64(0, false)

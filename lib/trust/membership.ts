@@ -57,7 +57,10 @@ export function verifyMembership(
 }
 
 /** The checks that need no cryptography. Repeated whenever the trust or the revokes change. */
-export function checkMembershipTerms(trustState: TrustState, { invite, certificate }: Membership): MembershipRefusal | null {
+export function checkMembershipTerms(
+  trustState: TrustState,
+  { invite, certificate }: Membership
+): MembershipRefusal | null {
   const { network, trust, revokes } = trustState
   if (!equal(invite.network, network) || !equal(certificate.network, network)) {
     return refused('WRONG_NETWORK', 'the membership belongs to another network')

@@ -1,7 +1,13 @@
 import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
 import type { Invite, Membership } from '../records/authority/membership.ts'
 import type { TrustState } from './state/trust-state.ts'
-import { checkMembershipTerms, slotIdOf, verifyMembership, type MembershipRefusal, type Seat } from './membership.ts'
+import {
+  checkMembershipTerms,
+  slotIdOf,
+  verifyMembership,
+  type MembershipRefusal,
+  type Seat
+} from './membership.ts'
 
 /** The result of adding a membership. A clash proves that two keys claim one slot (S103). */
 export type SlotClaimResult =
@@ -33,7 +39,8 @@ export class SlotRegistry {
     const slotId = slotIdOf(membership)
     const claims = this.#claims.get(slotId) ?? []
     const existing = claims.find(({ seat }) => equal(nodeOf(seat), membership.certificate.node))
-    const refusal = existing === undefined ? null : checkMembershipTerms(this.#trustState, membership)
+    const refusal =
+      existing === undefined ? null : checkMembershipTerms(this.#trustState, membership)
     if (refusal !== null) return refusal
     if (existing === undefined) {
       const seat = verifyMembership(this.#trustState, membership, nowMs)
@@ -94,7 +101,9 @@ export class SlotRegistry {
   setTrustState(trustState: TrustState): void {
     this.#trustState = trustState
     for (const [slotId, claims] of this.#claims) {
-      const valid = claims.filter(({ membership }) => checkMembershipTerms(trustState, membership) === null)
+      const valid = claims.filter(
+        ({ membership }) => checkMembershipTerms(trustState, membership) === null
+      )
       if (valid.length === 0) this.#claims.delete(slotId)
       else this.#claims.set(slotId, valid)
     }

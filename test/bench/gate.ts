@@ -7,7 +7,13 @@
  * `--cell` filters rows by name; `operators` selects the collusion table and `history` the
  * historical-controls table. `--rows` saves finished rows so that a run can resume.
  */
-import { cells, allAnalyses, runGateScenario, type GateScenario, type Outcome } from './gate/scenarios.ts'
+import {
+  cells,
+  allAnalyses,
+  runGateScenario,
+  type GateScenario,
+  type Outcome
+} from './gate/scenarios.ts'
 import { days, runHistoryScenario } from './gate/historical-controls.ts'
 import { runCollusion, collusions } from './gate/collusion.ts'
 import { Rows } from './gate/saved-rows.ts'
@@ -22,7 +28,8 @@ const { values } = readFlags({
   }
 })
 const runs = Number(values.runs)
-if (!Number.isSafeInteger(runs) || runs < 1) throw new Error(`--runs must be a positive integer, got ${values.runs}`)
+if (!Number.isSafeInteger(runs) || runs < 1)
+  throw new Error(`--runs must be a positive integer, got ${values.runs}`)
 const others: readonly string[] = ['operators', 'history']
 const chosen = cells.filter(({ id }) => id.includes(values.cell))
 if (chosen.length === 0 && !others.includes(values.cell))
@@ -77,7 +84,9 @@ for (const cell of chosen) {
 
 if (values.cell === '' || values.cell === 'operators') {
   print('\ngood release, 1 % base failure rate, colluding operators report false failures:')
-  print('halted % @ median exposed %, 20,000 nodes\n| operators | collude | |\n| --- | --- | ---: |')
+  print(
+    'halted % @ median exposed %, 20,000 nodes\n| operators | collude | |\n| --- | --- | ---: |'
+  )
   for (const scenario of collusions) {
     const { halted, exposed } = runCollusion(scenario, { runs: Math.min(runs, 400), base: 0.01 })
     const size = scenario.first > 1 ? ', the first with half of all nodes' : ''

@@ -68,7 +68,9 @@ function sharded(nodes: number): Row {
 
 const failures: string[] = []
 print(`one statement of ${size} bytes, seed ${seed}`)
-print(`${'nodes'.padStart(9)} ${'how'.padEnd(28)}   median     last  hops    reached  B/node  copies`)
+print(
+  `${'nodes'.padStart(9)} ${'how'.padEnd(28)}   median     last  hops    reached  B/node  copies`
+)
 for (const spread of ['eager', 'lazy'] as const) {
   const models: Row[] = []
   for (let nodes = 1_000; nodes <= maxNodes; nodes *= 10) {
@@ -79,10 +81,13 @@ for (const spread of ['eager', 'lazy'] as const) {
     )
     models.push(model)
     if (nodes <= maxRealNodes) {
-      const quiet = runRealGossip(graph, new SeededRandom(seed), { item: null, spread, forMs: playMs })
+      const quiet = runRealGossip(graph, new SeededRandom(seed), {
+        item: null,
+        spread,
+        forMs: playMs
+      })
       const perMinute = (quiet.bytes / nodes / playMs) * 60_000
-      if (spread === 'eager')
-        print(`${nodes} nodes, idle: ${perMinute.toFixed(0)} B/min each`)
+      if (spread === 'eager') print(`${nodes} nodes, idle: ${perMinute.toFixed(0)} B/min each`)
       const random = new SeededRandom(seed + 2)
       const real = rowOf(
         runRealGossip(graph, random, { item, spread, forMs: playMs }),
@@ -98,7 +103,12 @@ for (const spread of ['eager', 'lazy'] as const) {
     if (spread === 'eager') {
       const weather = { deadShare: 0.2, lostShare: 0.02 }
       const random = new SeededRandom(seed + 3)
-      show(rowOf(runGossipModel(graph, random, { spread, sizes, weather }), 'eager, 20 % dead, 2 % lost'))
+      show(
+        rowOf(
+          runGossipModel(graph, random, { spread, sizes, weather }),
+          'eager, 20 % dead, 2 % lost'
+        )
+      )
       if (nodes >= maxRealNodes) show(sharded(nodes))
     }
   }

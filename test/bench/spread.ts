@@ -132,7 +132,9 @@ function report(
     result.medianS.toFixed(1),
     (result.lastS / boundS(result.receivers, bytes, uplinkMbit)).toFixed(2),
     (result.sentBytes / (result.receivers * result.bytes)).toFixed(3),
-    result.cameBytes === null ? '-' : (result.cameBytes / (result.receivers * result.bytes)).toFixed(3),
+    result.cameBytes === null
+      ? '-'
+      : (result.cameBytes / (result.receivers * result.bytes)).toFixed(3),
     `${((100 * result.seedBytes) / result.sentBytes).toFixed(1)} %`,
     ((1e6 * result.cpuS) / (result.receivers * result.bytes)).toFixed(3),
     result.note

@@ -61,7 +61,12 @@ function initialTrustState(): TrustState {
 function admitBatched(before: TrustState, cases: readonly Case[]): TrustState {
   let believed = before
   for (let at = 0; at < cases.length; at += roundMax) {
-    const parts = { inUse: [], parked: new DeferredStatements(), wants: new StatementRequests(), nowMs: testNowMs }
+    const parts = {
+      inUse: [],
+      parked: new DeferredStatements(),
+      wants: new StatementRequests(),
+      nowMs: testNowMs
+    }
     const round = new IntakeBatch({ start: believed, ...parts })
     for (const { bytes } of cases.slice(at, at + roundMax)) {
       const { tag } = round.take({ bytes, from: 'bench' })

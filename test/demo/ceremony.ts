@@ -165,7 +165,14 @@ export class Ceremony {
   ): Promise<void> {
     const label = `signer-${'abc'[index] ?? ''}`
     const key = ['--key', label, '--passphrase-fd', '3']
-    await this.#publish(this.person(index), ['sign', request, ...key, ...extraArgs, '-o', signatureFile])
+    await this.#publish(this.person(index), [
+      'sign',
+      request,
+      ...key,
+      ...extraArgs,
+      '-o',
+      signatureFile
+    ])
   }
 
   /** `extraArgs` are passed to `ota-publish invite`. */

@@ -76,7 +76,8 @@ export class Load {
     tally.sent++
     const agent = this.#agentFor(target)
     const problem = await sendRequest(port, agent)
-    if (agent !== false && agent !== this.#connections[target]?.agent && isIdle(agent)) agent.destroy()
+    if (agent !== false && agent !== this.#connections[target]?.agent && isIdle(agent))
+      agent.destroy()
     if (problem === null) tally.answered++
     else {
       tally.lost++

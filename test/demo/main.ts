@@ -47,7 +47,10 @@ async function run(
   )
   resources.load.start()
   const good = await shipGood(rollout, resources.fleet, resources.load, shipped.good)
-  const bad = await rollout.bad(resources.fleet, resources.load, { good: shipped.good, bad: shipped.bad })
+  const bad = await rollout.bad(resources.fleet, resources.load, {
+    good: shipped.good,
+    bad: shipped.bad
+  })
   await resources.load.stop()
   return evaluateDemo(options, resources.fleet, resources.load, { good, bad })
 }

@@ -81,7 +81,12 @@ Server.prototype.emit = function (name, ...args) {
 require('../node_modules/http-server/bin/http-server')
 `
 
-async function writeRelease(folder: string, version: string, label: string, bad: boolean): Promise<Shipped> {
+async function writeRelease(
+  folder: string,
+  version: string,
+  label: string,
+  bad: boolean
+): Promise<Shipped> {
   const program = bad ? 'bin/http-server.js' : 'node_modules/http-server/bin/http-server'
   await mkdir(join(folder, 'site'), { recursive: true })
   await vendor(

@@ -101,13 +101,10 @@ export class DemoRollout {
   ): Promise<BadReleaseResult> {
     const startMs = performance.now()
     const release = await this.#ceremony.release(shipped.bad, { plan, seeds: 2 })
-    this.#reporter.step(
-      `${shipped.bad.label} is published: it reports healthy, then crashes`,
-      {
-        phase: 'published',
-        label: shipped.bad.label
-      }
-    )
+    this.#reporter.step(`${shipped.bad.label} is published: it reports healthy, then crashes`, {
+      phase: 'published',
+      label: shipped.bad.label
+    })
     const halted = (): boolean =>
       fleet.members.every((member) => phaseOf(member, release) === 'halted')
     const total = fleet.members.length

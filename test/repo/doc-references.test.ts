@@ -21,7 +21,10 @@ test('the attack table lists exactly the test files that cover each scenario', (
 })
 
 /** Whether the cited scenario, page or numbered section exists. */
-function citationExists(match: RegExpMatchArray, page: ReadonlyMap<number, readonly string[]>): boolean {
+function citationExists(
+  match: RegExpMatchArray,
+  page: ReadonlyMap<number, readonly string[]>
+): boolean {
   const [, scenario, path = '', section] = match
   if (scenario !== undefined) return page.has(Number(scenario))
   if (!existsSync(path)) return false

@@ -116,7 +116,10 @@ test('S32 rejects a core longer than declared without reading past its end', asy
     const code = await unpackError(watched, dir, { tree: { ...tree, blocks } }, readOnly)
     t.ok(code === 'LENGTH_EXCEEDED' || code === 'BAD_TREE', `${blocks} blocks signed: ${code}`)
   }
-  t.is(await unpackError(watched, dir, { tree: { ...tree, bytes: tree.bytes - 1 } }), 'LENGTH_EXCEEDED')
+  t.is(
+    await unpackError(watched, dir, { tree: { ...tree, bytes: tree.bytes - 1 } }),
+    'LENGTH_EXCEEDED'
+  )
   t.ok(asked.every((index) => index < tree.blocks))
 })
 
@@ -131,7 +134,11 @@ test('S32 a small block that unpacks to more than declared is refused', async (t
   const wide = encodeHead({ raw: 64 * KIB * KIB, packed: bomb }, [], [])
   const core = new CoreHasher().push(wide).core()
   const hostile = { ...packed, readBlock: async () => wide }
-  t.is(await unpackError(hostile, dir, { tree: core }, readOnly), 'LENGTH_EXCEEDED', 'as the manifest')
+  t.is(
+    await unpackError(hostile, dir, { tree: core }, readOnly),
+    'LENGTH_EXCEEDED',
+    'as the manifest'
+  )
 })
 
 test('S33 rejects unsafe paths, links and duplicates before writing', async (t) => {
@@ -154,7 +161,11 @@ test('S33 rejects unsafe paths, links and duplicates before writing', async (t) 
     [[4, 'device']]
   ] // prettier-ignore
   for (const lines of hostile) {
-    t.is(await unpackError(await forge(lines), dir, {}, readOnly), 'BAD_TREE', JSON.stringify(lines[0]))
+    t.is(
+      await unpackError(await forge(lines), dir, {}, readOnly),
+      'BAD_TREE',
+      JSON.stringify(lines[0])
+    )
   }
   t.is(await unpackError(await forge([[0, 'a', 'x'], [2, 'b', 'a']]), dir), null) // prettier-ignore
 })
@@ -229,5 +240,8 @@ test('S43 rejects the tree core of another release', async (t) => {
   const one = await packFolder(await writeTree(`${dir}/one`, { a: 'one' }))
   const two = await packFolder(await writeTree(`${dir}/two`, { a: 'two' }))
   const mixed = { tree: two.artifact.tree }
-  t.is(await unpackError({ ...one, readBlock: two.readBlock }, dir, mixed, readOnly), 'HASH_MISMATCH')
+  t.is(
+    await unpackError({ ...one, readBlock: two.readBlock }, dir, mixed, readOnly),
+    'HASH_MISMATCH'
+  )
 })

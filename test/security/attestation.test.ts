@@ -113,7 +113,9 @@ test('S55 one number for two trees stays a conflict, in either order', (t) => {
     t.is(read(pool).conflicts.length, 1)
     t.alike(read(pool).builders, [])
     t.is(pool.sets()[0]!.count, 2, 'both are the proof')
-    pool.setContext({ trustState: applyStatement(believed, resuming([read(pool).conflicts[0]!.id])) })
+    pool.setContext({
+      trustState: applyStatement(believed, resuming([read(pool).conflicts[0]!.id]))
+    })
     t.alike(read(pool).builders, [], 'the builder remains excluded')
   }
 })
@@ -139,9 +141,16 @@ test('S56 an attestation of another platform counts for that one alone', (t) => 
 
 test('S56 expired and post-dated attestations are ignored', (t) => {
   const pool = new Pool(believed)
-  t.is(pool.offer(attestBy(11, { ttlMs: DAY, atMs: nowMs - 2 * DAY }).wire, nowMs).answer, 'ignored')
+  t.is(
+    pool.offer(attestBy(11, { ttlMs: DAY, atMs: nowMs - 2 * DAY }).wire, nowMs).answer,
+    'ignored'
+  )
   t.is(pool.offer(attestBy(11, { atMs: nowMs + HOUR }).wire, nowMs).answer, 'ignored')
-  t.is(pool.offer(attestBy(11, { ttlMs: 91 * DAY }).wire, nowMs).answer, 'ignored', 'too long a term')
+  t.is(
+    pool.offer(attestBy(11, { ttlMs: 91 * DAY }).wire, nowMs).answer,
+    'ignored',
+    'too long a term'
+  )
   pool.offer(attestBy(11, { ttlMs: DAY }).wire, nowMs)
   pool.offer(attestBy(16).wire, nowMs)
   t.alike(read(pool).organisations, ['acme', 'bolt'])

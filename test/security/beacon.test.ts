@@ -30,7 +30,14 @@ const singleState = trustStateWith(single)
 const nowMs = testNowMs + HOUR
 
 const beaconBy = (n: number, overrides: Partial<Parameters<typeof beacon>[0]> = {}): Evidence =>
-  beacon({ network: network.id, trustState: believed, by: n, atMs: nowMs, ttlMs: DAY, ...overrides })
+  beacon({
+    network: network.id,
+    trustState: believed,
+    by: n,
+    atMs: nowMs,
+    ttlMs: DAY,
+    ...overrides
+  })
 const soleBeacon = (overrides: Partial<Parameters<typeof beacon>[0]> = {}): Evidence =>
   beaconBy(21, { network: single.id, trustState: singleState, ...overrides })
 
@@ -150,7 +157,10 @@ test('S38 a beacon of more than a day, or older than its term, is ignored', (t) 
   const pool = new Pool(singleState)
   t.is(pool.offer(soleBeacon({ ttlMs: 2 * DAY }).wire, nowMs).answer, 'ignored')
   t.is(pool.offer(soleBeacon({ atMs: nowMs - 2 * DAY }).wire, nowMs).answer, 'ignored')
-  t.is(pool.offer(soleBeacon({ ttlMs: HOUR, atMs: nowMs - 2 * HOUR }).wire, nowMs).answer, 'ignored')
+  t.is(
+    pool.offer(soleBeacon({ ttlMs: HOUR, atMs: nowMs - 2 * HOUR }).wire, nowMs).answer,
+    'ignored'
+  )
   t.is(ageOf(pool, nowMs), null)
 })
 

@@ -72,7 +72,11 @@ test('S104 brakes with the wrong key, release or network have no effect', (t) =>
   t.is(pool.offer(brakeBy(1, { network: idOf(8) }).wire, nowMs).answer, 'rejected')
   t.is(pool.brakes(hex, nowMs).live.length, 0)
   t.is(pool.sets().length, 0)
-  t.is(pool.offer(brakeBy(1).wire, nowMs).answer, 'accepted', 'a bad copy does not block the good one')
+  t.is(
+    pool.offer(brakeBy(1).wire, nowMs).answer,
+    'accepted',
+    'a bad copy does not block the good one'
+  )
 })
 
 test('S104 a brake that is dated ahead or too old is ignored', (t) => {
@@ -115,7 +119,11 @@ test('S104 a key brakes three times in an epoch, a fourth is ignored', (t) => {
     t.is(answer.answer, index < 3 ? 'accepted' : 'ignored')
   }
   t.absent(pool.brakes(toHex(ids[3]!), nowMs + HOUR).acts)
-  t.is(pool.offer(brakeBy(2, { release: ids[3]! }).wire, nowMs).answer, 'accepted', 'another key may')
+  t.is(
+    pool.offer(brakeBy(2, { release: ids[3]! }).wire, nowMs).answer,
+    'accepted',
+    'another key may'
+  )
 })
 
 test('S104 a brake renewed daily ends after three days', (t) => {
@@ -131,7 +139,8 @@ test('S104 a brake renewed daily ends after three days', (t) => {
 
 test('S104 late brakes with lower sequence numbers do not evict stored ones', (t) => {
   const pool = new Pool(believed)
-  for (const seq of [10, 9, 8, 7, 6]) pool.offer(brakeBy(1, { seq }).wire, nowMs + (10 - seq) * MINUTE)
+  for (const seq of [10, 9, 8, 7, 6])
+    pool.offer(brakeBy(1, { seq }).wire, nowMs + (10 - seq) * MINUTE)
   const [view] = pool.sets()
   t.is(view!.count, 3)
   t.is(pool.brakes(hex, nowMs + HOUR).untilMs, nowMs + DAY, 'an older number moves no end')

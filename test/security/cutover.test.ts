@@ -7,7 +7,12 @@ import { reasonCode } from '../../lib/cutover/failure-reasons.ts'
 import { Home } from '../../lib/deploy/home/home.ts'
 import { realDisk } from '../../lib/host/system/disk.ts'
 import { installed, upgrade } from '../support/cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC, type SimulatedHost } from '../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  releaseC,
+  type SimulatedHost
+} from '../support/cutover/simulated-host.ts'
 import type { HostBehavior } from '../support/cutover/host-behavior.ts'
 
 const plans: readonly HostBehavior[] = [

@@ -4,16 +4,33 @@ import test from 'brittle'
 import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { DAY, HOUR, PPM } from '../../lib/base/units.ts'
-import { draftAnnounce, draftCancel, draftDate, defaultEraTerms } from '../../lib/publish/drafts/era.ts'
+import {
+  draftAnnounce,
+  draftCancel,
+  draftDate,
+  defaultEraTerms
+} from '../../lib/publish/drafts/era.ts'
 import { lapsingEras } from '../../lib/publish/drafts/orphaned-releases.ts'
 import type { Era } from '../../lib/records/authority/era.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { eraReadiness, type EraReport } from '../../lib/rollout/eras/fleet-support.ts'
 import type { Backing } from '../../lib/rollout/eras/lock-in.ts'
-import { noEras, stepEras, type EraMemory, type EraPhase } from '../../lib/rollout/eras/state-machine.ts'
+import {
+  noEras,
+  stepEras,
+  type EraMemory,
+  type EraPhase
+} from '../../lib/rollout/eras/state-machine.ts'
 import { eraPlans, type EraPlan } from '../../lib/rollout/eras/plans.ts'
 import { nodeOf } from '../support/authority.ts'
-import { foundNetwork, headUnder, makeEra, makeTrust, signEra, testNowMs } from '../support/statements.ts'
+import {
+  foundNetwork,
+  headUnder,
+  makeEra,
+  makeTrust,
+  signEra,
+  testNowMs
+} from '../support/statements.ts'
 
 const network = foundNetwork()
 const atMs = testNowMs + 8 * DAY
@@ -141,7 +158,10 @@ test('S82: dates too soon, too late to be moved, or beyond the trust', async (t)
   t.is(await codeOf(cancel(atMs, true)), 'ERA_TOO_SOON', 'an active era cannot be cancelled')
 
   // Nodes ignore a date that is too soon even if a quorum signs it.
-  const signedTooSoon = await plansOf(announced, eraStatement({ ...date, seq: 2, at: testNowMs + DAY }))
+  const signedTooSoon = await plansOf(
+    announced,
+    eraStatement({ ...date, seq: 2, at: testNowMs + DAY })
+  )
   t.is(phaseOf(step(signedTooSoon, { nowMs: atMs })), 'void')
 })
 
@@ -163,7 +183,9 @@ test('a trust that would leave an era without its quorum names it', async (t) =>
   const namesAfter = (members: readonly number[]): readonly string[] => {
     const release = { members, threshold: 2 }
     const next = makeTrust({ version: 2, roles: { release } })
-    return lapsingEras(node.authority.trustState, next).map(({ body }) => `${body.name} ${body.seq}`)
+    return lapsingEras(node.authority.trustState, next).map(
+      ({ body }) => `${body.name} ${body.seq}`
+    )
   }
   t.alike(namesAfter([1, 2, 5]), [])
   t.alike(namesAfter([2, 5, 6]), ['mesh-2 2'], 'only the newest statement counts')

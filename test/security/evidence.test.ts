@@ -241,7 +241,11 @@ test('S101 an absent drawer blocks only releases that name that drawer', async (
   if (verdict.tag === 'pending') t.alike([verdict.have, verdict.need], [1, 2])
   t.is(node.authority.trustState.releases.length, 0)
   const next = drawnRelease(8, { seq: 2, drawers: [keyOf(5)] })
-  t.is(verdictText(await node.take(signed(withValues(next, 8, [5]), [1, 2]))), 'admitted', 'without that drawer')
+  t.is(
+    verdictText(await node.take(signed(withValues(next, 8, [5]), [1, 2]))),
+    'admitted',
+    'without that drawer'
+  )
 })
 
 test('S101 the order decides which of two keeps a draw number, also across channels', async (t) => {

@@ -164,7 +164,8 @@ test('S102 false failure reports from one operator do not halt a release', (t) =
   const unlabelled = fleet(5_000)
   reportStage(unlabelled, (hex) => tenth(hex) === 'operator-3')
   t.ok(
-    evaluateGate(unlabelled.pool.fold(unlabelled.hex), unlabelled.rollout).haltLg >= thresholds(unlabelled.rollout).halt,
+    evaluateGate(unlabelled.pool.fold(unlabelled.hex), unlabelled.rollout).haltLg >=
+      thresholds(unlabelled.rollout).halt,
     'without labels the same reports would have halted it'
   )
 })

@@ -57,7 +57,8 @@ async function feedNode(
   return { ...node, store, blocks, alarms }
 }
 
-const knows = ({ authority }: ActNode, id: Bytes): boolean => authority.trustState.held.has(toHex(id))
+const knows = ({ authority }: ActNode, id: Bytes): boolean =>
+  authority.trustState.held.has(toHex(id))
 
 const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
   refusals(authority.trustState, release).paused.length > 0

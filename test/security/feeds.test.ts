@@ -55,7 +55,11 @@ function connect(t: TestContext, a: Rogue | Reader, b: Reader): ReturnType<typeo
 }
 
 /** Asserts that the feed is blocked, with proof, and stays blocked after a restart. */
-async function assertBlocked(t: TestContext, node: Reader, state: 'forked' | 'junk'): Promise<void> {
+async function assertBlocked(
+  t: TestContext,
+  node: Reader,
+  state: 'forked' | 'junk'
+): Promise<void> {
   t.is(node.store.feeds()[0]?.state, state)
   t.ok((await node.store.proofAgainst(feed))!.length > 2)
   await node.store.close()

@@ -80,7 +80,11 @@ test('S114 three rejects ban a peer but not the statements it sent', async (t) =
   rogue.channel.send(FRAME.auth, network.second)
   rogue.channel.send(FRAME.push, encodePush([Uint8Array.of(0xff, 1)]))
   await until('two rejects', () => rejects(node.events) === 2)
-  t.is(node.authority.trustState.trust?.body.version, 1, 'unasked AUTH is a reject, not a statement')
+  t.is(
+    node.authority.trustState.trust?.body.version,
+    1,
+    'unasked AUTH is a reject, not a statement'
+  )
   rogue.channel.send(FRAME.want, alloc(1_000).fill(0xfd))
   await until('banned', () => rogue.gone)
   t.alike(byes(rogue), [BYE.banned])

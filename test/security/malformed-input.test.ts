@@ -36,7 +36,15 @@ import { decodeBody } from '../../lib/records/authority/statement-body.ts'
 import { network, samples, startStates, signBytes } from './fuzz/corpus.ts'
 import { MemoryDisk } from '../support/memory-disk.ts'
 import { otherOrder } from '../support/malleable.ts'
-import { idOf, keyOf, makeMembership, nodePair, person, testNowMs, wire } from '../support/statements.ts'
+import {
+  idOf,
+  keyOf,
+  makeMembership,
+  nodePair,
+  person,
+  testNowMs,
+  wire
+} from '../support/statements.ts'
 
 function codeOf(read: () => unknown): string {
   try {
@@ -132,7 +140,12 @@ async function contextWith(contents: Bytes): Promise<PublisherContext> {
   const disk = new MemoryDisk()
   await disk.writeDurable(path, toLine(contents))
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
-  return { disk, clock, places: pathsInHome('/desk'), random: { next: () => 0, fill: (bytes) => bytes } }
+  return {
+    disk,
+    clock,
+    places: pathsInHome('/desk'),
+    random: { next: () => 0, fill: (bytes) => bytes }
+  }
 }
 
 const card: Signable = {
@@ -162,7 +175,9 @@ test('S7 a signature for one record type is invalid for every other', async (t) 
   for (const expected of kinds) {
     for (const signedKind of kinds) {
       // The right keys sign the bytes of the other record.
-      const taken = await expected.takes(expected.keyPairs.map((pair) => sign(signedKind.canonical, pair)))
+      const taken = await expected.takes(
+        expected.keyPairs.map((pair) => sign(signedKind.canonical, pair))
+      )
       if (expected === signedKind) t.ok(taken, `${expected.name} with its own signature`)
       else if (taken) t.fail(`a signature over ${signedKind.name} serves ${expected.name}`)
       else pairs++
@@ -216,10 +231,15 @@ test('S9 rejects every truncation of every statement type', (t) => {
     const bytes = wire(statement)
     const believed = name === 'trust 1' ? emptyTrustState(network.id) : initialState
     for (let size = 0; size < bytes.byteLength; size++) {
-      if (isAccepted(evaluate(believed, bytes.subarray(0, size)))) t.fail(`${size} bytes of ${name}`)
+      if (isAccepted(evaluate(believed, bytes.subarray(0, size))))
+        t.fail(`${size} bytes of ${name}`)
       prefixes++
     }
-    t.is(evaluate(believed, concat([bytes, Uint8Array.of(0)])), 'NOT_CANONICAL', `${name} and a byte`)
+    t.is(
+      evaluate(believed, concat([bytes, Uint8Array.of(0)])),
+      'NOT_CANONICAL',
+      `${name} and a byte`
+    )
   }
   t.ok(prefixes > 10_000, `${prefixes} prefixes`)
 })
@@ -339,10 +359,18 @@ function verifications(run: () => void): number {
 test('S13 the number of signature verifications is bounded', (t) => {
   const { canonical } = sampleOf('release 1').statement
   const empty = Uint8Array.of(1, 0)
-  t.is(evaluate(initialState, withEntries(canonical, 100_000, empty)), 'OVER_LIMIT', 'by their size')
+  t.is(
+    evaluate(initialState, withEntries(canonical, 100_000, empty)),
+    'OVER_LIMIT',
+    'by their size'
+  )
   const claimed = concat([canonical, fromHex('fea0860100'), alloc(50_000)])
   t.is(evaluate(initialState, claimed), 'OVER_LIMIT', 'by their number, before the first is read')
-  t.is(evaluate(initialState, withEntries(canonical, 161, empty)), 'OVER_LIMIT', 'none may have so many')
+  t.is(
+    evaluate(initialState, withEntries(canonical, 161, empty)),
+    'OVER_LIMIT',
+    'none may have so many'
+  )
   // Five release keys allow ten entries. Eleven are rejected before verification.
   const bad = [1, 2, 3, 4, 5].flatMap((n) => [1, 2].map((salt) => garbageBy(n, salt)))
   const offer = (entries: readonly Entry[]): number =>

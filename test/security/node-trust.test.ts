@@ -150,7 +150,10 @@ function release(seq: number, fields: Partial<Release> = {}, signers = [1, 2]): 
 
 const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function startNode(t: TestContext, ...statements: readonly Statement[]): Promise<NodeHarness> {
+async function startNode(
+  t: TestContext,
+  ...statements: readonly Statement[]
+): Promise<NodeHarness> {
   const opened = await NodeHarness.open(open)
   t.teardown(() => opened.close())
   await opened.deliver(open.first, ...statements)
@@ -228,7 +231,8 @@ async function undo(ctx: NodeHarness, running: Statement): Promise<void> {
   await ctx.run(HOUR)
 }
 
-const alarmsOf = (ctx: NodeHarness): readonly unknown[] => ctx.logged.map(({ facts }) => facts['code'])
+const alarmsOf = (ctx: NodeHarness): readonly unknown[] =>
+  ctx.logged.map(({ facts }) => facts['code'])
 
 /** The slot that serves now. */
 const slotOf = (ctx: NodeHarness): 'a' | 'b' => ctx.machine.routed ?? 'a'

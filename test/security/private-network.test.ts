@@ -3,7 +3,15 @@ import test from 'brittle'
 import { HOUR } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/evidence/pool.ts'
 import { formatPeer } from '../../lib/gossip/discovery/peer-address.ts'
-import { makeNetwork, makeNode, nowMs, pairOf, sameTrustState, until, type Node } from '../support/net/test-network.ts'
+import {
+  makeNetwork,
+  makeNode,
+  nowMs,
+  pairOf,
+  sameTrustState,
+  until,
+  type Node
+} from '../support/net/test-network.ts'
 import { reservePort } from '../support/ports.ts'
 
 /** A correct clock, one at 1970 and one at 2099. */

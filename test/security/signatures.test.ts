@@ -152,9 +152,15 @@ test('S7 a signature made for another type does not verify', async (t) => {
       if (statement === other) continue
       const node = await nodeOf(network)
       const canonical = encodeCanonical(id, other.type, statement.body)
-      const entries = (statement.type === 5 ? [4] : [1, 2]).map((n) => entryOf({ ...statement, canonical }, n))
+      const entries = (statement.type === 5 ? [4] : [1, 2]).map((n) =>
+        entryOf({ ...statement, canonical }, n)
+      )
       const verdict = await node.take({ ...statement, entries })
-      t.is(verdictText(verdict), 'refused BAD_SIGNATURE', `${statement.type} signed as ${other.type}`)
+      t.is(
+        verdictText(verdict),
+        'refused BAD_SIGNATURE',
+        `${statement.type} signed as ${other.type}`
+      )
       pairs++
     }
   }

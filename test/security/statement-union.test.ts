@@ -207,7 +207,11 @@ test('S92 an abort survives rotation but cannot affect releases of a newer trust
   const lift = { action: 'resume' as const, resume: 1, lifts: [idOfStatement(abort)] }
   t.is(verdictText(await node.take(control(lift, [1, 2]))), 'pending THRESHOLD_NOT_MET')
   t.is(refusals(node.authority.trustState, releaseId).aborted.length, 1)
-  t.is(verdictText(await node.take(control(lift, [3]))), 'admitted', 'a current quorum lifts it by id')
+  t.is(
+    verdictText(await node.take(control(lift, [3]))),
+    'admitted',
+    'a current quorum lifts it by id'
+  )
   t.is(refusals(node.authority.trustState, releaseId).aborted.length, 0)
 })
 

@@ -56,7 +56,11 @@ test('S14 a trust signed by the old or the new roots alone is not followed', asy
     t.ok(byNew.message.includes('0 of 2 root signatures of trust 1'), byNew.message)
   }
   t.is(versionOf(other), 1)
-  t.is(verdictText(await node.take(signTrust(network.id, next, [11, 12]))), 'admitted', 'both sides')
+  t.is(
+    verdictText(await node.take(signTrust(network.id, next, [11, 12]))),
+    'admitted',
+    'both sides'
+  )
   t.is(versionOf(node), 2)
 })
 
@@ -153,7 +157,10 @@ test('S18 a lower threshold needs the old, higher number of signatures', async (
   const roles = { root: { members: [1, 2, 3], threshold: 1 } }
   const lower = makeTrust({ version: 2, roles })
   t.is(verdictText(await node.take(signTrust(strict.id, lower, [1]))), 'pending THRESHOLD_NOT_MET')
-  t.is(verdictText(await node.take(signTrust(strict.id, lower, [1, 2]))), 'pending THRESHOLD_NOT_MET')
+  t.is(
+    verdictText(await node.take(signTrust(strict.id, lower, [1, 2]))),
+    'pending THRESHOLD_NOT_MET'
+  )
   t.is(versionOf(node), 1)
   t.is(verdictText(await node.take(signTrust(strict.id, lower, [3]))), 'admitted')
 })
@@ -181,7 +188,11 @@ test('S21 S22 only the expiry of the latest trust matters', async (t) => {
   await node.take(signTrust(network.id, second, [1, 2]))
   t.ok(isTrustExpired(node.authority.trustState, testNowMs))
   const release = signRelease(network.id, makeRelease(network.id))
-  t.is(verdictText(await node.take(release)), 'admitted TRUST_EXPIRED', 'admitted but not installable')
+  t.is(
+    verdictText(await node.take(release)),
+    'admitted TRUST_EXPIRED',
+    'admitted but not installable'
+  )
   await node.take(signTrust(network.id, third, [1, 2]))
   t.absent(isTrustExpired(node.authority.trustState, testNowMs))
 })
@@ -205,7 +216,11 @@ test('S24 numbers above their range are refused at decode', async (t) => {
   t.ok(at > 0)
   const huge = [0xff, 0, 0, 0, 0, 0, 0, 0x20, 0]
   const body = Uint8Array.from([...good.subarray(0, at), ...huge, ...good.subarray(at + 5)])
-  t.is(verdictText(await node.authority.intake(raw(2, body), 'test')), 'refused NOT_CANONICAL', 'epoch')
+  t.is(
+    verdictText(await node.authority.intake(raw(2, body), 'test')),
+    'refused NOT_CANONICAL',
+    'epoch'
+  )
   // `seq` is fixed at four bytes, so a fifth shifts all later fields.
   const shifted = Uint8Array.from([
     ...good.subarray(0, at + 5),
@@ -220,7 +235,11 @@ test('S24 numbers above their range are refused at decode', async (t) => {
   t.is(verdict.tag, 'refused')
   const control = encodeControl(makeControl(network.id, network.id, { resume: 0 }))
   const issued = Uint8Array.from([control[0]!, ...control.subarray(1, 33), ...huge])
-  t.is(verdictText(await node.authority.intake(raw(3, issued), 'test')), 'refused NOT_CANONICAL', 'time')
+  t.is(
+    verdictText(await node.authority.intake(raw(3, issued), 'test')),
+    'refused NOT_CANONICAL',
+    'time'
+  )
 })
 
 test('S25 rejects the wrong initial trust and fails to start with a corrupt one', async (t) => {
@@ -245,7 +264,9 @@ test('S25 rejects the wrong initial trust and fails to start with a corrupt one'
   await without.remove(file)
   const restarted = await bareNode(network, { disk: without })
   t.is(restarted.authority.trustState.trust, null, 'a missing trust is requested from peers')
-  t.alike(restarted.authority.wants([{ type: 1, id: network.id, a: 1, b: 0, sigs: 4 }]), [network.id])
+  t.alike(restarted.authority.wants([{ type: 1, id: network.id, a: 1, b: 0, sigs: 4 }]), [
+    network.id
+  ])
 })
 
 test('S93 rejects trusts that precede or conflict with the checkpoint', async (t) => {

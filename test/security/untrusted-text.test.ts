@@ -11,7 +11,8 @@ import { sourceFiles } from '../support/sources.ts'
 import { refusalOf } from '../support/error-code.ts'
 
 /** Encodes length-prefixed text without validation. */
-const encodeUnchecked = (value: string): Bytes => encodeWhole(blob(2 ** 21), fromText(value), 'text')
+const encodeUnchecked = (value: string): Bytes =>
+  encodeWhole(blob(2 ** 21), fromText(value), 'text')
 
 test('S87 decoding rejects control characters and oversized text', (t) => {
   const whole = { what: 'text', bytesMax: 2 ** 21 }

@@ -95,7 +95,9 @@ test('S44 a withheld control is fetched from an honest peer', async (t) => {
     peers: [addressOf(node)]
   })
   await until('the pause', () => paused(node, network))
-  t.ok(equal(authorityDigest(node.authority.trustState), authorityDigest(honest.authority.trustState)))
+  t.ok(
+    equal(authorityDigest(node.authority.trustState), authorityDigest(honest.authority.trustState))
+  )
   t.absent(hiders.some((hider) => paused(hider, network)))
   t.is(node.wire.peers().length, 3, 'withholding peers stay connected')
 })
@@ -183,7 +185,10 @@ test('S39 a false claim is dropped when its beacon key is removed', async (t) =>
   const { first } = network.statements
   const knows = [first, secondTrust(network, { beacons: [6] })]
   await actNode(t, network, { knows, peers: [addressOf(node)] })
-  await until('the trust without that key', () => node.authority.trustState.trust!.body.version === 2)
+  await until(
+    'the trust without that key',
+    () => node.authority.trustState.trust!.body.version === 2
+  )
   t.is(node.pool.claim(testNowMs), null)
   t.is(
     node.pool.sets().some(({ ref }) => ref.type === 51),

@@ -49,7 +49,12 @@ export async function bareNode(
     disk,
     events,
     take: async (...statements) => {
-      let verdict: AdmissionVerdict = { tag: 'refused', code: 'INTERNAL', message: 'nothing', id: null }
+      let verdict: AdmissionVerdict = {
+        tag: 'refused',
+        code: 'INTERNAL',
+        message: 'nothing',
+        id: null
+      }
       for (const statement of statements) verdict = await authority.intake(wire(statement), 'test')
       return verdict
     },

@@ -22,7 +22,9 @@ export function readFlags<const T extends ParseArgsConfig>(
 function usageOf({ options = {}, allowPositionals = false }: ParseArgsConfig): string {
   const flags = Object.entries(options).map(([name, { type, default: fallback }]) => {
     const value =
-      type === 'boolean' ? '' : ` ${typeof fallback === 'string' && fallback !== '' ? fallback : 'X'}`
+      type === 'boolean'
+        ? ''
+        : ` ${typeof fallback === 'string' && fallback !== '' ? fallback : 'X'}`
     return `[--${name}${value}]`
   })
   const [, script = ''] = process.argv

@@ -12,7 +12,10 @@ import { idOf, person, testNowMs, type TestNetwork } from './statements.ts'
 /** Builders for brakes, attestations and beacons. */
 
 /** The trust state after admitting the statements in order. */
-export function trustStateWith(network: TestNetwork, ...statements: readonly Statement[]): TrustState {
+export function trustStateWith(
+  network: TestNetwork,
+  ...statements: readonly Statement[]
+): TrustState {
   return [network.first, ...statements].reduce(applyStatement, emptyTrustState(network.id))
 }
 
@@ -35,10 +38,17 @@ interface ReleaseRecordSpec extends RecordSpec {
   readonly release: Bytes
 }
 
-export function brake(spec: ReleaseRecordSpec & Partial<Brake> & { readonly resume?: number }): Evidence {
+export function brake(
+  spec: ReleaseRecordSpec & Partial<Brake> & { readonly resume?: number }
+): Evidence {
   const { reason = 'outage', severity = 0, note = 'stop' } = spec
   const body = { tag: 'brake' as const, brake: { reason, severity, evidence: alloc(32), note } }
-  return sign(spec, { subject: spec.release.slice(0, 16), stage: 0, interval: spec.resume ?? 0, body })
+  return sign(spec, {
+    subject: spec.release.slice(0, 16),
+    stage: 0,
+    interval: spec.resume ?? 0,
+    body
+  })
 }
 
 export interface AttestSpec extends ReleaseRecordSpec {
@@ -55,11 +65,18 @@ export function attest(spec: AttestSpec): Evidence {
     environment: alloc(32)
   }
   const body = { tag: 'attest' as const, attest: attested }
-  return sign(spec, { subject: spec.release.slice(0, 16), stage: spec.index ?? 0, interval: 0, body })
+  return sign(spec, {
+    subject: spec.release.slice(0, 16),
+    stage: spec.index ?? 0,
+    interval: 0,
+    body
+  })
 }
 
 /** A beacon that announces the given trust state, with optional overrides. */
-export function beacon(spec: RecordSpec & Partial<Beacon> & { readonly trustState: TrustState }): Evidence {
+export function beacon(
+  spec: RecordSpec & Partial<Beacon> & { readonly trustState: TrustState }
+): Evidence {
   const { trust } = spec.trustState
   const fields = {
     trustVersion: spec.trustVersion ?? trust?.body.version ?? 1,

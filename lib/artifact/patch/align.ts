@@ -26,7 +26,11 @@ const strideSparse = 3
  * plus `perBit` per bit of seek distance, since long seeks cost more to encode. The operations
  * cover the whole target, and each produces at least one byte.
  */
-export function alignTarget(matches: MatchFinder, threshold: number, perBit = 0): readonly PatchOp[] {
+export function alignTarget(
+  matches: MatchFinder,
+  threshold: number,
+  perBit = 0
+): readonly PatchOp[] {
   const { source, target } = matches
   const [n, end] = [source.byteLength, target.byteLength]
   const alignment = new Alignment(matches)
@@ -120,7 +124,8 @@ class Alignment {
   run(scan: number): number {
     const { source, target } = this.#matches
     const sourcePos = scan + this.#offset
-    const max = sourcePos < 0 ? 0 : Math.min(target.byteLength - scan, source.byteLength - sourcePos)
+    const max =
+      sourcePos < 0 ? 0 : Math.min(target.byteLength - scan, source.byteLength - sourcePos)
     let same = 0
     while (same < max && source[sourcePos + same] === target[scan + same]) same += 1
     return same

@@ -41,7 +41,11 @@ export async function* applyWindow(
     const seek = unzigzag(control.varint())
     if (copy + literals === 0) throw badPatch('has a step with no output')
     if (sourceOffset + copy > sourceSize) throw badPatch('copies from outside its source')
-    const runs = new DifferenceRuns(zeros, { reader: differences, bytes: streams.differences }, copy)
+    const runs = new DifferenceRuns(
+      zeros,
+      { reader: differences, bytes: streams.differences },
+      copy
+    )
     for (let remaining = copy; remaining > 0;) {
       const next = source.next(sourceOffset, Math.min(remaining, pieceBytes - buffered))
       // Most reads are cached, and awaiting would cost more than the copy.

@@ -2,7 +2,12 @@
 import { concat, equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { MIB } from '../../base/units.ts'
 import { ByteReader } from '../byte-codec.ts'
-import { readStreamDescriptor, writeStreamDescriptor, type StreamDescriptor, type PackedStream } from './stream-descriptor.ts'
+import {
+  readStreamDescriptor,
+  writeStreamDescriptor,
+  type StreamDescriptor,
+  type PackedStream
+} from './stream-descriptor.ts'
 import { badPatch, ByteSink } from './byte-sink.ts'
 import type { ByteRange } from './windows.ts'
 

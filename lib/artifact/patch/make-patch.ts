@@ -127,7 +127,11 @@ function literalStreams(target: Bytes): PatchStreams {
   return encodeStreams(target, target, [{ copy: 0, extra: target.byteLength, seek: 0 }])
 }
 
-function pairFiles(delta: TreeDelta, source: ConcatenatedFiles, target: ConcatenatedFiles): readonly FilePair[] {
+function pairFiles(
+  delta: TreeDelta,
+  source: ConcatenatedFiles,
+  target: ConcatenatedFiles
+): readonly FilePair[] {
   return delta.targets.map((entry, index) => {
     const partner = delta.partners[index] ?? null
     const start = target.starts[index] ?? 0

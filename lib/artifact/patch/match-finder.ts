@@ -72,7 +72,11 @@ export class MatchFinder {
     // Equal matches are adjacent in the suffix array.
     for (let step = -1; step <= 1; step += 2) {
       const end = this.#rank + step * maxNeighbours
-      for (let i = this.#rank + step; i !== end && this.#commonLength(i, k, size) === size; i += step) {
+      for (
+        let i = this.#rank + step;
+        i !== end && this.#commonLength(i, k, size) === size;
+        i += step
+      ) {
         const at = this.#order[i] as number
         if (Math.abs(at - wanted) < Math.abs(best - wanted)) best = at
       }

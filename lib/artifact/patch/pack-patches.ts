@@ -14,7 +14,12 @@ import { LocalTreeIndex } from '../local-tree-index.ts'
 import { encodeManifest, treeDigest } from '../manifest.ts'
 import type { Pack } from '../pack.ts'
 import { unpackPatch } from '../unpack-patch.ts'
-import { routeBlockCount, encodePatchIndex, routeBlockBytes, type PatchIndexItem } from './core-index.ts'
+import {
+  routeBlockCount,
+  encodePatchIndex,
+  routeBlockBytes,
+  type PatchIndexItem
+} from './core-index.ts'
 import { makePatch, type MakePatchOptions, type Patch, type TreeOnDisk } from './make-patch.ts'
 
 /** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
@@ -96,8 +101,14 @@ export async function packPatches(
     const generated = await makePatch(disk, base, to, patchOptions(options, 'patch', index))
     const patch = await verifyPatch(disk, options, base, generated)
     const madeBytes = patch?.bytes.byteLength ?? null
-    const isWorthwhile = patch !== null && 100 * patch.bytes.byteLength < maxPatchPercent * chunkBytes
-    const cost = { treeDigest: digest, patchBytes: isWorthwhile ? madeBytes : null, madeBytes, chunkBytes }
+    const isWorthwhile =
+      patch !== null && 100 * patch.bytes.byteLength < maxPatchPercent * chunkBytes
+    const cost = {
+      treeDigest: digest,
+      patchBytes: isWorthwhile ? madeBytes : null,
+      madeBytes,
+      chunkBytes
+    }
     costs.push(cost)
     options.onCost?.(cost)
     if (isWorthwhile)
@@ -166,7 +177,11 @@ async function verifyPatch(
   }
 }
 
-async function makeSolidStream(disk: Disk, options: PatchPackOptions, to: TreeOnDisk): Promise<Patch | null> {
+async function makeSolidStream(
+  disk: Disk,
+  options: PatchPackOptions,
+  to: TreeOnDisk
+): Promise<Patch | null> {
   const { pack } = options.to
   if (pack.bytes > (options.solidMax ?? solidBytesMax)) return null
   const solid = await makePatch(disk, null, to, patchOptions(options, 'solid', 0))

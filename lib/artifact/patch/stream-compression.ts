@@ -38,7 +38,9 @@ export async function packStream(raw: Bytes, maxQuality = 11): Promise<PackedStr
       return toPackedStream(large, 2, rawSize)
     }
   }
-  return normal.byteLength < rawSize ? toPackedStream(normal, 1, rawSize) : toPackedStream(raw, 0, rawSize)
+  return normal.byteLength < rawSize
+    ? toPackedStream(normal, 1, rawSize)
+    : toPackedStream(raw, 0, rawSize)
 }
 
 /** Nearly incompressible data gains nothing from quality 11, which is ten times slower. */
@@ -54,7 +56,10 @@ export function requiredWindowBits(streams: readonly PackedStream[]): number {
 }
 
 /** Returns exactly the declared size or throws `PATCH_FAILED`. Output is capped up front (S34). */
-export async function unpackStream(bytes: Bytes, { rawSize, codec }: StreamDescriptor): Promise<Bytes> {
+export async function unpackStream(
+  bytes: Bytes,
+  { rawSize, codec }: StreamDescriptor
+): Promise<Bytes> {
   if (rawSize === 0) return new Uint8Array(0)
   const raw = codec === 0 ? bytes : await inflate(bytes, rawSize)
   if (raw.byteLength !== rawSize) throw badPatch('has a stream with the wrong length')

@@ -12,7 +12,10 @@ export interface StreamDescriptor {
   readonly packedSize: number
 }
 
-export function writeStreamDescriptor(out: ByteSink, { rawSize, codec, packedSize }: StreamDescriptor): void {
+export function writeStreamDescriptor(
+  out: ByteSink,
+  { rawSize, codec, packedSize }: StreamDescriptor
+): void {
   out.varint(rawSize)
   if (rawSize === 0) return
   out.u8(codec)

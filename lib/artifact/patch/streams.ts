@@ -28,10 +28,14 @@ export function encodeStreams(source: Bytes, target: Bytes, ops: readonly PatchO
     control.varint(op.copy)
     control.varint(op.extra)
     control.zigzag(op.seek)
-    encodeCopy(source.subarray(sourceOffset, sourceOffset + op.copy), target.subarray(offset, offset + op.copy), {
-      zeros,
-      differences
-    })
+    encodeCopy(
+      source.subarray(sourceOffset, sourceOffset + op.copy),
+      target.subarray(offset, offset + op.copy),
+      {
+        zeros,
+        differences
+      }
+    )
     extra.bytes(target.subarray(offset + op.copy, offset + op.copy + op.extra))
     offset += op.copy + op.extra
     sourceOffset += op.copy + op.seek

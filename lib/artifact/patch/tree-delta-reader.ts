@@ -41,7 +41,8 @@ export function completeManifest({ entries, sizes }: NewTree, hashes: readonly B
       if (item.tag === 'known') return item.entry
       const hash = hashes[item.target]
       const size = sizes[item.target]
-      if (hash === undefined || size === undefined) throw badPatch('is missing the content of a file')
+      if (hash === undefined || size === undefined)
+        throw badPatch('is missing the content of a file')
       return { tag: 'file', path: item.path, exec: item.exec, size, hash }
     })
   }
@@ -76,7 +77,8 @@ class DeltaReader {
       else this.#put()
       lastOp = op
     }
-    if (this.#oldIndex !== this.#from.length) throw badPatch('does not cover all entries of the old tree')
+    if (this.#oldIndex !== this.#from.length)
+      throw badPatch('does not cover all entries of the old tree')
     return {
       entries: this.#entries,
       sizes: this.#sizes,
@@ -96,7 +98,8 @@ class DeltaReader {
   }
 
   #take(count: number): readonly TreeEntry[] {
-    if (count > this.#from.length - this.#oldIndex) throw badPatch('runs past the end of the old tree')
+    if (count > this.#from.length - this.#oldIndex)
+      throw badPatch('runs past the end of the old tree')
     const taken = this.#from.slice(this.#oldIndex, this.#oldIndex + count)
     this.#oldIndex += count
     return taken

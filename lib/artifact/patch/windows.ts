@@ -39,7 +39,10 @@ export function splitIntoWindows(
     if (first === undefined || last === undefined) return
     const target = { start: first.target.start, end: last.target.end }
     const previousEnd = windows[windows.length - 1]?.source.end ?? 0
-    windows.push({ target, source: expandToWindow(sourceHull(group), previousEnd, { sourceSize, most: max }) })
+    windows.push({
+      target,
+      source: expandToWindow(sourceHull(group), previousEnd, { sourceSize, most: max })
+    })
     group = []
   }
   for (const piece of pieces.flatMap((pair) => sliceLargeFile(pair, max))) {
@@ -72,7 +75,8 @@ function sliceLargeFile({ target, partner }: FilePair, max: number): readonly Fi
     const to = Math.min(size, from + step)
     slices.push({
       target: { start: target.start + from, end: target.start + to },
-      partner: partner === null ? null : proportionalRange(partner, { from, to, size, margin, most: max })
+      partner:
+        partner === null ? null : proportionalRange(partner, { from, to, size, margin, most: max })
     })
   }
   return slices
@@ -113,7 +117,10 @@ function expandToWindow(
   previousEnd: number,
   { sourceSize, most: max }: { readonly sourceSize: number; readonly most: number }
 ): ByteRange {
-  const centre = hull ?? { start: Math.min(previousEnd, sourceSize), end: Math.min(previousEnd, sourceSize) }
+  const centre = hull ?? {
+    start: Math.min(previousEnd, sourceSize),
+    end: Math.min(previousEnd, sourceSize)
+  }
   const size = Math.min(max, sourceSize)
   const spare = size - (centre.end - centre.start)
   const start = Math.max(0, Math.min(sourceSize - size, centre.start - Math.floor(spare / 2)))

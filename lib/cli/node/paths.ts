@@ -18,9 +18,13 @@ export function resolveHome(context: CommandContext): string {
  * Returns `--config`, else `ota-node.toml` in `--home`, else
  * `$XDG_CONFIG_HOME/upswell/ota-node.toml`.
  */
-export function resolveConfigFile(context: CommandContext): { readonly file: string; readonly named: boolean } {
+export function resolveConfigFile(context: CommandContext): {
+  readonly file: string
+  readonly named: boolean
+} {
   if (context.config !== null) return { file: resolve(context.config), named: true }
-  if (context.home !== null) return { file: join(resolveHome(context), 'ota-node.toml'), named: false }
+  if (context.home !== null)
+    return { file: join(resolveHome(context), 'ota-node.toml'), named: false }
   const { env } = context.terminal
   const folder = env['XDG_CONFIG_HOME'] || join(env['HOME'] ?? homedir(), '.config')
   return { file: join(folder, 'upswell', 'ota-node.toml'), named: false }

@@ -110,7 +110,8 @@ async function addReleaseSignatures(
     const verdict = await authority.intake(bytes, 'commit')
     if (verdict.tag === 'refused') throw new OtaError(verdict.code, verdict.message)
   }
-  if (improved.length > 0) out.note(`took along ${pluralize(improved.length, 'release')} signed again`)
+  if (improved.length > 0)
+    out.note(`took along ${pluralize(improved.length, 'release')} signed again`)
   return improved
 }
 
@@ -145,7 +146,10 @@ async function validateCommit(
 ): Promise<void> {
   const { trustState } = await requireAuthority(publisher)
   if (!equal(trustState.network, draft.network)) {
-    throw new OtaError('WRONG_NETWORK', `${draftName(draft)} is for another network than this home's`)
+    throw new OtaError(
+      'WRONG_NETWORK',
+      `${draftName(draft)} is for another network than this home's`
+    )
   }
   if (draft.body.tag === 'trust') {
     checkNoOrphans(trustState, draft.body.trust, taken)

@@ -10,7 +10,10 @@ import { absolute } from './io.ts'
 import type { PublisherNetworkOptions } from '../../publish/network/publisher-peer.ts'
 
 /** Reads network options from flags, then `[swarm]` in `--config`. Defaults to the public DHT. */
-export async function readNetworkOptions(context: CommandContext, publisher: PublisherContext): Promise<PublisherNetworkOptions> {
+export async function readNetworkOptions(
+  context: CommandContext,
+  publisher: PublisherContext
+): Promise<PublisherNetworkOptions> {
   const { flags } = context
   const file = context.config === null ? {} : await readSwarm(publisher, context.config)
   const peers = flags.list('peers').flatMap((list) => list.split(','))
@@ -24,7 +27,10 @@ export async function readNetworkOptions(context: CommandContext, publisher: Pub
 }
 
 /** Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both (S103). */
-async function loadIdentity({ flags }: CommandContext, publisher: PublisherContext): Promise<Identity | null> {
+async function loadIdentity(
+  { flags }: CommandContext,
+  publisher: PublisherContext
+): Promise<Identity | null> {
   const { disk, random, clock, places } = publisher
   const folder = `${places.home}/member`
   const path = flags.text('invite')

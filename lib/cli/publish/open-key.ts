@@ -81,7 +81,10 @@ export async function openKey(
 }
 
 /** Returns the `--sign-with` signer, or null. */
-export function externalSignerFor({ flags, terminal, timeoutMs, signal }: CommandContext, key: Bytes) {
+export function externalSignerFor(
+  { flags, terminal, timeoutMs, signal }: CommandContext,
+  key: Bytes
+) {
   const arg = flags.text('sign-with')
   if (arg === null) return null
   const limits = { timeoutMs: timeoutMs ?? SIGN_MS, signal }
@@ -96,7 +99,8 @@ export function externalSignerFor({ flags, terminal, timeoutMs, signal }: Comman
       hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE'
     })
   }
-  const byAgent: ExternalSigner = (message) => signWithAgent({ socketPath, ...limits }, key, message)
+  const byAgent: ExternalSigner = (message) =>
+    signWithAgent({ socketPath, ...limits }, key, message)
   return byAgent
 }
 

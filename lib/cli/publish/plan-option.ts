@@ -77,7 +77,9 @@ function momentAt(text: string, nowMs: number): number | null {
 /** Parses a plan file, converting TOML dates to strings. Throws `POLICY_INVALID` with the line. */
 export function planValues(bytes: Bytes, path: string): unknown {
   const refuse = (error: ParseError): never => {
-    throw new OtaError('POLICY_INVALID', `${path}, ${formatParseError(error)}`, { hint: error.hint })
+    throw new OtaError('POLICY_INVALID', `${path}, ${formatParseError(error)}`, {
+      hint: error.hint
+    })
   }
   if (!/\.toml$/i.test(path)) {
     const text = decodeUserText(bytes)

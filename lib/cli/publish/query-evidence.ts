@@ -4,7 +4,11 @@ import type { PublisherContext } from '../../publish/context.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { withPeer } from '../../publish/network/with-peer.ts'
 import { readNetworkOptions } from './network-options.ts'
-import { waitForInitialSync, loadStoredEvidence, syncUntilStable } from '../../publish/network/evidence-sync.ts'
+import {
+  waitForInitialSync,
+  loadStoredEvidence,
+  syncUntilStable
+} from '../../publish/network/evidence-sync.ts'
 
 /**
  * Loads evidence, querying peers only if network options were given, so offline signers never wait.

@@ -35,10 +35,7 @@ export function insertHomeFlags(
 }
 
 /** Removes the given flags and their values from `args`. */
-export function withoutFlags(
-  args: readonly string[],
-  flags: readonly string[]
-): readonly string[] {
+export function withoutFlags(args: readonly string[], flags: readonly string[]): readonly string[] {
   const remaining: string[] = []
   for (let index = 0; index < args.length; index++) {
     const arg = args[index] ?? ''

@@ -147,7 +147,8 @@ function rejectRepeats(argv: readonly string[], table: FlagTable, values: Values
   for (const [name, spec] of Object.entries(table)) {
     if (spec.type !== 'text') continue
     const occurrences = argv.filter((arg) => arg === `--${name}` || arg.startsWith(`--${name}=`))
-    if (occurrences.length > 1) throw new OtaError('USAGE', `--${name} is given ${occurrences.length} times`)
+    if (occurrences.length > 1)
+      throw new OtaError('USAGE', `--${name} is given ${occurrences.length} times`)
   }
   return values
 }

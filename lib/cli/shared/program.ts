@@ -87,7 +87,11 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
   try {
     const invocation = parseInvocation(program, terminal.argv)
     if (invocation.tag === 'help') {
-      out.result('usage', { text: invocation.text }, wrapForStream(terminal.stdout, invocation.text))
+      out.result(
+        'usage',
+        { text: invocation.text },
+        wrapForStream(terminal.stdout, invocation.text)
+      )
       return finish(out, {})
     }
     if (invocation.tag === 'none') {

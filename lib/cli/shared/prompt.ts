@@ -21,7 +21,11 @@ const INTERRUPT = 0x03
 const BACKSPACE = [0x08, 0x7f]
 
 /** Returns true only for "y" or "yes". Throws `USAGE` without a terminal. */
-export async function askConfirmation(input: InputStream, err: OutputStream, question: string): Promise<boolean> {
+export async function askConfirmation(
+  input: InputStream,
+  err: OutputStream,
+  question: string
+): Promise<boolean> {
   if (input.isTTY !== true) {
     throw new OtaError('USAGE', 'confirmation is required but there is no terminal', {
       hint: 'review the output, then pass --yes'
@@ -33,7 +37,11 @@ export async function askConfirmation(input: InputStream, err: OutputStream, que
 }
 
 /** Reads a secret without echoing it. The caller must zero the result. */
-export async function askSecret(input: InputStream, err: OutputStream, question: string): Promise<Bytes> {
+export async function askSecret(
+  input: InputStream,
+  err: OutputStream,
+  question: string
+): Promise<Bytes> {
   err.write(question)
   try {
     return await readLine(input, () => err.write(''))
@@ -65,7 +73,8 @@ function readLine(input: InputStream, hidden: (() => void) | null): Promise<Byte
     const consume = (chunk: Uint8Array): void => {
       for (const byte of chunk) {
         if (ENTER.includes(byte)) return end(null)
-        if (byte === INTERRUPT || (byte === END_OF_INPUT && hidden !== null)) return end(cancelledError())
+        if (byte === INTERRUPT || (byte === END_OF_INPUT && hidden !== null))
+          return end(cancelledError())
         const edited = BACKSPACE.includes(byte)
           ? line.slice(0, -1)
           : concat([line, new Uint8Array([byte])])

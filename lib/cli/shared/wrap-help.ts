@@ -18,7 +18,9 @@ export function wrapHelp(page: string, columns: number): string {
     else if (typeof last === 'object' && isContinuation(last, line)) last.text += ` ${line.trim()}`
     else paragraphs.push(parseParagraph(line))
   }
-  return paragraphs.map((paragraph) => (typeof paragraph === 'string' ? paragraph : wrap(paragraph, columns))).join('\n')
+  return paragraphs
+    .map((paragraph) => (typeof paragraph === 'string' ? paragraph : wrap(paragraph, columns)))
+    .join('\n')
 }
 
 function parseParagraph(line: string): Paragraph {

@@ -35,7 +35,8 @@ export function beginHandover(step: StepBuilder, requested: Op, alone: boolean):
     proposePointer(step)
     return true
   }
-  const op: Op = alone && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
+  const op: Op =
+    alone && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
   const status = op.from === null ? null : (slots[live]?.status ?? 'down')
   const baselineBad = status === 'bad' || status === 'down'
   const reason = baselineBad ? 'baseline-bad' : null
@@ -103,7 +104,15 @@ export function proposePointer(step: StepBuilder): void {
   const { release, gen, from } = op
   const prev = from === null ? null : { ...from, back: op.back }
   const seq = nextSeq(step.state)
-  const trialPointer = { v: 1 as const, seq, op: op.op, release, gen, phase: 'trial' as const, prev }
+  const trialPointer = {
+    v: 1 as const,
+    seq,
+    op: op.op,
+    release,
+    gen,
+    phase: 'trial' as const,
+    prev
+  }
   const next = isControlRestart(op) ? restartPointer(step, op) : trialPointer
   step.edge(14, { ...op, next, deadline: null, quiet: false })
   step.flip(next)
@@ -121,7 +130,8 @@ export function onNewSlotInHandover(step: StepBuilder, op: Op, event: SlotEvent)
   if (op.next !== null) return
   if (failure !== null) abortHandover(step, failure)
   else if (op.from !== null && op.handover === 'exclusive') {
-    if (op.deadline !== null && (event.tag === 'loaded' || event.tag === 'healthy')) releaseOldProcess(step)
+    if (op.deadline !== null && (event.tag === 'loaded' || event.tag === 'healthy'))
+      releaseOldProcess(step)
   } else if (event.tag === 'healthy') proposePointer(step)
 }
 

@@ -74,7 +74,11 @@ export function onRehearsed(step: StepBuilder, opNumber: number, tookMs = 0): bo
 /**
  * A check could not run. Blocks (edge 27) if it is required; otherwise records that and continues.
  */
-export function onUnavailable(step: StepBuilder, opNumber: number, kind: 'snapshot' | 'rehearse'): boolean {
+export function onUnavailable(
+  step: StepBuilder,
+  opNumber: number,
+  kind: 'snapshot' | 'rehearse'
+): boolean {
   const op = matchingOp(step, opNumber, [kind === 'snapshot' ? 'waiting' : 'snapshot'])
   if (op === null || op.turn === 'no') return false
   const verdicts = {

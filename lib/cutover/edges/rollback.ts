@@ -16,7 +16,11 @@ export interface RollbackTarget {
 }
 
 /** Null if there is no usable previous version, for example because of a floor (S102). */
-export function findRollbackTarget(step: StepBuilder, reason: Reason, loss = false): RollbackTarget | null {
+export function findRollbackTarget(
+  step: StepBuilder,
+  reason: Reason,
+  loss = false
+): RollbackTarget | null {
   const { pointer, barred, dead } = step.state
   const prev = pointer?.prev ?? null
   if (prev === null || dead.includes(prev.release)) return null
@@ -28,9 +32,15 @@ export function findRollbackTarget(step: StepBuilder, reason: Reason, loss = fal
 }
 
 /** Like `findRollbackTarget`, except that a control restart returns to its old process. */
-export function rollbackTargetForOp(step: StepBuilder, op: Op, reason: Reason): RollbackTarget | null {
+export function rollbackTargetForOp(
+  step: StepBuilder,
+  op: Op,
+  reason: Reason
+): RollbackTarget | null {
   const { from } = op
-  return from !== null && isControlRestart(op) ? { pair: from, how: 'code' } : findRollbackTarget(step, reason, op.loss)
+  return from !== null && isControlRestart(op)
+    ? { pair: from, how: 'code' }
+    : findRollbackTarget(step, reason, op.loss)
 }
 
 /**
@@ -71,7 +81,8 @@ function switchToOld(step: StepBuilder, slot: SlotName): void {
     step.set({ live: otherSlot(slot) })
     // The old process can reacquire the lock only after the new one has exited.
     if (isExclusive && isUp(step.state.slots[slot]?.status)) step.end(slot, false)
-    else if (!isExclusive || step.state.slots[slot]?.status !== 'ending') step.resume(otherSlot(slot))
+    else if (!isExclusive || step.state.slots[slot]?.status !== 'ending')
+      step.resume(otherSlot(slot))
   } else if (old?.status === 'healthy' || old?.status === 'bad') {
     // Restore service first; the pointer is written afterwards.
     step.set({ live: otherSlot(slot) })
@@ -125,7 +136,12 @@ export function onDownMigrationFailed(step: StepBuilder, op: Op): boolean {
 }
 
 /** Handles a process event during a rollback. `before` is the slot before the event. */
-export function onRollbackSlotEvent(step: StepBuilder, before: Slot, name: SlotName, event: SlotEvent): void {
+export function onRollbackSlotEvent(
+  step: StepBuilder,
+  before: Slot,
+  name: SlotName,
+  event: SlotEvent
+): void {
   const { op, pointer } = step.state
   assert(op?.state === 'back', 'expected a rollback in progress')
   if (op.next === null && pointer?.release !== op.from?.release) {

@@ -87,7 +87,11 @@ function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
     case 'exited': {
       if (status === 'ending') return null
       const isRestarting = event.restarting
-      return { ...slot, status: isRestarting ? 'starting' : 'down', exits: recordExit(exits, nowMs) }
+      return {
+        ...slot,
+        status: isRestarting ? 'starting' : 'down',
+        exits: recordExit(exits, nowMs)
+      }
     }
     case 'start-failed':
       return { ...slot, status: 'down', exits: recordExit(exits, nowMs) }

@@ -29,7 +29,12 @@ export function beginUpgrade(step: StepBuilder, release: ReleaseName, kind: stri
 }
 
 /** Edges 2 to 6. Each issues the command for the next staging step. */
-export function advanceStaging(step: StepBuilder, opNumber: number, eventTag: string, plan?: HandoverPlan): boolean {
+export function advanceStaging(
+  step: StepBuilder,
+  opNumber: number,
+  eventTag: string,
+  plan?: HandoverPlan
+): boolean {
   const { op } = step.state
   if (op === null || op.op !== opNumber) return false
   const { release } = op
@@ -101,7 +106,11 @@ export function onSealed(step: StepBuilder, opNumber: number, gen: string): bool
 }
 
 /** Edges 24 and 25: drops an op whose handover has not begun. */
-export function dropBeforeHandover(step: StepBuilder, release: ReleaseName, reason: Reason): boolean {
+export function dropBeforeHandover(
+  step: StepBuilder,
+  release: ReleaseName,
+  reason: Reason
+): boolean {
   const { op } = step.state
   if (op === null || op.release !== release || !isBefore(op.state, 'cutover')) return false
   // Rollout events about the running release do not affect a control restart.
@@ -111,7 +120,11 @@ export function dropBeforeHandover(step: StepBuilder, release: ReleaseName, reas
 }
 
 /** Handles a halt: edge 25, or 30 before the flip. Otherwise only quarantines the release (S78). */
-export function onHalted(step: StepBuilder, release: ReleaseName, reason: 'halted' | 'aborted'): boolean {
+export function onHalted(
+  step: StepBuilder,
+  release: ReleaseName,
+  reason: 'halted' | 'aborted'
+): boolean {
   const { op, pointer } = step.state
   if (op?.release === release && !isControlRestart(op)) {
     if (isBefore(op.state, 'cutover')) return dropBeforeHandover(step, release, reason)

@@ -150,7 +150,8 @@ export function onGapDeadline(step: StepBuilder): void {
   const { op } = step.state
   step.set({ gap: op?.state === 'trial' ? { endMs: null } : null })
   if (op?.state === 'cutover') abortHandover(step, 'pause')
-  else if (op?.state === 'trial' && rollbackTargetForOp(step, op, 'pause') !== null) beginRollback(step, 31, 'pause')
+  else if (op?.state === 'trial' && rollbackTargetForOp(step, op, 'pause') !== null)
+    beginRollback(step, 31, 'pause')
 }
 
 /** Releases the old process once the new one has confirmed the takeover. */

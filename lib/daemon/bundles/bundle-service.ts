@@ -55,7 +55,8 @@ export class BundleService {
       const release = selectExportRelease(this.#storage.authority.trustState, args['release'] ?? '')
       const { channel } = this.#options
       if (isMirror) {
-        const { exportMirror, selectMirrorReleases } = await import('../../offline/export-mirror.ts')
+        const { exportMirror, selectMirrorReleases } =
+          await import('../../offline/export-mirror.ts')
         const { trustState } = this.#storage.authority
         const options = selectMirrorReleases(trustState, { folder: file, release, channel })
         return await exportMirror(this.#storage, options)

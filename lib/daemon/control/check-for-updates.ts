@@ -46,7 +46,10 @@ export async function checkForUpdates(
   // Starting a search queries all peers at once. A search already in progress is left running.
   const isSearching = wire.rung > 0
   wire.search(true)
-  await waitForAnswers(clock, () => countAgreeing(wire, authority.trustState) === readyPeers(wire).length)
+  await waitForAnswers(
+    clock,
+    () => countAgreeing(wire, authority.trustState) === readyPeers(wire).length
+  )
   if (!isSearching && isUpToDate(pool, clock.wallMs())) wire.search(false)
   const { trustState } = authority
   const news = newlyAdmitted(before, trustState)
@@ -56,7 +59,8 @@ export async function checkForUpdates(
   if (news.length === 0 && newest === null) {
     throw new OtaError('NOTHING_TO_DO', `${peersText}, there is nothing new`)
   }
-  const received = news.length === 0 ? 'no new statements' : `${pluralize(news.length, 'statement')} received`
+  const received =
+    news.length === 0 ? 'no new statements' : `${pluralize(news.length, 'statement')} received`
   const next = newest === null ? 'no newer release' : `newest release ${toShortZ32(newest)}`
   return {
     asked,
@@ -79,7 +83,8 @@ function readyPeers(wire: ControlDeps['wire']): ReturnType<ControlDeps['wire']['
 
 function countAgreeing(wire: ControlDeps['wire'], believed: TrustState): number {
   const digest = authorityDigest(believed)
-  return readyPeers(wire).filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
+  return readyPeers(wire).filter((peer) => peer.digest !== null && equal(peer.digest, digest))
+    .length
 }
 
 /** Waits until `agree` returns true, for at least `minWaitMs` and at most `maxWaitMs`. */

@@ -35,7 +35,9 @@ export function createControlHandlers(
       const running = node.runs()
       const { shadow, failures: all = [] } = await deps.machine({ running, next: view.release })
       const current = release ? [] : currentFailures(all, await node.status())
-      const failures = all.filter((entry) => entry.release === view.release || current.includes(entry))
+      const failures = all.filter(
+        (entry) => entry.release === view.release || current.includes(entry)
+      )
       return { ...view, params: await deps.params(view.release, running), shadow, failures }
     },
     onEvent: (fn) => node.onEvent(fn),
@@ -55,7 +57,9 @@ export function createControlHandlers(
 function currentFailures(all: readonly Failure[], status: StatusView): readonly Failure[] {
   const { running, next, quarantine } = status
   const last = all.findLast(({ release }) => quarantine.some((entry) => entry.release === release))
-  return all.filter(({ release }) => [running, next, last].some((entry) => entry?.release === release))
+  return all.filter(({ release }) =>
+    [running, next, last].some((entry) => entry?.release === release)
+  )
 }
 
 function ownSlot({ identity, authority, pool, clock }: ControlDeps): SlotView | null {
@@ -82,7 +86,10 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
   unhold: async (node) => {
     const changed = await node.unhold()
     const detail = 'accepts new releases'
-    return { changed, message: changed ? `this node ${detail} again` : `this node already ${detail}` }
+    return {
+      changed,
+      message: changed ? `this node ${detail} again` : `this node already ${detail}`
+    }
   },
   pin: async (node, args) => {
     const { release, changed } = await node.pin(args['release'] ?? '')
@@ -109,13 +116,23 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
       args['reason'] ?? ''
     )
     const verb = changed ? 'votes' : 'has voted'
-    return { release, choice, changed, message: `this node ${verb} ${choice} on ${shortId(release)}` }
+    return {
+      release,
+      choice,
+      changed,
+      message: `this node ${verb} ${choice} on ${shortId(release)}`
+    }
   },
   rollback: async (node, args) => {
     const acceptLoss = args['accept-loss'] === 'yes'
     const { from, to, leaves } = await node.rollback({ to: args['to'] ?? null, acceptLoss })
     const suffix = leaves === null ? '' : `; newer data is kept in generation ${leaves}`
-    return { from, to, leaves, message: `rolling back from ${shortId(from)} to ${shortId(to)}${suffix}` }
+    return {
+      from,
+      to,
+      leaves,
+      message: `rolling back from ${shortId(from)} to ${shortId(to)}${suffix}`
+    }
   },
   keep: async (node) => {
     const release = await node.keep()

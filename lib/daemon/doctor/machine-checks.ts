@@ -48,17 +48,23 @@ export function finding(
 }
 
 function checkPermissions({ modes: found, home, uid }: MachineFacts): Finding {
-  const bad = found.map((entry) => ({ entry, fault: permissionProblem(entry, uid) })).find(({ fault }) => fault)
+  const bad = found
+    .map((entry) => ({ entry, fault: permissionProblem(entry, uid) }))
+    .find(({ fault }) => fault)
   if (bad === undefined) return finding('modes', 'ok', 'keys and folders have safe permissions')
   const name = relative(home, bad.entry.path) || 'the home'
   const mode = bad.entry.needs === 'own' ? 'go-rwx' : 'go-w'
   return finding('modes', 'fail', `${name} ${bad.fault}`, `run: chmod ${mode} ${bad.entry.path}`)
 }
 
-function permissionProblem({ kind, mode, needs, uid }: PathPermissions, currentUid: number): string | null {
+function permissionProblem(
+  { kind, mode, needs, uid }: PathPermissions,
+  currentUid: number
+): string | null {
   if (kind === 'link') return 'is a symlink, so its target cannot be trusted'
   if (uid !== currentUid && uid !== 0 && currentUid !== 0) return `belongs to user ${uid}`
-  if (needs === 'own' && (mode & 0o077) !== 0) return `is accessible to others (${mode.toString(8)})`
+  if (needs === 'own' && (mode & 0o077) !== 0)
+    return `is accessible to others (${mode.toString(8)})`
   return (mode & 0o022) === 0 ? null : `is writable by others (${mode.toString(8)})`
 }
 
@@ -73,7 +79,10 @@ function megabytes(bytes: number): string {
   return `${Math.ceil(bytes / 1_000_000)} MB`
 }
 
-function checkJail({ capabilities: { jail: found, why } }: MachineFacts, policy: DoctorPolicy): Finding {
+function checkJail(
+  { capabilities: { jail: found, why } }: MachineFacts,
+  policy: DoctorPolicy
+): Finding {
   if (found !== null)
     return finding('jail', 'ok', `new versions are tested in a jail (${found.kind})`)
   const text = `no jail: ${why === '' ? 'none can be made here' : why}`
@@ -101,13 +110,17 @@ function checkEgress({ capabilities: { has } }: MachineFacts, policy: DoctorPoli
 }
 
 function checkSnapshot({ capabilities: { has } }: MachineFacts): Finding {
-  if (has.reflink)
-    return finding('snapshot', 'ok', 'state snapshots share blocks (reflink)')
+  if (has.reflink) return finding('snapshot', 'ok', 'state snapshots share blocks (reflink)')
   if (has['overlay-userns']) {
     return finding('snapshot', 'ok', 'state snapshots use a layered mount (overlay)')
   }
   const next = 'put the home on XFS or btrfs, which support reflinks'
-  return finding('snapshot', 'warn', 'state snapshots are full copies, costing time and space', next)
+  return finding(
+    'snapshot',
+    'warn',
+    'state snapshots are full copies, costing time and space',
+    next
+  )
 }
 
 function checkIsolation({ means }: MachineFacts, { user }: DoctorPolicy): Finding {
@@ -158,5 +171,10 @@ function checkRollback({ previous: found, running }: MachineFacts): Finding {
   if (found.fault === null)
     return finding('way-back', 'ok', `the previous version, ${name}, can start`)
   const text = `the previous version, ${name}, cannot start: ${found.fault}`
-  return finding('way-back', 'fail', text, 'fix this now: the running version cannot be rolled back')
+  return finding(
+    'way-back',
+    'fail',
+    text,
+    'fix this now: the running version cannot be rolled back'
+  )
 }

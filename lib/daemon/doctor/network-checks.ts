@@ -33,7 +33,9 @@ export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
     checkClock(facts),
     checkTrust(facts),
     ...(facts.status === null ? [] : [checkFreshness(facts.status), checkFeeds(facts)]),
-    ...(facts.status === null ? [] : [checkPeers(facts.status, facts), ...checkMirrors(facts.status)]),
+    ...(facts.status === null
+      ? []
+      : [checkPeers(facts.status, facts), ...checkMirrors(facts.status)]),
     ...(facts.status === null ? [] : [checkSlot(facts.status)])
   ]
 }
@@ -54,7 +56,8 @@ function checkDaemon({ status }: NetworkFacts): Finding {
   }
   if (status.daemon === VERSION) return finding('daemon', 'ok', `the daemon is ${VERSION}`)
   const text = `the daemon is ${status.daemon}, this program is ${VERSION}`
-  const remedy = 'stop the daemon process: the launcher starts the new one and the app keeps running'
+  const remedy =
+    'stop the daemon process: the launcher starts the new one and the app keeps running'
   return finding('daemon', 'warn', text, remedy)
 }
 
@@ -77,7 +80,9 @@ function checkTrust({ trustState, nowMs, config }: NetworkFacts): Finding {
   const newest = trustState?.trust ?? null
   if (newest === null) {
     const hasNoInvite = config.invite === null
-    const inviteHint = hasNoInvite ? '; a members-only network needs: ota-node join INVITE-FILE' : ''
+    const inviteHint = hasNoInvite
+      ? '; a members-only network needs: ota-node join INVITE-FILE'
+      : ''
     const remedy = `wait for a peer to send it${inviteHint}`
     return finding('trust', 'warn', 'no trust received yet', remedy)
   }
@@ -97,8 +102,7 @@ function checkFreshness({ freshness: { state, ageMs } }: NodeStatus): Finding {
   if (state === 'none') {
     return finding('freshness', 'ok', 'no beacon is listed: only the trust expiry applies')
   }
-  const age =
-    ageMs === null ? 'no beacon received yet' : `last beacon ${formatDuration(ageMs)} ago`
+  const age = ageMs === null ? 'no beacon received yet' : `last beacon ${formatDuration(ageMs)} ago`
   if (state === 'fresh') return finding('freshness', 'ok', age)
   const severity = state === 'stale' ? 'warn' : 'fail'
   return finding('freshness', severity, `${state}: ${age}`, 'look for other peers: ota-node check')
@@ -113,7 +117,10 @@ function checkFeeds({ feeds: list }: NetworkFacts): Finding {
   return finding('feeds', state, text, 'ask the signers to name another feed in the next trust')
 }
 
-function checkPeers({ peers: count, mirrors: all = [] }: NodeStatus, { config }: NetworkFacts): Finding {
+function checkPeers(
+  { peers: count, mirrors: all = [] }: NodeStatus,
+  { config }: NetworkFacts
+): Finding {
   if (count > 0) return finding('peers', 'ok', `${count} connected`)
   if (all.some(({ dropped }) => dropped === null)) {
     const text = 'no peers connected: a mirror provides releases, but no turn in a rollout'

@@ -15,7 +15,10 @@ const limits = {
 }
 
 /** Starts Node in the jail the way shadows and hooks do. */
-export async function checkJailedNode(jail: Jail, shadow: DoctorPolicy['shadow']): Promise<Finding> {
+export async function checkJailedNode(
+  jail: Jail,
+  shadow: DoctorPolicy['shadow']
+): Promise<Finding> {
   const failed = (reason: string): Finding =>
     finding(
       'jail-node',

@@ -59,7 +59,8 @@ export async function readDeploymentView(
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
     configFault: configFault(),
-    limits: spec === null ? null : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
+    limits:
+      spec === null ? null : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
     failures: failures(),
     params: await readActiveParams(disk, home, running)

@@ -63,7 +63,10 @@ export function labelFleet(fleet: FleetSummary, believed: TrustState): FleetView
   }
 }
 
-function labelRelease({ name }: FleetGroup, believed: TrustState): Pick<LabelledShare, 'name' | 'release'> {
+function labelRelease(
+  { name }: FleetGroup,
+  believed: TrustState
+): Pick<LabelledShare, 'name' | 'release'> {
   if (/^0*$/.test(name)) return { name: 'nothing installed' }
   const known = believed.releases.find(({ id }) => toHex(id).startsWith(name))
   if (known === undefined) return { name: `not admitted here (${name})` }

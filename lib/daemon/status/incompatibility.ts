@@ -1,7 +1,12 @@
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { resolveParams } from '../../deploy/app/params.ts'
-import { makeRunSpec, readOtaJson, type HostFacts, type LocalApp } from '../../deploy/app/runspec.ts'
+import {
+  makeRunSpec,
+  readOtaJson,
+  type HostFacts,
+  type LocalApp
+} from '../../deploy/app/runspec.ts'
 import type { Home } from '../../deploy/home/home.ts'
 
 export interface IncompatibilityDeps {

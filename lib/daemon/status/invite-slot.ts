@@ -28,7 +28,8 @@ export function inviteSlotStatus(
   const decoded = decodeMembership(membership)
   const { slot, invite } = decoded.certificate
   const base = { slot, invite: toZ32(invite) }
-  if (trustState.trust === null) return { ...base, state: 'waiting', reason: 'no trust received yet' }
+  if (trustState.trust === null)
+    return { ...base, state: 'waiting', reason: 'no trust received yet' }
   const seat = verifyMembership(trustState, decoded, nowMs)
   if (seat.tag === 'refused') return { ...base, state: 'refused', reason: seat.message }
   if (pool.seatOf(pair.key) !== null) return { ...base, state: 'held', reason: '' }

@@ -11,7 +11,14 @@ import { signedDateMs } from '../../trust/queries/signed-date.ts'
 import { dumpAttestations, dumpBrakes, dumpClaim, dumpFreshness } from './evidence.ts'
 import type { DumpInput } from './input.ts'
 import { dumpChannels, dumpControls, dumpFloors } from './releases.ts'
-import type { FeedState, TrustValidity, TrustDump, TrustRef, DumpedTrust, WaitingStatement } from './types.ts'
+import type {
+  FeedState,
+  TrustValidity,
+  TrustDump,
+  TrustRef,
+  DumpedTrust,
+  WaitingStatement
+} from './types.ts'
 
 /** Converts a node's trust state to plain JSON. Performs no validation. */
 export function createTrustDump(input: DumpInput): TrustDump {

@@ -39,7 +39,11 @@ export function dumpBrakes({ trustState, pool, nowMs }: EvidenceInput): readonly
 }
 
 /** Lists artifacts that need or have attestations. `need` ignores this node's own policy. */
-export function dumpAttestations({ trustState, pool, nowMs }: EvidenceInput): readonly AttestationState[] {
+export function dumpAttestations({
+  trustState,
+  pool,
+  nowMs
+}: EvidenceInput): readonly AttestationState[] {
   return trustState.releases.flatMap((release) =>
     release.body.artifacts.flatMap(({ platform, component }, index) => {
       const attestations = pool.attestations(toHex(release.id), index, nowMs)

@@ -99,7 +99,12 @@ export function gateOf(running: AppProcess): HealthGate {
   const mayLoad = waits || running.isHealthy()
   const isReady = spec.level < 2 || (report.ready && (mayLoad || !isLoading))
   const passes = spec.passes && spec.level === 1 ? sharedSocketPasses : 1
-  return { isReady, isBad: report.bad !== null, isOpen: isOpen || !spec.passes, requiredPasses: passes }
+  return {
+    isReady,
+    isBad: report.bad !== null,
+    isOpen: isOpen || !spec.passes,
+    requiredPasses: passes
+  }
 }
 
 /** Replaces a wildcard host with loopback. */

@@ -124,7 +124,9 @@ export class AppControl {
 }
 
 /** Matches a message that reports this state. */
-export function isState(state: (AppMessage & { tag: 'state' })['state']): (message: AppMessage) => boolean {
+export function isState(
+  state: (AppMessage & { tag: 'state' })['state']
+): (message: AppMessage) => boolean {
   return (message) => message.tag === 'state' && message.state === state
 }
 

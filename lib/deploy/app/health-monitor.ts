@@ -96,7 +96,8 @@ export class HealthMonitor {
     this.#failure = gate.isReady ? (failures.find((one) => one !== null) ?? null) : notReady
     const passed = !gate.isBad && this.#failure === null
     this.#passes = passed ? this.#passes + 1 : 0
-    if (!passed || this.#state !== 'starting' || this.#passes >= gate.requiredPasses) this.#update(passed)
+    if (!passed || this.#state !== 'starting' || this.#passes >= gate.requiredPasses)
+      this.#update(passed)
     // The listener may have stopped this monitor.
     if (this.#isStopped()) return
     const quick = this.#state === 'starting' || this.#state === 'late'

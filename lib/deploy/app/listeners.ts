@@ -30,7 +30,8 @@ export class Listeners {
       for (const { name } of spec.listen) await this.#client.request('unlisten', { name })
       return
     }
-    if (spec.listen.some((entry) => entry.proxyProtocol !== undefined)) await this.#checkProxyProtocol()
+    if (spec.listen.some((entry) => entry.proxyProtocol !== undefined))
+      await this.#checkProxyProtocol()
     for (const { name, address, proxyProtocol } of spec.listen) {
       const request = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
       const answer = await this.#client.request('listen', request)

@@ -66,7 +66,10 @@ export class ParamsUpdater {
   }
 
   /** Returns the failure reason, or null. */
-  async #apply({ slot, release, gen, before }: TellCommand, number: number): Promise<string | null> {
+  async #apply(
+    { slot, release, gen, before }: TellCommand,
+    number: number
+  ): Promise<string | null> {
     const { home, client, control, orderOf, running } = this.#deps
     const process = running(slot)
     if (process === null) return 'the app is not running'

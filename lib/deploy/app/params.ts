@@ -35,7 +35,9 @@ export async function resolveParams(
   { release, ota, from }: Incoming
 ): Promise<ParamValues> {
   const own = await ownParams(disk, home.tree(release))
-  return own === null ? await inheritedParams(disk, home, { ota, from }) : decodeParams(own, ota.params)
+  return own === null
+    ? await inheritedParams(disk, home, { ota, from })
+    : decodeParams(own, ota.params)
 }
 
 /** Writes the file that the app reads its parameters from. Throws like `resolveParams`. */

@@ -10,9 +10,18 @@ import { journalReasonOf } from '../file-executor.ts'
 import { AppFailures } from '../diagnostics/app-failures.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import type { Home } from '../home/home.ts'
-import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../host/launcher/types.ts'
+import type {
+  LauncherEvent,
+  LauncherView,
+  SlotView,
+  SpawnOrder
+} from '../../host/launcher/types.ts'
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
-import { applyAppMessage, emptyAppReport, type AppMessage } from '../../host/launcher/app-messages.ts'
+import {
+  applyAppMessage,
+  emptyAppReport,
+  type AppMessage
+} from '../../host/launcher/app-messages.ts'
 import { MemoryMonitor } from './memory-monitor.ts'
 import { Activator } from './activator.ts'
 import { AppControl } from './control.ts'
@@ -322,7 +331,9 @@ export class ProcessExecutor {
     const spec = this.#running[slot]?.spec
     this.#stopProbing(slot)
     const { lingerMs, drainMaxMs } = spec ?? defaultStopSettings
-    const graceMs = drain ? graceOf(spec ?? defaultStopSettings) : rollbackGraceOf(this.#running[slot])
+    const graceMs = drain
+      ? graceOf(spec ?? defaultStopSettings)
+      : rollbackGraceOf(this.#running[slot])
     const limits = { lingerMs, drainMaxMs, stallMaxMs: spec?.stallMaxMs }
     this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs })
   }
@@ -353,18 +364,27 @@ export class ProcessExecutor {
         : probe
     )
     const gate = () => gateOf(running)
-    running.prober = new HealthMonitor(this.#clock, { ...spec, probes }, { ...target, gate }, (tag) => {
-      this.#failures.onProbe(slot, tag, running)
-      this.#deps.emit({ tag, slot })
-      running.wasHealthy ||= tag === 'healthy'
-      if (tag === 'healthy') running.onHealthy?.()
-    })
+    running.prober = new HealthMonitor(
+      this.#clock,
+      { ...spec, probes },
+      { ...target, gate },
+      (tag) => {
+        this.#failures.onProbe(slot, tag, running)
+        this.#deps.emit({ tag, slot })
+        running.wasHealthy ||= tag === 'healthy'
+        if (tag === 'healthy') running.onHealthy?.()
+      }
+    )
     running.prober.start()
     const { responsibility } = spec
     if (typeof responsibility === 'object') {
       const bounds = { cwd: target.cwd, env: target.env, timeMs: responsibilityTimeoutMs }
       const ask = async () => await this.#programs.run(responsibility, bounds)
-      running.responsibilityProbe = new ResponsibilityProbe(this.#clock, ask, running.responsibilityProbe?.value)
+      running.responsibilityProbe = new ResponsibilityProbe(
+        this.#clock,
+        ask,
+        running.responsibilityProbe?.value
+      )
     }
   }
 

@@ -70,7 +70,8 @@ export class AppFailures {
 
   async #lastOutput(slot: SlotName | null): Promise<string> {
     try {
-      const output = slot === null ? undefined : (await this.#deps.client.view()).slots[slot]?.output
+      const output =
+        slot === null ? undefined : (await this.#deps.client.view()).slots[slot]?.output
       if (output !== undefined) return output
       // An older launcher has only the log that both versions share.
       const path = join(this.#deps.home.path, 'log', 'app.log')

@@ -103,7 +103,10 @@ export class Home {
   async prepare(): Promise<void> {
     const found = await this.#disk.stat(this.path)
     if (found !== null && found.type !== 'folder') {
-      throw new OtaError('NO_PERMISSION', `the home "${this.path}" is a ${found.type}, not a folder`)
+      throw new OtaError(
+        'NO_PERMISSION',
+        `the home "${this.path}" is a ${found.type}, not a folder`
+      )
     }
     if (found !== null && (found.mode & 0o022) !== 0) {
       throw new OtaError('NO_PERMISSION', `the home "${this.path}" is writable by others`, {
@@ -115,7 +118,8 @@ export class Home {
       const path = join(this.path, name)
       await this.#disk.makeFolder(path, 0o700)
       // The app user must be able to traverse these folders.
-      if (user !== null && sharedModes.has(name)) await this.#disk.chmod(path, sharedModes.get(name) ?? 0o711)
+      if (user !== null && sharedModes.has(name))
+        await this.#disk.chmod(path, sharedModes.get(name) ?? 0o711)
     }
     if (user !== null) await chownFolder(join(this.path, 'tmp/app'), user)
     await this.gens.check()
@@ -126,7 +130,11 @@ export class Home {
    * Twice the artifact (tree and tree core), 1.2 times the state that is copied, and 64 MiB; files
    * likewise (S75). Throws `NO_SPACE`.
    */
-  async preflight({ bytes, entries = 0, state = { bytes: 0, entries: 0 } }: SpaceNeeded): Promise<void> {
+  async preflight({
+    bytes,
+    entries = 0,
+    state = { bytes: 0, entries: 0 }
+  }: SpaceNeeded): Promise<void> {
     const need = 2 * bytes + Math.ceil(1.2 * state.bytes) + diskMarginBytes
     const have = await this.#disk.freeBytes(this.path)
     if (have < need) {

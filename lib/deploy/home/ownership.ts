@@ -66,7 +66,10 @@ async function changeTree(top: string, rule: Rule, log: Log): Promise<void> {
 }
 
 /** Returns why it failed, or null. */
-async function apply({ at, stats }: StateEntry, { uid, gid, mode }: Change): Promise<string | null> {
+async function apply(
+  { at, stats }: StateEntry,
+  { uid, gid, mode }: Change
+): Promise<string | null> {
   let file: fs.FileHandle | undefined
   try {
     if (!stats.isFile() && !stats.isDirectory()) {

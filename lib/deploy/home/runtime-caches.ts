@@ -62,7 +62,11 @@ export class RuntimeCaches {
     this.#report(removed)
   }
 
-  async #verifyWithout(tree: string, expected: ExpectedTree, caches: readonly string[]): Promise<void> {
+  async #verifyWithout(
+    tree: string,
+    expected: ExpectedTree,
+    caches: readonly string[]
+  ): Promise<void> {
     const hidden = new Set(caches)
     const list = async (folder: string): Promise<string[]> =>
       (await this.#disk.list(folder)).filter((name) => !hidden.has(join(folder, name)))

@@ -149,7 +149,9 @@ export class AppObserver {
       confine: (command) => ({ argv: this.#confine(command) })
     })
     for (const socket of sockets.values()) socket.close()
-    child.once('error', (error) => this.#end(unavailable(`the app could not be started: ${error.message}`)))
+    child.once('error', (error) =>
+      this.#end(unavailable(`the app could not be started: ${error.message}`))
+    )
     child.once('exit', (code, signal) => {
       const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`
       const when = this.#readyMs === null ? 'before it was ready' : 'during observation'
@@ -164,7 +166,8 @@ export class AppObserver {
       onMessage: (message) => {
         if (message.tag !== 'health') return
         this.#selfCheck = message.reason === null ? 'ok' : 'bad'
-        if (message.reason !== null) this.#end(failed('health', `the app reports: ${message.reason}`))
+        if (message.reason !== null)
+          this.#end(failed('health', `the app reports: ${message.reason}`))
       },
       onWatchdog: () => this.#end(failed('watchdog', 'the app missed its watchdog deadline')),
       onClosed: () => undefined
@@ -178,7 +181,8 @@ export class AppObserver {
     for (;;) {
       const isReady = pass.level < 2 || channel?.report.ready === true
       // A level 2 app accepts only after `takeover`, which is safe on the jail's sockets.
-      if (isReady && !isActivated) isActivated = channel?.send(`OTA=takeover:${shadowIncarnation}`) === true
+      if (isReady && !isActivated)
+        isActivated = channel?.send(`OTA=takeover:${shadowIncarnation}`) === true
       if (isReady && (await this.#probesPass(target))) break
       if (this.#early !== null) return this.#early
       if (this.#clock.steadyMs() - startedMs >= startTimeoutMs) {
@@ -212,8 +216,10 @@ export class AppObserver {
     const { shadowProbe } = this.#order
     if (shadowProbe !== null) {
       const verdict = interpretHookExit(await this.#hook(shadowProbe, target))
-      if (verdict.tag === 'retry') return unavailable('the shadow probe cannot answer now (exit 75)')
-      if (verdict.tag === 'failed') return failed('health', `the shadow probe failed: ${verdict.text}`)
+      if (verdict.tag === 'retry')
+        return unavailable('the shadow probe cannot answer now (exit 75)')
+      if (verdict.tag === 'failed')
+        return failed('health', `the shadow probe failed: ${verdict.text}`)
     }
     return this.#early ?? passed
   }

@@ -38,7 +38,10 @@ export async function fingerprintEntries(folder: string): Promise<EntryFingerpri
 }
 
 /** Paths created, changed or removed; "." is the folder itself. */
-export function changedPaths(before: EntryFingerprints, after: EntryFingerprints): readonly string[] {
+export function changedPaths(
+  before: EntryFingerprints,
+  after: EntryFingerprints
+): readonly string[] {
   const paths = [...new Set([...before.keys(), ...after.keys()])]
   const changed = paths.filter((path) => before.get(path) !== after.get(path))
   const files = changed.filter((path) => path !== '')

@@ -5,7 +5,11 @@ import { environment, pathExpander } from '../app/environment.ts'
 import type { RunSpec } from '../app/runspec.ts'
 import type { Overlay, Mount, SessionJob } from '../../host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
-import { packageMountPoint, packageMounts, pathInJail } from '../../host/sandbox/jail/package-mounts.ts'
+import {
+  packageMountPoint,
+  packageMounts,
+  pathInJail
+} from '../../host/sandbox/jail/package-mounts.ts'
 import type { SystemMounts } from '../../host/sandbox/jail/system-mounts.ts'
 import { resolverAddress } from '../../host/sandbox/egress/resolver.ts'
 import { listeningSockets, socketsMax } from '../../host/sandbox/egress/unix-sockets.ts'

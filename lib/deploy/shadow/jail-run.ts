@@ -37,7 +37,11 @@ export async function runShadow(
 ): Promise<JailRunResult> {
   const { job, order } = await stageShadow(staging, jail.system)
   const { decoy } = staging
-  let [isUp, before, end]: [boolean, EntryFingerprints, ObserverResult | null] = [false, new Map(), null]
+  let [isUp, before, end]: [boolean, EntryFingerprints, ObserverResult | null] = [
+    false,
+    new Map(),
+    null
+  ]
   const onMessage = (message: ObserverMessage): void => {
     if (message.tag === 'up') isUp = true
     else if (message.tag === 'ready') options.onReady()
@@ -60,7 +64,8 @@ export async function runShadow(
       }
     )
     const result = end ?? missingResult(isUp && !options.signal.aborted, session.output)
-    const after = decoy === null || before.size === 0 ? before : await fingerprintEntries(decoy.path)
+    const after =
+      decoy === null || before.size === 0 ? before : await fingerprintEntries(decoy.path)
     return { ...result, written: changedPaths(before, after), output: session.output }
   } catch (error) {
     if (options.signal.aborted) return skippedShadow('the shadow was cancelled')
@@ -84,7 +89,8 @@ function missingResult(isUp: boolean, output: string): ObserverResult {
   const lines = output.trim().split('\n')
   // Node ends its report of an error with its own version.
   const last = lines.find((line) => /\berror\b/i.test(line)) ?? lines.at(-1) ?? ''
-  if (!isUp) return unavailable(`the first process of the jail did not start: ${last.slice(0, 200)}`)
+  if (!isUp)
+    return unavailable(`the first process of the jail did not start: ${last.slice(0, 200)}`)
   return { ...unavailable('the jail exited prematurely'), answer: 'fail', reason: 'exit' }
 }
 

@@ -11,7 +11,12 @@ import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
 import { journalReasonOf } from '../file-executor.ts'
 import type { Freezer } from '../snapshot/take-snapshot.ts'
 import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
-import { pruneShadowReports, saveShadowReport, type ShadowAnswer, type ShadowReport } from './report.ts'
+import {
+  pruneShadowReports,
+  saveShadowReport,
+  type ShadowAnswer,
+  type ShadowReport
+} from './report.ts'
 import { skippedShadow } from './jail-run.ts'
 import { ShadowRunner, type ShadowResult } from './runner.ts'
 import type { Migrator } from '../state/migrator.ts'

@@ -52,7 +52,8 @@ export async function prepareShadowState(
   deps: ShadowStateDeps,
   request: ShadowStateRequest
 ): Promise<
-  ({ readonly tag: 'shown' } & PreparedState) | { readonly tag: 'unavailable'; readonly why: string }
+  | ({ readonly tag: 'shown' } & PreparedState)
+  | { readonly tag: 'unavailable'; readonly why: string }
 > {
   const { disk, home } = deps
   const { from, release } = request
@@ -80,7 +81,8 @@ export async function prepareShadowState(
 async function mountLive(
   live: string
 ): Promise<
-  ({ readonly tag: 'shown' } & PreparedState) | { readonly tag: 'unavailable'; readonly why: string }
+  | ({ readonly tag: 'shown' } & PreparedState)
+  | { readonly tag: 'unavailable'; readonly why: string }
 > {
   const { uid, gid } = await onDisk('look at', live, async () => await fs.lstat(live))
   if (uid === 0) {
@@ -108,7 +110,11 @@ interface SnapshotSource {
   readonly before: OtaJson
 }
 
-async function snapshot(deps: ShadowStateDeps, request: ShadowStateRequest, source: SnapshotSource): Promise<Snapshot> {
+async function snapshot(
+  deps: ShadowStateDeps,
+  request: ShadowStateRequest,
+  source: SnapshotSource
+): Promise<Snapshot> {
   const { clock, app } = deps
   const { live, before } = source
   const into = join(request.folder, 'copy')

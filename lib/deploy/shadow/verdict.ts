@@ -86,7 +86,11 @@ function triedToConnect({ refused = 0, seen }: JailRunResult): boolean {
 function evaluateNetwork(
   end: JailRunResult,
   rules: ShadowRules
-): { readonly answer: ShadowAnswer; readonly why: string; readonly unexpected: readonly Destination[] } {
+): {
+  readonly answer: ShadowAnswer
+  readonly why: string
+  readonly unexpected: readonly Destination[]
+} {
   if (rules.phoneHome === 'off') return { answer: 'off', why: '', unexpected: [] }
   if (end.seen === null) {
     return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }

@@ -37,5 +37,7 @@ export async function planCopy(from: string): Promise<CopyPlan> {
 
 /** Whether a path lies in one of the folders that are left out. */
 export function isExcluded(path: string, excluded: readonly string[]): boolean {
-  return excluded.some((folder) => folder === '.' || path === folder || path.startsWith(`${folder}/`))
+  return excluded.some(
+    (folder) => folder === '.' || path === folder || path.startsWith(`${folder}/`)
+  )
 }

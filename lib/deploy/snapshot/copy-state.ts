@@ -98,7 +98,11 @@ async function tryMethods(task: Task, options: CopyOptions): Promise<CopyResult>
   return unavailable(`the state cannot be copied: ${reasons.join('; ')}`)
 }
 
-async function findObstacle(method: CopyMethod, task: Task, options: CopyOptions): Promise<string | null> {
+async function findObstacle(
+  method: CopyMethod,
+  task: Task,
+  options: CopyOptions
+): Promise<string | null> {
   const { from, into, plan } = task
   switch (method) {
     case 'reflink':
@@ -137,7 +141,11 @@ async function copyTree({ from, into, plan }: Task, flags: number): Promise<void
 }
 
 /** Folders are visited after their contents. Sockets, pipes and devices are skipped. */
-async function copyEntry({ path, at, stats }: StateEntry, to: string, flags: number): Promise<void> {
+async function copyEntry(
+  { path, at, stats }: StateEntry,
+  to: string,
+  flags: number
+): Promise<void> {
   if (stats.isDirectory()) {
     await fs.mkdir(to, { recursive: true, mode: 0o700 })
     await copyAttributes(to, stats)

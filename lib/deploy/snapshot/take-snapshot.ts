@@ -47,7 +47,8 @@ export async function takeSnapshot(
   if (app === null) return done('still', await copyState(from, into, { ...rest, still: true }))
   if (mode === 'crash') return done('crash', await copyState(from, into, { ...rest, still: false }))
   try {
-    if (!(await app.freeze())) return done('crash', unavailable('the app did not confirm the freeze'))
+    if (!(await app.freeze()))
+      return done('crash', unavailable('the app did not confirm the freeze'))
     const frozen = clock.steadyMs()
     const result = await copyState(from, into, { ...rest, still: false })
     const took = Math.round(clock.steadyMs() - frozen)

@@ -1,5 +1,8 @@
 import { OtaError } from '../../base/errors.ts'
-import { stateIncompatibilities, type StateBefore } from '../../records/ota-json/state-compatibility.ts'
+import {
+  stateIncompatibilities,
+  type StateBefore
+} from '../../records/ota-json/state-compatibility.ts'
 import type { StateRules } from '../../records/ota-json/types.ts'
 import type { RunSpec } from '../app/runspec.ts'
 import type { HandoverPlan, CheckRequirement } from '../../cutover/state.ts'

@@ -88,7 +88,11 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
   }
 }
 
-const outOfSpace: HookVerdict = { tag: 'failed', number: null, text: 'killed for lack of disk space' }
+const outOfSpace: HookVerdict = {
+  tag: 'failed',
+  number: null,
+  text: 'killed for lack of disk space'
+}
 
 async function outcomeOf(
   job: HookJob,
@@ -113,7 +117,9 @@ async function readResult(path: string): Promise<Bytes | null> {
   return await onDisk('read', path, async () => new Uint8Array(await fs.readFile(path)))
 }
 
-function pathVariables(folders: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+function pathVariables(
+  folders: Readonly<Record<string, string>>
+): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.keys(folders).map((name) => [name, mountPoint(name)]))
 }
 

@@ -14,7 +14,12 @@ import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
 import { journalReasonOf } from '../file-executor.ts'
 import type { HookOutcome } from './jailed-hook.ts'
 import { hookFailure, runLocalHook } from './local-hook.ts'
-import { runTransition, type InstalledVersion, type StateTransition, type TransitionResult } from './transition.ts'
+import {
+  runTransition,
+  type InstalledVersion,
+  type StateTransition,
+  type TransitionResult
+} from './transition.ts'
 import { firstDifference } from './walk.ts'
 
 export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
@@ -50,7 +55,9 @@ export class Migrator {
   async perform(command: StateCommand): Promise<Event> {
     const { op } = command
     try {
-      const result = await (command.tag === 'migrate' ? this.#migrate(command) : this.#down(command))
+      const result = await (command.tag === 'migrate'
+        ? this.#migrate(command)
+        : this.#down(command))
       if (result.tag === 'failed') await this.#deps.home.discardGens(op)
       return result
     } catch (error) {
@@ -88,7 +95,9 @@ export class Migrator {
   async #rehearse(
     { op, release, from }: MigrationRequest,
     copy: string
-  ): Promise<Exclude<TransitionResult, { tag: 'done' }> | { readonly tag: 'event'; readonly event: Event }> {
+  ): Promise<
+    Exclude<TransitionResult, { tag: 'done' }> | { readonly tag: 'event'; readonly event: Event }
+  > {
     const rehearsed = { tag: 'event', event: { tag: 'rehearsed', op } } as const
     const [before, after] = [await this.#version(from.release), await this.#version(release)]
     const migrates = needsMigration(before, after)
@@ -101,15 +110,27 @@ export class Migrator {
     if (damage !== null) return { tag: 'failed', reason: damage, text: 'the tree changed' }
     const startMs = this.#clock.steadyMs()
     const made = this.#deps.home.rehearsed(op)
-    const transition = { down: false, before, after, old: copy, scratch: this.#deps.home.stateWork(op) }
-    const result = await this.#runTransition(jail, release, { ...transition, made: migrates ? await recreateFolder(made) : null })
+    const transition = {
+      down: false,
+      before,
+      after,
+      old: copy,
+      scratch: this.#deps.home.stateWork(op)
+    }
+    const result = await this.#runTransition(jail, release, {
+      ...transition,
+      made: migrates ? await recreateFolder(made) : null
+    })
     if (result.tag !== 'done') return result
     const pauseMs = Math.round(this.#clock.steadyMs() - startMs)
     this.#log('rehearsed', { op, ms: pauseMs })
     if (!migrates) return rehearsed
     const again = `${made}.again`
     try {
-      const second = await this.#runTransition(jail, release, { ...transition, made: await recreateFolder(again) })
+      const second = await this.#runTransition(jail, release, {
+        ...transition,
+        made: await recreateFolder(again)
+      })
       if (second.tag !== 'done') return second
       const path = await firstDifference(made, again)
       if (path === null) return { tag: 'event', event: { ...rehearsed.event, pauseMs } }
@@ -133,7 +154,12 @@ export class Migrator {
     const damage = await verify(release)
     if (damage !== null) return failed(damage)
     if (!(await this.#runBeforeHook({ op, release, from }))) return failed('hook')
-    return await this.#createGeneration(jail, { op, release, from, way: { down: false, before, after } })
+    return await this.#createGeneration(jail, {
+      op,
+      release,
+      from,
+      way: { down: false, before, after }
+    })
   }
 
   /** Runs the down migration. If it fails and `lossOk` is set, uses the old generation. */
@@ -148,7 +174,10 @@ export class Migrator {
     return made.tag === 'failed' && lossOk ? { tag: 'sealed', op, gen: to.gen } : made
   }
 
-  async #makeDown({ op, from }: StateCommand & { tag: 'down' }, transition: Direction): Promise<Event> {
+  async #makeDown(
+    { op, from }: StateCommand & { tag: 'down' },
+    transition: Direction
+  ): Promise<Event> {
     const jail = await this.#jail()
     if (jail === null) return { tag: 'failed', op, reason: 'unavailable' }
     const damage = await this.#deps.verify(from.release)
@@ -182,10 +211,17 @@ export class Migrator {
     return { tag: 'sealed', op, gen }
   }
 
-  async #runTransition(jail: Jail, release: string, transition: StateTransition): Promise<TransitionResult> {
+  async #runTransition(
+    jail: Jail,
+    release: string,
+    transition: StateTransition
+  ): Promise<TransitionResult> {
     const hooks: HookOutcome[] = []
     const onHook = (outcome: HookOutcome): void => void hooks.push(outcome)
-    const result = await runTransition({ clock: this.#clock, log: this.#log, jail, onHook }, transition)
+    const result = await runTransition(
+      { clock: this.#clock, log: this.#log, jail, onHook },
+      transition
+    )
     if (result.tag === 'done') return result
     const message = result.tag === 'retry' ? 'asked to be retried (exit code 75)' : result.text
     const { exitCode, output } = hooks.at(-1) ?? {}
@@ -211,7 +247,10 @@ export class Migrator {
     const { home, local } = this.#deps
     const env = { OTA_OP: String(op), OTA_RELEASE: release, OTA_FROM_RELEASE: from.release }
     const places = home.places(release, from.gen)
-    const failure = await runLocalHook(local().hooks, 'before', { ...env, OTA_STATE_DIR: places.state })
+    const failure = await runLocalHook(local().hooks, 'before', {
+      ...env,
+      OTA_STATE_DIR: places.state
+    })
     if (failure === null) return true
     this.#log('hook-failed', { when: 'before', ...failure })
     this.#deps.failures?.record(hookFailure(release, 'before', failure))
@@ -228,7 +267,10 @@ interface MigrationRequest {
 type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
 
 /** Only `snapshot` state is migrated, and only when the schema changes. */
-function needsMigration({ ota: before }: InstalledVersion, { ota: after }: InstalledVersion): boolean {
+function needsMigration(
+  { ota: before }: InstalledVersion,
+  { ota: after }: InstalledVersion
+): boolean {
   return after.state.class === 'snapshot' && before.state.schema !== after.state.schema
 }
 

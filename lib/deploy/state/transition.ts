@@ -14,7 +14,12 @@ import type { Jail } from '../../host/sandbox/jail/jail.ts'
 import { jailUser } from '../../host/sandbox/jail/job.ts'
 import { chownForJail } from '../../host/sandbox/jail/spawn.ts'
 import { copyState } from '../snapshot/copy-state.ts'
-import { checkResultDigest, findDataLoss, checkResultProblem, type CheckedState } from './data-loss-check.ts'
+import {
+  checkResultDigest,
+  findDataLoss,
+  checkResultProblem,
+  type CheckedState
+} from './data-loss-check.ts'
 import { runHook, type HookJob, type HookOutcome } from './jailed-hook.ts'
 import { freeDiskBytes } from './disk-guard.ts'
 
@@ -56,7 +61,10 @@ export interface TransitionDeps {
  * Checks the old state, migrates it, checks the result and verifies that no durable kind was lost.
  * Every hook sees the old state read-only.
  */
-export async function runTransition(deps: TransitionDeps, transition: StateTransition): Promise<TransitionResult> {
+export async function runTransition(
+  deps: TransitionDeps,
+  transition: StateTransition
+): Promise<TransitionResult> {
   const { scratch } = transition
   await onDisk('make folder', scratch, async () => {
     await rm(scratch, { recursive: true, force: true })
@@ -79,7 +87,10 @@ export async function runTransition(deps: TransitionDeps, transition: StateTrans
  * A path to the old state that the jail user can read: a copy if another user owns it. Null if the
  * copy fails.
  */
-async function readableState({ jail, log }: TransitionDeps, { old, scratch }: StateTransition): Promise<string | null> {
+async function readableState(
+  { jail, log }: TransitionDeps,
+  { old, scratch }: StateTransition
+): Promise<string | null> {
   if (process.getuid?.() !== 0) return old
   const { uid } = await onDisk('look at', old, async () => await lstat(old))
   if (uid === Number(jailUser)) return old

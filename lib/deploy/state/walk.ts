@@ -122,7 +122,10 @@ export async function sealTree(top: string, owner: Owner | null): Promise<void> 
     }
     const isPlain = stats.isFile() || stats.isDirectory()
     if (!isPlain || (stats.isFile() && (stats.mode & SPECIAL_BITS) !== 0)) {
-      throw new OtaError('BAD_TREE', `state must not contain "${path}": set-id file or special file`)
+      throw new OtaError(
+        'BAD_TREE',
+        `state must not contain "${path}": set-id file or special file`
+      )
     }
     const flags = stats.isDirectory() ? O_RDONLY | O_DIRECTORY : O_RDONLY | O_NOFOLLOW | O_NONBLOCK
     const file = await fs.open(at, flags)

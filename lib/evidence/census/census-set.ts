@@ -120,7 +120,8 @@ export class CensusSet {
       }))
     )
     const worst = this.#order[censusMax - 1]
-    const kthRank = worst === undefined ? maxRankBytes() : rankBytes((censusRank(worst.ticket) << 16n) | 1n)
+    const kthRank =
+      worst === undefined ? maxRankBytes() : rankBytes((censusRank(worst.ticket) << 16n) | 1n)
     const view = { ref: this.ref, count: members.length, kthRank, members }
     this.#view = { version: this.version, view }
     return view
@@ -141,7 +142,10 @@ export function estimateSize(tickets: readonly bigint[], k = censusMax): number 
   return Number((BigInt(k - 1) << 128n) / (worst === 0n ? 1n : worst))
 }
 
-export function toCensusMember({ ref }: CensusSet, { hex, key, saidMs, census }: Entry): CensusMember {
+export function toCensusMember(
+  { ref }: CensusSet,
+  { hex, key, saidMs, census }: Entry
+): CensusMember {
   const { running, flags, eraBits } = census
   const heldBack = (flags & 19) !== 0
   const about = toHex(ref.subject)

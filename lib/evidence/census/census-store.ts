@@ -95,7 +95,8 @@ export class CensusStore {
   /** The newest record of each node, if it is at most three intervals old. */
   members(nowMs: number): readonly CensusMember[] {
     const cached = this.#members
-    if (cached !== null && cached.version === this.version && nowMs < cached.until) return cached.list
+    if (cached !== null && cached.version === this.version && nowMs < cached.until)
+      return cached.list
     const newest = new Map<string, CensusMember>()
     let until = Infinity
     for (const set of this.#sets.values()) {
@@ -209,10 +210,18 @@ export interface EraCensus {
 }
 
 /** Merges the hourly and ten-minute censuses, keeping the newest record of each node. */
-export function mergeEraCensus(hourlyStore: CensusStore, frequentStore: CensusStore, nowMs: number): EraCensus {
+export function mergeEraCensus(
+  hourlyStore: CensusStore,
+  frequentStore: CensusStore,
+  nowMs: number
+): EraCensus {
   const newest = new Map(hourlyStore.members(nowMs).map((member) => [member.hex, member]))
   for (const member of frequentStore.members(nowMs)) {
     if ((newest.get(member.hex)?.saidMs ?? 0) <= member.saidMs) newest.set(member.hex, member)
   }
-  return { now: [...newest.values()], hours: hourlyStore.past(nowMs), nodes: hourlyStore.estimate(nowMs).nodes }
+  return {
+    now: [...newest.values()],
+    hours: hourlyStore.past(nowMs),
+    nodes: hourlyStore.estimate(nowMs).nodes
+  }
 }

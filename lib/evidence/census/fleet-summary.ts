@@ -77,7 +77,10 @@ export function summariseFleet(
 }
 
 /** Computes shares from a sample. The error is zero if the sample covers the whole fleet. */
-export function summariseSample(sample: readonly SampledNode[], { nodes, before }: CensusSize): FleetSummary {
+export function summariseSample(
+  sample: readonly SampledNode[],
+  { nodes, before }: CensusSize
+): FleetSummary {
   const isComplete = nodes <= sample.length
   const groupBy = (names: (census: Census) => readonly string[]): readonly FleetGroup[] =>
     groupSample(sample, names, isComplete)

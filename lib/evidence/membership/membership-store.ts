@@ -165,7 +165,8 @@ export class MembershipStore {
   /** Evicts memberships that are neither common nor recently used. Returns false if still full. */
   #evictUnused(): boolean {
     for (const [hex, { node, slotId }] of this.#wires) {
-      if (node === this.#ownKey || this.#recentlyUsed.has(node) || this.#common.has(slotId)) continue
+      if (node === this.#ownKey || this.#recentlyUsed.has(node) || this.#common.has(slotId))
+        continue
       this.#wires.delete(hex)
       this.#slots.forget(fromHex(node))
       this.#seats.delete(node)

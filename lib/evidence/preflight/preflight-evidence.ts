@@ -8,7 +8,13 @@ import type { SetRef, SetView } from '../gossip-interface.ts'
 import { stageLag, type Rollout } from '../rollouts.ts'
 import type { Evictable } from '../evidence-budget.ts'
 import type { PoolSeat } from '../membership/pool-seat.ts'
-import { lacksShadow, summariseShadows, shadowsMax, type ShadowPayload, type ShadowSummary } from './shadow-results.ts'
+import {
+  lacksShadow,
+  summariseShadows,
+  shadowsMax,
+  type ShadowPayload,
+  type ShadowSummary
+} from './shadow-results.ts'
 import { RankedRecords, type SignerRecords } from './ranked-records.ts'
 import {
   countVotes,

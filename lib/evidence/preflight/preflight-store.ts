@@ -46,7 +46,9 @@ export class PreflightStore {
       if (!byRelease.has(hex) && trustState.held.has(hex)) byRelease.set(hex, preflight)
     }
     this.#byRelease = byRelease
-    this.#bySubject = new Map([...byRelease.values()].map((preflight) => [preflight.rollout.subject, preflight]))
+    this.#bySubject = new Map(
+      [...byRelease.values()].map((preflight) => [preflight.rollout.subject, preflight])
+    )
   }
 
   /** Removes the records of nodes whose slot is no longer valid. */

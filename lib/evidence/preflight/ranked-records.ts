@@ -91,7 +91,9 @@ export class RankedRecords<T> {
 
   view(ref: SetRef): SetView {
     const worst = this.#order[this.#max - 1]
-    const members = this.#order.flatMap(({ words: records }) => records.map(({ id, wire }) => ({ id, wire })))
+    const members = this.#order.flatMap(({ words: records }) =>
+      records.map(({ id, wire }) => ({ id, wire }))
+    )
     this.#view ??= {
       ref,
       count: members.length,
@@ -125,7 +127,9 @@ function seqOf<T>({ words: records }: SignerRecords<T>): number {
 function newest<T>(records: readonly VerifiedRecord<T>[]): readonly VerifiedRecord<T>[] {
   const seq = Math.max(...records.map((record) => record.seq))
   return records
-    .filter((record, i) => record.seq === seq && records.findIndex((a) => a.idHex === record.idHex) === i)
+    .filter(
+      (record, i) => record.seq === seq && records.findIndex((a) => a.idHex === record.idHex) === i
+    )
     .toSorted((a, b) => (a.idHex < b.idHex ? -1 : 1))
     .slice(0, 2)
 }

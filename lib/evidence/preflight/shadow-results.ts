@@ -30,7 +30,10 @@ export const shadowsMax = 128
 const unableMax = 64
 
 /** Counts only the `first` lowest-ranked nodes that could run a shadow. */
-export function summariseShadows(signers: readonly SignerRecords<ShadowPayload>[], first: number): ShadowSummary {
+export function summariseShadows(
+  signers: readonly SignerRecords<ShadowPayload>[],
+  first: number
+): ShadowSummary {
   const results = signers.flatMap((signer) => soleRecord(signer)?.payload ?? [])
   const counted = results.filter(({ result }) => result !== 'unable').slice(0, first)
   const failed = counted.filter(({ result }) => result === 'fail')

@@ -42,7 +42,10 @@ export function eligibleWeight({ policy }: Pick<Rollout, 'policy'>): number {
 }
 
 /** The voting deadline. It uses only signed dates, so all nodes agree on it. */
-export function votesEndMs({ controls }: TrustState, { id, known, resume, policy }: Rollout): number {
+export function votesEndMs(
+  { controls }: TrustState,
+  { id, known, resume, policy }: Rollout
+): number {
   const resumes = controls.filter(
     ({ body }) => body.action === 'resume' && body.resume === resume && equal(body.release, id)
   )

@@ -70,7 +70,10 @@ export const emptyAggregate: Aggregate = buildAggregate(new Map(), new Map(), ne
 /** Aggregates one rollout, recounting only the sets that changed. */
 export class Aggregator {
   readonly #rollout: Rollout
-  readonly #tallies = new Map<StageSet, { version: number; exclusions: TallyExclusions; tally: StageTally }>()
+  readonly #tallies = new Map<
+    StageSet,
+    { version: number; exclusions: TallyExclusions; tally: StageTally }
+  >()
   #conflicts: ReadonlySet<string> = new Set()
 
   constructor(rollout: Rollout) {
@@ -87,7 +90,10 @@ export class Aggregator {
       excess.size === 0
         ? uncapped
         : new Map(
-            sets.map((set) => [set, set.tally({ ...exclusions, failures: excess }, this.#deadlines(set))])
+            sets.map((set) => [
+              set,
+              set.tally({ ...exclusions, failures: excess }, this.#deadlines(set))
+            ])
           )
     return buildAggregate(tallies, uncapped, this.#conflicts)
   }
@@ -103,7 +109,9 @@ export class Aggregator {
 
   #tally(set: StageSet, exclusions: TallyExclusions): StageTally {
     const cached = this.#tallies.get(set)
-    const isSame = cached?.exclusions.nodes === exclusions.nodes && cached.exclusions.opened === exclusions.opened
+    const isSame =
+      cached?.exclusions.nodes === exclusions.nodes &&
+      cached.exclusions.opened === exclusions.opened
     if (isSame && cached.version === set.version) return cached.tally
     const tally = set.tally(exclusions, this.#deadlines(set))
     this.#tallies.set(set, { version: set.version, exclusions, tally })
@@ -296,7 +304,13 @@ function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly Stage
   const out: { -readonly [K in keyof StageCount]: StageCount[K] }[] = []
   for (const [{ options }, tally] of tallies) {
     const { stage } = options
-    const count = (out[stage] ??= { stage, treated: 0, controls: 0, treatedFailed: 0, treatedDone: 0 })
+    const count = (out[stage] ??= {
+      stage,
+      treated: 0,
+      controls: 0,
+      treatedFailed: 0,
+      treatedDone: 0
+    })
     if (options.arm === 'control') {
       count.controls += tally.enrolled
       continue

@@ -24,7 +24,10 @@ export function collectReadings(
     const key = stage * 256 + stratum
     const block = blocks.get(key) ?? { treated: emptyArm, controls: emptyArm }
     const readings = readArm(set, metric, excluded)
-    blocks.set(key, arm === 'treated' ? { ...block, treated: readings } : { ...block, controls: readings })
+    blocks.set(
+      key,
+      arm === 'treated' ? { ...block, treated: readings } : { ...block, controls: readings }
+    )
   }
   return [...blocks]
     .toSorted(([a], [b]) => a - b)

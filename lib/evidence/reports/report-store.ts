@@ -40,7 +40,9 @@ export class ReportStore {
       if (!byRelease.has(hex) && trustState.held.has(hex)) byRelease.set(hex, entry)
     }
     this.#byRelease = byRelease
-    this.#bySubject = new Map([...byRelease.values()].map((entry) => [entry.rollout.subject, entry]))
+    this.#bySubject = new Map(
+      [...byRelease.values()].map((entry) => [entry.rollout.subject, entry])
+    )
   }
 
   /** Looks up a rollout by hex release id. */

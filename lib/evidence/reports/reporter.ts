@@ -77,7 +77,9 @@ export function recordReport(reporter: Reporter, report: StageReport): boolean {
   reporter.conflict = contradicts(reporter.reports)
   reporter.live = reporter.reports.reduce((a, b) => (b.seq > a.seq ? b : a))
   // A consistent older report is kept only to detect later contradictions.
-  return reporter.conflict ? !wasConflict || reporter.reports.includes(report) : previous !== reporter.live
+  return reporter.conflict
+    ? !wasConflict || reporter.reports.includes(report)
+    : previous !== reporter.live
 }
 
 /** The reports to advertise: the latest, or all of them if they prove a conflict. */

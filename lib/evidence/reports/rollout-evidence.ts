@@ -9,7 +9,12 @@ import { recordReport, toStageReport, type Reporter } from './reporter.ts'
 import { groupCount, stageLag, type Rollout } from '../rollouts.ts'
 import type { PoolSeat } from '../membership/pool-seat.ts'
 import { StageSet } from './stage-set.ts'
-import { VerdictSet, verdictKindIndex, type MajorityVerdict, type VerdictKind } from './verdict-set.ts'
+import {
+  VerdictSet,
+  verdictKindIndex,
+  type MajorityVerdict,
+  type VerdictKind
+} from './verdict-set.ts'
 
 /** The set and rank that a report would have. */
 export interface ReportPosition {
@@ -76,7 +81,10 @@ export class RolloutEvidence {
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
     const { lottery, bands } = this.rollout
     const u = drawPosition(lottery.seed, signer)
-    return stageOf(bands, { u, who: populationOf(stratum), lag: stageLag(this.rollout, seat) }) ?? Infinity
+    return (
+      stageOf(bands, { u, who: populationOf(stratum), lag: stageLag(this.rollout, seat) }) ??
+      Infinity
+    )
   }
 
   /** Whether a report has a rank among the k of its set. */
@@ -122,7 +130,10 @@ export class RolloutEvidence {
 
   fold(): Aggregate {
     if (this.#aggregateCache?.version !== this.#version) {
-      this.#aggregateCache = { version: this.#version, fold: this.#aggregator.aggregate([...this.#sets.values()]) }
+      this.#aggregateCache = {
+        version: this.#version,
+        fold: this.#aggregator.aggregate([...this.#sets.values()])
+      }
     }
     return this.#aggregateCache.fold
   }

@@ -213,7 +213,10 @@ function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number):
   return live.result !== 'fail' && (arm === 'treated' || ownStage > opened)
 }
 
-function nextDeadline({ heardMs, live }: Reporter, { checkpointsMs, graceMs }: ReportDeadlines): number {
+function nextDeadline(
+  { heardMs, live }: Reporter,
+  { checkpointsMs, graceMs }: ReportDeadlines
+): number {
   return heardMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
 }
 

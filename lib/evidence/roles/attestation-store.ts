@@ -126,7 +126,11 @@ function merge(slot: AttestationSlot, record: AttestationRecord): AttestationSlo
 
 type Compare = (a: AttestationRecord, b: AttestationRecord) => number
 
-function greater(existing: AttestationRecord | null, record: AttestationRecord, compare: Compare): AttestationRecord {
+function greater(
+  existing: AttestationRecord | null,
+  record: AttestationRecord,
+  compare: Compare
+): AttestationRecord {
   return existing === null || compare(record, existing) > 0 ? record : existing
 }
 
@@ -141,7 +145,11 @@ function byExpiry(a: AttestationRecord, b: AttestationRecord): number {
 }
 
 /** The distinct records of a slot. */
-export function slotRecords({ agree, dispute, lasting }: AttestationSlot): readonly AttestationRecord[] {
+export function slotRecords({
+  agree,
+  dispute,
+  lasting
+}: AttestationSlot): readonly AttestationRecord[] {
   return [agree, dispute, lasting === dispute ? null : lasting].filter((record) => record !== null)
 }
 

@@ -32,7 +32,11 @@ export function summariseAttestations(
   }
 }
 
-function openDisputes(slot: AttestationSlot, context: RoleContext, nowMs: number): readonly Dispute[] {
+function openDisputes(
+  slot: AttestationSlot,
+  context: RoleContext,
+  nowMs: number
+): readonly Dispute[] {
   const member = context.builders.get(slot.signer)
   if (member === undefined) return []
   const { label, organisation } = member

@@ -2,7 +2,13 @@ import { alloc, toHex } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { Beacon, Evidence } from '../../records/evidence/types.ts'
 import type { SetRef } from '../gossip-interface.ts'
-import { toRoleRecord, detach, conflictProof, type RoleRecord, type RoleStore } from './role-record.ts'
+import {
+  toRoleRecord,
+  detach,
+  conflictProof,
+  type RoleRecord,
+  type RoleStore
+} from './role-record.ts'
 import type { RoleContext } from './role-context.ts'
 
 type BeaconRecord = RoleRecord<Beacon>

@@ -3,7 +3,13 @@ import { DAY } from '../../base/units.ts'
 import type { Brake, Evidence } from '../../records/evidence/types.ts'
 import { isLifted } from '../../trust/queries/release-permission.ts'
 import type { SetRef } from '../gossip-interface.ts'
-import { toRoleRecord, byId, uniqueRecords, type RoleRecord, type RoleStore } from './role-record.ts'
+import {
+  toRoleRecord,
+  byId,
+  uniqueRecords,
+  type RoleRecord,
+  type RoleStore
+} from './role-record.ts'
 import type { RoleContext } from './role-context.ts'
 
 export interface BrakePayload {
@@ -70,7 +76,8 @@ export class BrakeStore implements RoleStore<BrakePayload> {
   /** Refuses a key's fourth brake in an epoch. Expired brakes stay stored, which blocks replays. */
   hasRoom(record: RoleRecord<BrakePayload>): boolean {
     const existing = this.#groups.get(recordKey(record))
-    if (existing !== undefined) return this.#selectVariants([...existing.records, record]).includes(record)
+    if (existing !== undefined)
+      return this.#selectVariants([...existing.records, record]).includes(record)
     return this.#withinQuota([...this.#groups.values(), newGroup(record)]).has(recordKey(record))
   }
 
@@ -117,7 +124,9 @@ export class BrakeStore implements RoleStore<BrakePayload> {
   }
 
   /** Keeps two variants, preferring lifted ones so that a third cannot reactivate the brake. */
-  #selectVariants(records: readonly RoleRecord<BrakePayload>[]): readonly RoleRecord<BrakePayload>[] {
+  #selectVariants(
+    records: readonly RoleRecord<BrakePayload>[]
+  ): readonly RoleRecord<BrakePayload>[] {
     const { trustState } = this.#context
     const order = ({ id }: RoleRecord<BrakePayload>) => (isLifted(trustState, id) ? 0 : 1)
     const sorted = uniqueRecords(records).toSorted((a, b) => order(a) - order(b) || byId(a, b))

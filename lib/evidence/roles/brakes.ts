@@ -12,7 +12,12 @@ interface Span {
 const none: Brakes = { live: [], acts: false, untilMs: null, lastEndMs: null }
 
 /** The combined effect of all brakes on one release at `nowMs` (S104). */
-export function evaluateBrakes(store: BrakeStore, context: RoleContext, hex: string, nowMs: number): Brakes {
+export function evaluateBrakes(
+  store: BrakeStore,
+  context: RoleContext,
+  hex: string,
+  nowMs: number
+): Brakes {
   const groups = store.groupsOf(hex)
   if (groups.length === 0) return none
   const keys = new Set(groups.map(({ signer }) => signer))
@@ -44,7 +49,8 @@ function spansOf(store: BrakeStore, groups: readonly BrakeGroup[]): readonly Spa
     highest = group.seq
     const startMs = group.receivedMs
     const previous = spans.pop()
-    if (previous !== undefined) spans.push({ ...previous, endMs: Math.min(previous.endMs, startMs) })
+    if (previous !== undefined)
+      spans.push({ ...previous, endMs: Math.min(previous.endMs, startMs) })
     if (store.isLifted(group)) continue
     const lastsMs = Math.min(...group.records.map(({ payload }) => payload.lastsMs))
     spans.push({ group, startMs, endMs: startMs + lastsMs })
@@ -53,7 +59,11 @@ function spansOf(store: BrakeStore, groups: readonly BrakeGroup[]): readonly Spa
 }
 
 /** The last time up to now at which the number of braking keys fell below the threshold. */
-function findLastEnd(spansByKey: readonly (readonly Span[])[], need: number, nowMs: number): number | null {
+function findLastEnd(
+  spansByKey: readonly (readonly Span[])[],
+  need: number,
+  nowMs: number
+): number | null {
   const count = (isLive: (span: Span) => boolean) =>
     spansByKey.filter((spans) => spans.some(isLive)).length
   const ends = spansByKey

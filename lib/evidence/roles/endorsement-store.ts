@@ -3,7 +3,13 @@ import { SECOND } from '../../base/units.ts'
 import { endorserOf } from '../../records/authority/approval-extensions.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { SetRef } from '../gossip-interface.ts'
-import { toRoleRecord, detach, conflictProof, type RoleRecord, type RoleStore } from './role-record.ts'
+import {
+  toRoleRecord,
+  detach,
+  conflictProof,
+  type RoleRecord,
+  type RoleStore
+} from './role-record.ts'
 import type { RoleContext } from './role-context.ts'
 import type { Endorsement } from './types.ts'
 
@@ -60,7 +66,10 @@ export class EndorsementStore implements RoleStore<EndorsementPayload> {
   }
 
   add(record: EndorsementRecord): 'news' {
-    this.#byRelease.set(record.payload.hex, newest([...this.#recordsFor(record.payload.hex), record]))
+    this.#byRelease.set(
+      record.payload.hex,
+      newest([...this.#recordsFor(record.payload.hex), record])
+    )
     return 'news'
   }
 

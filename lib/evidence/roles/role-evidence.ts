@@ -17,7 +17,14 @@ import { detectWithholding, type HadDigest } from './withholding.ts'
 import { EndorsementStore } from './endorsement-store.ts'
 import { evaluateFreshness } from './freshness.ts'
 import { buildRoleContext, type RoleContext } from './role-context.ts'
-import type { Attestations, Brakes, WithholdingClaim, Endorsement, Freshness, PersistedRecord } from './types.ts'
+import type {
+  Attestations,
+  Brakes,
+  WithholdingClaim,
+  Endorsement,
+  Freshness,
+  PersistedRecord
+} from './types.ts'
 
 export interface RoleEvidenceOptions {
   readonly trustState: TrustState
@@ -46,7 +53,8 @@ export class RoleEvidence {
   #waitingSinceMs: number | null = null
   #nowMs = 0
   #version = 0
-  #persistCache: { readonly version: number; readonly list: readonly PersistedRecord[] } | null = null
+  #persistCache: { readonly version: number; readonly list: readonly PersistedRecord[] } | null =
+    null
   #views: ViewCache | null = null
   /** The last future-dated beacon id of each key, so that it is reported once (S48). */
   readonly #futureBeacons = new Map<string, string>()
@@ -164,7 +172,8 @@ export class RoleEvidence {
   /** Ignores a future-dated record. A validly signed beacon reports clock skew, once (S48). */
   #handleFutureDated(record: RoleRecord<unknown>, evidence: Evidence): OfferResult {
     if (evidence.body.tag !== 'beacon') return ignored
-    if (this.#futureBeacons.get(record.signer) === record.idHex) return { ...ignored, id: record.id }
+    if (this.#futureBeacons.get(record.signer) === record.idHex)
+      return { ...ignored, id: record.id }
     if (!this.#verify(evidence)) return { ...rejected, id: record.id }
     this.#futureBeacons.set(record.signer, record.idHex)
     return { ...ignored, id: record.id, code: 'CLOCK_SKEW' }
@@ -214,7 +223,9 @@ export class RoleEvidence {
       sets.set(name, set)
     }
     const previous = this.#views?.byName
-    const byName = new Map([...sets].map(([name, set]) => [name, buildView(set, previous?.get(name))]))
+    const byName = new Map(
+      [...sets].map(([name, set]) => [name, buildView(set, previous?.get(name))])
+    )
     const list = [...byName.values()]
     const untilMs = Math.min(Infinity, ...advertised.map(({ act: record }) => record.endMs))
     return { version: this.#version, untilMs, list, byName }
@@ -237,7 +248,8 @@ interface RecordSet {
 /** Reuses the previous view if unchanged, since checksums and indexes are cached per view. */
 function buildView({ ref, members }: RecordSet, previous: SetView | undefined): SetView {
   const isSame =
-    previous?.count === members.length && members.every(({ id }, i) => previous.members[i]?.id === id)
+    previous?.count === members.length &&
+    members.every(({ id }, i) => previous.members[i]?.id === id)
   if (previous !== undefined && isSame) return previous
   const items = members.map(({ id, wire }) => ({ id, wire }))
   return { ref, count: items.length, kthRank: maxRankBytes(), members: items }

@@ -71,7 +71,9 @@ export function conflictProof<T>(records: readonly RoleRecord<T>[]): readonly Ro
 
 /** Removes duplicates, keeping the first occurrence. */
 export function uniqueRecords<T>(records: readonly RoleRecord<T>[]): readonly RoleRecord<T>[] {
-  return records.filter(({ idHex }, i) => records.findIndex((record) => record.idHex === idHex) === i)
+  return records.filter(
+    ({ idHex }, i) => records.findIndex((record) => record.idHex === idHex) === i
+  )
 }
 
 export function byId<T>(a: RoleRecord<T>, b: RoleRecord<T>): number {

@@ -33,10 +33,15 @@ export function detectWithholding(
     const [newest, previous] = store.signedBy(signer)
     if (newest === undefined || !isFresh(newest, nowMs)) return []
     const code = classify(newest.payload, context.trustState, hadDigest)
-    const previousCode = previous === undefined ? null : classify(previous.payload, context.trustState, hadDigest)
-    return code === null ? [] : [{ label, code, beacon: newest.payload, isRepeated: previousCode !== null }]
+    const previousCode =
+      previous === undefined ? null : classify(previous.payload, context.trustState, hadDigest)
+    return code === null
+      ? []
+      : [{ label, code, beacon: newest.payload, isRepeated: previousCode !== null }]
   })
-  const [first] = reports.toSorted((a, b) => countMatching(reports, b) - countMatching(reports, a) || byPriority(a, b))
+  const [first] = reports.toSorted(
+    (a, b) => countMatching(reports, b) - countMatching(reports, a) || byPriority(a, b)
+  )
   if (first === undefined) return null
   const { trustVersion, trustId, digest } = first.beacon
   return {
@@ -77,6 +82,7 @@ function countMatching(reports: readonly Report[], report: Report): number {
 /** A missing trust first, then the higher version, then the smaller digest. */
 function byPriority(a: Report, b: Report): number {
   if (a.code !== b.code) return a.code === 'TRUST_WITHHELD' ? -1 : 1
-  if (a.beacon.trustVersion !== b.beacon.trustVersion) return b.beacon.trustVersion - a.beacon.trustVersion
+  if (a.beacon.trustVersion !== b.beacon.trustVersion)
+    return b.beacon.trustVersion - a.beacon.trustVersion
   return toHex(a.beacon.digest) < toHex(b.beacon.digest) ? -1 : 1
 }

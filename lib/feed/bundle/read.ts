@@ -75,11 +75,15 @@ export async function readBundle(
     if (!equal(hasher.core().key, core.key)) throw corruptError(path, 'the blocks of a core differ')
   }
   const checksum = file.digest()
-  if (!equal(checksum, await file.read(bundleSumBytes))) throw corruptError(path, 'its hash differs')
+  if (!equal(checksum, await file.read(bundleSumBytes)))
+    throw corruptError(path, 'its hash differs')
   const cores = head.cores.map((core, index) => ({
     core,
     blocks: () =>
-      readBlocks(new HashingFileReader(disk, path, { size: stat.size, at: starts[index] ?? 0 }), core)
+      readBlocks(
+        new HashingFileReader(disk, path, { size: stat.size, at: starts[index] ?? 0 }),
+        core
+      )
   }))
   return { network: head.network, papers: records, cores }
 }
@@ -101,21 +105,32 @@ async function readHead(file: HashingFileReader, path: string): Promise<BundleHe
 }
 
 /** Rejects an export from another network before its content is examined (S8). */
-export function checkNetwork({ network }: Pick<BundleHead, 'network'>, expected: Bytes | null): void {
+export function checkNetwork(
+  { network }: Pick<BundleHead, 'network'>,
+  expected: Bytes | null
+): void {
   if (expected === null || equal(network, expected)) return
   const [actualName, expectedName] = [toShortZ32(network), toShortZ32(expected)]
-  throw new OtaError('WRONG_NETWORK', `the export belongs to network ${actualName}, not ${expectedName}`, {
-    hint: 'use the --home of that network, or an export of this one'
-  })
+  throw new OtaError(
+    'WRONG_NETWORK',
+    `the export belongs to network ${actualName}, not ${expectedName}`,
+    {
+      hint: 'use the --home of that network, or an export of this one'
+    }
+  )
 }
 
-async function readRecords(file: HashingFileReader, { papers: count }: BundleHead): Promise<SignedRecord[]> {
+async function readRecords(
+  file: HashingFileReader,
+  { papers: count }: BundleHead
+): Promise<SignedRecord[]> {
   const records: SignedRecord[] = []
   let bytes = 0
   for (let index = 0; index < count; index++) {
     const record = readSignedRecord(await readFrame(file, 'paper'))
     bytes += record.bytes.byteLength
-    if (bytes > offlineRecordsBytesMax) throw tooLong('the statement list', bytes, offlineRecordsBytesMax)
+    if (bytes > offlineRecordsBytesMax)
+      throw tooLong('the statement list', bytes, offlineRecordsBytesMax)
     const previous = records.at(-1)
     if (previous !== undefined && compareSignedRecords(previous, record) >= 0) {
       throw new OtaError('NOT_CANONICAL', `record ${index + 1} of the bundle is out of order`)
@@ -127,7 +142,10 @@ async function readRecords(file: HashingFileReader, { papers: count }: BundleHea
 
 /** The rest of the file must have exactly the length that the header implies. */
 function checkLength(file: HashingFileReader, path: string, { cores }: BundleHead): void {
-  const need = cores.reduce((total, { blocks, bytes }) => total + blocks * frameHeadBytes + bytes, 0)
+  const need = cores.reduce(
+    (total, { blocks, bytes }) => total + blocks * frameHeadBytes + bytes,
+    0
+  )
   const have = file.remaining - bundleSumBytes
   if (have === need) return
   const facts = { path, have, need }
@@ -135,14 +153,10 @@ function checkLength(file: HashingFileReader, path: string, { cores }: BundleHea
     const message = `"${path}" has ${have - need} trailing bytes`
     throw new OtaError('LENGTH_EXCEEDED', message, { facts })
   }
-  throw new OtaError(
-    'INCOMPLETE',
-    `"${path}" is truncated: ${formatSize(need - have)} missing`,
-    {
-      hint: retryHint,
-      facts
-    }
-  )
+  throw new OtaError('INCOMPLETE', `"${path}" is truncated: ${formatSize(need - have)} missing`, {
+    hint: retryHint,
+    facts
+  })
 }
 
 async function readFrame(file: HashingFileReader, part: 'head' | 'paper'): Promise<Bytes> {
@@ -153,7 +167,10 @@ async function readFrame(file: HashingFileReader, part: 'head' | 'paper'): Promi
 }
 
 /** Reads the blocks of one core, within its declared size. */
-async function* readBlocks(file: HashingFileReader, { blocks, bytes }: CoreRef): AsyncGenerator<Bytes> {
+async function* readBlocks(
+  file: HashingFileReader,
+  { blocks, bytes }: CoreRef
+): AsyncGenerator<Bytes> {
   let remaining = bytes
   for (let index = 0; index < blocks; index++) {
     const size = decodeFrameHead(await file.read(frameHeadBytes))

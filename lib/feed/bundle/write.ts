@@ -36,7 +36,11 @@ export interface BundleContents {
  * not match their core, `OVER_LIMIT` if the format's limits are exceeded, disk errors, or the abort
  * reason.
  */
-export async function writeBundle(disk: Disk, path: string, contents: BundleContents): Promise<void> {
+export async function writeBundle(
+  disk: Disk,
+  path: string,
+  contents: BundleContents
+): Promise<void> {
   const records = sortRecords(contents.papers)
   const cores = sortCores(contents.cores)
   const head = encodeBundleHead({
@@ -46,7 +50,8 @@ export async function writeBundle(disk: Disk, path: string, contents: BundleCont
   })
   await writeAtomically(disk, path, async (file) => {
     await file.write(bundleTag)
-    for (const bytes of [head, ...records.map((record) => record.bytes)]) await writeFrame(file, bytes)
+    for (const bytes of [head, ...records.map((record) => record.bytes)])
+      await writeFrame(file, bytes)
     let written = 0
     for (const source of cores) {
       for await (const block of verifiedBlocks(source)) {

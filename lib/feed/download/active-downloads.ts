@@ -38,7 +38,11 @@ export class ActiveDownloads {
   }
 
   /** Starts a download. Pass it to `close` when done. */
-  async open(ref: CoreRef, progress: ProgressTracker, options: FetchCoreOptions): Promise<CoreDownload> {
+  async open(
+    ref: CoreRef,
+    progress: ProgressTracker,
+    options: FetchCoreOptions
+  ): Promise<CoreDownload> {
     const { cores, stallMs, mirrors, ...deps } = this.#deps
     const { onAlarm, signal } = options
     if (this.#stopError !== null) throw this.#stopError

@@ -24,7 +24,11 @@ export async function storedBytes(
 }
 
 /** Bytes still to download for a route. */
-export async function remainingBytes(open: OpenDownload, artifact: Artifact, route: DownloadRoute): Promise<number> {
+export async function remainingBytes(
+  open: OpenDownload,
+  artifact: Artifact,
+  route: DownloadRoute
+): Promise<number> {
   const { tree, patch } = artifact
   if (route.tag === 'chunks') return Math.min(route.cost, await missingTreeBytes(open, tree))
   if (route.tag !== 'chain') {
@@ -49,7 +53,11 @@ async function missingTreeBytes(open: OpenDownload, tree: CoreRef): Promise<numb
   return Math.round((tree.bytes * missing.length) / tree.blocks)
 }
 
-async function missingRouteBytes(open: OpenDownload, patch: CoreRef, location: PatchLocation): Promise<number> {
+async function missingRouteBytes(
+  open: OpenDownload,
+  patch: CoreRef,
+  location: PatchLocation
+): Promise<number> {
   const missing = await (await open(patch)).missing(routeBlocks(location))
   return bytesOfBlocks(location, missing)
 }

@@ -68,7 +68,11 @@ export class CoreDownload {
   #closed = false
 
   /** `core` must be ready. `close` closes it. */
-  constructor(deps: Omit<PeerSelectorDeps, 'onBroken'>, core: Hypercore, options: CoreDownloadOptions) {
+  constructor(
+    deps: Omit<PeerSelectorDeps, 'onBroken'>,
+    core: Hypercore,
+    options: CoreDownloadOptions
+  ) {
     this.#deps = deps
     this.#core = core
     this.#options = options
@@ -91,7 +95,8 @@ export class CoreDownload {
       },
       core
     )
-    this.#mirrorFallback = options.mirrorFallback?.(core, { onBlock, onStoreError, onAlarm: deps.onAlarm }) ?? null
+    this.#mirrorFallback =
+      options.mirrorFallback?.(core, { onBlock, onStoreError, onAlarm: deps.onAlarm }) ?? null
     core.on('close', () => this.stop(closedError()))
     options.signal?.addEventListener('abort', this.#onAbort, { once: true })
   }
@@ -191,7 +196,14 @@ export class CoreDownload {
     })
     // The promise is never awaited if the block turns out to be on disk.
     promise.catch(noop)
-    const waiter: Wait = { index, sinceMs: this.#deps.clock.steadyMs(), withinMs, promise, give, fail }
+    const waiter: Wait = {
+      index,
+      sinceMs: this.#deps.clock.steadyMs(),
+      withinMs,
+      promise,
+      give,
+      fail
+    }
     this.#waiters.add(waiter)
     this.#start()
     this.#scheduler.wantFirst(index)
@@ -215,7 +227,10 @@ export class CoreDownload {
       ...[...this.#waiters].map(({ index }) => index)
     ])
     const idleMs = this.#deps.clock.steadyMs() - this.#lastPeerBlockMs
-    this.#mirrorFallback.poll(missing, { idleMs, hasPeers: this.#peerSelector.activePeers.length > 0 })
+    this.#mirrorFallback.poll(missing, {
+      idleMs,
+      hasPeers: this.#peerSelector.activePeers.length > 0
+    })
   }
 
   /** Called once a block is stored. */
@@ -254,7 +269,9 @@ export class CoreDownload {
       return new OtaError('TIMEOUT', message)
     }
     const message = `no connected peer had the core within ${seconds} s`
-    return new OtaError('NO_PEERS', message, { hint: 'stay connected: the download will be retried' })
+    return new OtaError('NO_PEERS', message, {
+      hint: 'stay connected: the download will be retried'
+    })
   }
 }
 

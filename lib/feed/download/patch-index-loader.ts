@@ -56,7 +56,8 @@ export class PatchIndexLoader {
       const from = frontier.flatMap((item) => (item.kind === 'patch' ? [item.from] : []))
       if (from.some((digest) => this.#isLocal(digest))) break
       const next = this.#options.others.filter(
-        (other) => includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
+        (other) =>
+          includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
       )
       const loaded = await Promise.all(
         next.map(async (artifact) => ({ artifact, items: await this.load(artifact) }))

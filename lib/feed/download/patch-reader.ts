@@ -24,7 +24,10 @@ function blockSize({ bytes }: PatchLocation, index: number): number {
 }
 
 /** Requests all blocks of a route, header first, and returns a reader that waits for them. */
-export async function openRoute(download: CoreDownload, location: PatchLocation): Promise<PatchSource> {
+export async function openRoute(
+  download: CoreDownload,
+  location: PatchLocation
+): Promise<PatchSource> {
   const blocks = routeBlocks(location)
   await download.request(blocks, location.bytes / blocks.length)
   return {
@@ -33,7 +36,12 @@ export async function openRoute(download: CoreDownload, location: PatchLocation)
   }
 }
 
-async function readAt(download: CoreDownload, location: PatchLocation, offset: number, size: number): Promise<Bytes> {
+async function readAt(
+  download: CoreDownload,
+  location: PatchLocation,
+  offset: number,
+  size: number
+): Promise<Bytes> {
   const end = Math.min(location.bytes, offset + size)
   const bytes = new Uint8Array(Math.max(0, end - offset))
   for (let position = offset; position < end;) {

@@ -88,7 +88,9 @@ export class TreeDownloader {
     let lastError: unknown = null
     let remaining = this.#withoutFailed(await this.#ordered(routes, items))
     for (let route = remaining.shift(); route !== undefined; route = remaining.shift()) {
-      const maxCost = this.#isCostUnknown(route, items) ? (remaining[0]?.cost ?? Infinity) : Infinity
+      const maxCost = this.#isCostUnknown(route, items)
+        ? (remaining[0]?.cost ?? Infinity)
+        : Infinity
       if (!(await this.#fitsBudget(route, items, maxCost))) {
         lastError = overBudgetError(this.#budget(items), await this.#storedBytes(items))
         continue
@@ -112,7 +114,10 @@ export class TreeDownloader {
   }
 
   /** Prefers chunks to solid if an unlisted local tree may have most. The head tells cheaply. */
-  async #ordered(routes: readonly DownloadRoute[], items: readonly PatchIndexItem[]): Promise<DownloadRoute[]> {
+  async #ordered(
+    routes: readonly DownloadRoute[],
+    items: readonly PatchIndexItem[]
+  ): Promise<DownloadRoute[]> {
     const [first, ...rest] = routes
     const chunks = routes.find(({ tag }) => tag === 'chunks')
     if (first?.tag !== 'solid' || chunks === undefined) return [...routes]
@@ -158,7 +163,11 @@ export class TreeDownloader {
   }
 
   /** Whether the stored bytes plus the rest of this route fit the download budget. */
-  async #fitsBudget(route: DownloadRoute, items: readonly PatchIndexItem[], costMax: number): Promise<boolean> {
+  async #fitsBudget(
+    route: DownloadRoute,
+    items: readonly PatchIndexItem[],
+    costMax: number
+  ): Promise<boolean> {
     const { open, log } = this.#deps
     const { artifact } = this.#request
     const stored = await this.#storedBytes(items)
@@ -187,7 +196,13 @@ export class TreeDownloader {
     const { artifact, into, bases } = this.#request
     if (route.tag === 'chunks') await this.#fetchChunks(isLast, maxCost)
     else if (route.tag === 'solid') {
-      await this.#applyPatch(artifact, { place: route.place, from: null, into, isLast, tag: 'solid' })
+      await this.#applyPatch(artifact, {
+        place: route.place,
+        from: null,
+        into,
+        isLast,
+        tag: 'solid'
+      })
     } else {
       const from = bases.find(({ treeDigest }) => equal(treeDigest, route.from))
       if (from === undefined) throw new OtaError('PATCH_FAILED', 'the base of the patch is gone')
@@ -219,7 +234,9 @@ export class TreeDownloader {
     try {
       let base = from
       for (const [i, { artifact, items }] of steps.entries()) {
-        const item = items.find((other) => other.kind === 'patch' && equal(other.from, base.treeDigest))
+        const item = items.find(
+          (other) => other.kind === 'patch' && equal(other.from, base.treeDigest)
+        )
         if (item?.kind !== 'patch') {
           throw new OtaError('PATCH_FAILED', 'a step of the chain has no patch')
         }

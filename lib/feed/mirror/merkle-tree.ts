@@ -87,7 +87,9 @@ export class CoreMerkleTree {
   }
 
   /** Builds all nodes above the leaves and returns the roots. */
-  #buildNodes(leaves: readonly { readonly size: number; readonly hash: Bytes }[]): readonly MerkleNode[] {
+  #buildNodes(
+    leaves: readonly { readonly size: number; readonly hash: Bytes }[]
+  ): readonly MerkleNode[] {
     const roots: MerkleNode[] = []
     for (const [n, leaf] of leaves.entries()) {
       let node: MerkleNode = { index: 2 * n, ...leaf }

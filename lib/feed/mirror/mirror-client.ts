@@ -57,7 +57,11 @@ export class MirrorClient {
    * Yields the verified blocks `first` to `last`, throwing `HASH_MISMATCH` at the first bad one. If
    * the server ignores ranges, the leading bytes are skipped.
    */
-  async *blocks(tree: CoreMerkleTree, first: number, last: number): AsyncGenerator<[number, Bytes]> {
+  async *blocks(
+    tree: CoreMerkleTree,
+    first: number,
+    last: number
+  ): AsyncGenerator<[number, Bytes]> {
     const end = tree.blockRange(last)
     const start = tree.blockRange(first).start
     const stream = await this.#transport.open(coreFile(tree.core), start, end.start + end.size)

@@ -14,7 +14,10 @@ import type { CoreMerkleTree } from './merkle-tree.ts'
 const delayWithPeersMs = 5 * SECOND
 const delayWithoutPeersMs = SECOND
 
-export type MirrorFallbackFactory = (core: Hypercore, events: MirrorFallbackEvents) => MirrorFallback
+export type MirrorFallbackFactory = (
+  core: Hypercore,
+  events: MirrorFallbackEvents
+) => MirrorFallback
 
 export interface MirrorFallbackEvents {
   readonly onAlarm: ((alarm: PeerAlarm) => void) | undefined

@@ -100,7 +100,10 @@ export class MirrorSet extends Resource {
   }
 
   views(): readonly MirrorView[] {
-    return this.#mirrors.map((mirror) => ({ url: mirror.name, dropped: this.#activeCooldown(mirror) }))
+    return this.#mirrors.map((mirror) => ({
+      url: mirror.name,
+      dropped: this.#activeCooldown(mirror)
+    }))
   }
 
   /** Starts polling the mirrors for statements and evidence. */
@@ -114,7 +117,8 @@ export class MirrorSet extends Resource {
   pick(core: CoreRef): MirrorClient | null {
     const name = toHex(core.key)
     const candidates = this.#mirrors.filter(
-      (mirror) => this.#activeCooldown(mirror) === null && this.#missingCores.get(mirror)?.has(name) !== true
+      (mirror) =>
+        this.#activeCooldown(mirror) === null && this.#missingCores.get(mirror)?.has(name) !== true
     )
     return candidates[Math.floor(this.#deps.random.next() * candidates.length)] ?? null
   }
@@ -201,7 +205,8 @@ export class MirrorSet extends Resource {
       if (id === undefined) return
       requested.add(toHex(id))
       const bytes = await mirror.statement(id)
-      if (bytes !== null && !(await consumer.take(bytes, id))) throw invalidContentError('a statement')
+      if (bytes !== null && !(await consumer.take(bytes, id)))
+        throw invalidContentError('a statement')
     }
   }
 }

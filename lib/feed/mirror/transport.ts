@@ -39,7 +39,9 @@ export interface MirrorTransportDeps {
 /** Throws `CONFIG_INVALID` for an invalid address. */
 export function createMirrorTransport(deps: MirrorTransportDeps, address: string): MirrorTransport {
   const location = parseMirrorLocation(address)
-  return location.tag === 'web' ? new HttpTransport(deps, location) : createFolderTransport(deps.disk, location.path)
+  return location.tag === 'web'
+    ? new HttpTransport(deps, location)
+    : createFolderTransport(deps.disk, location.path)
 }
 
 export function createFolderTransport(disk: Disk, folder: string): MirrorTransport {
@@ -79,7 +81,10 @@ class HttpTransport implements MirrorTransport {
   readonly #base: string
   readonly #authHeaders: Readonly<Record<string, string>>
 
-  constructor(deps: MirrorTransportDeps, { url, login }: { readonly url: string; readonly login: string }) {
+  constructor(
+    deps: MirrorTransportDeps,
+    { url, login }: { readonly url: string; readonly login: string }
+  ) {
     this.#deps = deps
     this.#base = url
     const bytes = String.fromCharCode(...fromText(login))

@@ -104,7 +104,8 @@ export class BlockScheduler {
     this.#fillAll()
     const nowMs = this.#deps.clock.steadyMs()
     const isEndgame = this.#pending.size >= this.#missing.all.size + this.#priority.size
-    for (const [index, request] of this.#pending) this.#hedge(index, request, { nowMs, isEnd: isEndgame })
+    for (const [index, request] of this.#pending)
+      this.#hedge(index, request, { nowMs, isEnd: isEndgame })
   }
 
   close(): void {
@@ -119,7 +120,10 @@ export class BlockScheduler {
     this.#pending.delete(index)
     this.markStored(index)
     if (request?.peer === from) {
-      this.#windowFor(from).recordResponse(this.#deps.clock.steadyMs() - request.ms, request.inflight)
+      this.#windowFor(from).recordResponse(
+        this.#deps.clock.steadyMs() - request.ms,
+        request.inflight
+      )
     }
     this.#deps.onBlock(index, block, from)
   }
@@ -181,15 +185,27 @@ export class BlockScheduler {
     const has = (index: number): boolean => index < contiguous || peer.remoteBitfield.get(index)
     const isCandidate = (index: number): boolean => !this.#pending.has(index) && has(index)
     for (const index of this.#priority) if (isCandidate(index)) return index
-    return pickRarestBlock(filtered(this.#missing.candidates(), isCandidate), this.#downloaders.rarity(peer), {
-      isWhole: contiguous >= this.#core.length,
-      repeated: (index) => this.#proofs.repeated(index, inflight)
-    })
+    return pickRarestBlock(
+      filtered(this.#missing.candidates(), isCandidate),
+      this.#downloaders.rarity(peer),
+      {
+        isWhole: contiguous >= this.#core.length,
+        repeated: (index) => this.#proofs.repeated(index, inflight)
+      }
+    )
   }
 
-  #hedge(index: number, request: PendingRequest, context: { readonly nowMs: number; readonly isEnd: boolean }) {
+  #hedge(
+    index: number,
+    request: PendingRequest,
+    context: { readonly nowMs: number; readonly isEnd: boolean }
+  ) {
     const { peer: originalPeer, ms, tries } = request
-    const first = { elapsedMs: context.nowMs - ms, answerMs: this.#windowFor(originalPeer).answerMs, tries }
+    const first = {
+      elapsedMs: context.nowMs - ms,
+      answerMs: this.#windowFor(originalPeer).answerMs,
+      tries
+    }
     // At most two requests per block.
     if (this.#requests.count(index) > 1) return
     for (const peer of this.#core.peers) {
@@ -202,7 +218,12 @@ export class BlockScheduler {
       if (!isMoved && !this.#requests.duplicate(index, peer)) continue
       if (isMoved && !this.#requests.move(index, peer)) this.#pending.delete(index)
       else if (isMoved) {
-        this.#pending.set(index, { peer, ms: context.nowMs, inflight: peer.inflight, tries: tries + 1 })
+        this.#pending.set(index, {
+          peer,
+          ms: context.nowMs,
+          inflight: peer.inflight,
+          tries: tries + 1
+        })
       } else this.#pending.set(index, { ...request, tries: tries + 1 })
       return
     }

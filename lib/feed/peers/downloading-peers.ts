@@ -22,7 +22,9 @@ export class DownloadingPeers {
     const nowMs = this.#clock.steadyMs()
     if (nowMs - this.#refreshedMs >= refreshIntervalMs) {
       this.#refreshedMs = nowMs
-      this.#downloaders = this.#core.peers.filter((other) => this.#isFetching(other)).map(toDownloader)
+      this.#downloaders = this.#core.peers
+        .filter((other) => this.#isFetching(other))
+        .map(toDownloader)
     }
     return { id: idFromKey(peer.stream.publicKey), downloaders: this.#downloaders }
   }

@@ -30,13 +30,17 @@ export class MissingBlocks {
    * a range that rotates on each call, for peers that have none of the lowest.
    */
   *candidates(): Generator<number> {
-    while (this.#firstMissing < this.#order.length && !this.#remaining.has(this.#order[this.#firstMissing] ?? -1)) {
+    while (
+      this.#firstMissing < this.#order.length &&
+      !this.#remaining.has(this.#order[this.#firstMissing] ?? -1)
+    ) {
       this.#firstMissing += 1
     }
     const headEnd = this.#firstMissing + scanLength
     yield* this.#scan(this.#firstMissing, headEnd)
     if (headEnd >= this.#order.length) return
-    const start = this.#cursor < headEnd || this.#cursor >= this.#order.length ? headEnd : this.#cursor
+    const start =
+      this.#cursor < headEnd || this.#cursor >= this.#order.length ? headEnd : this.#cursor
     this.#cursor = start + scanLength
     yield* this.#scan(start, this.#cursor)
   }

@@ -142,7 +142,8 @@ export class PeerSelector {
    * empty set.
    */
   isUnavailable(missing: ReadonlySet<number>): boolean {
-    if (missing.size === 0 || this.#untriedStreams(this.#deps.clock.steadyMs()).length > 0) return false
+    if (missing.size === 0 || this.#untriedStreams(this.#deps.clock.steadyMs()).length > 0)
+      return false
     return !this.activePeers.some((peer) => advertisesAny(peer, missing))
   }
 
@@ -161,7 +162,11 @@ export class PeerSelector {
     if (activeCount > 0) this.#hadPeer = true
     const wanted = Math.max(minPeers, Math.ceil(bytesLeft / bytesPerPeer))
     const isMore = isWaiting || missing.size > 0
-    this.#addPeers(nowMs, activeCount, this.#targetPeerCount(nowMs, activeCount, { wanted, isMore }))
+    this.#addPeers(
+      nowMs,
+      activeCount,
+      this.#targetPeerCount(nowMs, activeCount, { wanted, isMore })
+    )
   }
 
   /** Frees the slots of peers that have none of the missing blocks. */

@@ -48,7 +48,8 @@ export function pickRarestBlock(
       cost = 1 + mix(~id, block) / 2 ** 33
     if (cost > bestCost) continue
     const overlap = repeated(block)
-    if (cost < bestCost || overlap < bestOverlap) [best, bestCost, bestOverlap] = [block, cost, overlap]
+    if (cost < bestCost || overlap < bestOverlap)
+      [best, bestCost, bestOverlap] = [block, cost, overlap]
     if (cost > 0) continue
     ties += 1
     if (bestOverlap === 0 || ties >= maxTies) break

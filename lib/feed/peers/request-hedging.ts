@@ -26,6 +26,7 @@ export function decideHedge(
   const usualMs = pending.answerMs ?? 0
   const lateMs = Math.max(minHedgeDelayMs * 2 ** pending.tries, lateFactor * usualMs)
   if (pending.elapsedMs >= lateMs) return 'beside'
-  const isClearlyFaster = idlePeer.answerMs !== null && idlePeer.answerMs + minSavingMs < usualMs - pending.elapsedMs
+  const isClearlyFaster =
+    idlePeer.answerMs !== null && idlePeer.answerMs + minSavingMs < usualMs - pending.elapsedMs
   return isEndgame && isClearlyFaster ? 'instead' : 'no'
 }

@@ -44,7 +44,10 @@ export class RequestWindow {
     const ms = Math.max(1, elapsedMs)
     const previous = this.#latencyMs ?? ms
     this.#latencyMs = previous + smoothing * (ms - previous)
-    this.#minLatencyMs = Math.min(ms, this.#minLatencyMs * (inflight <= minWindow ? minLatencyGrowth : 1))
+    this.#minLatencyMs = Math.min(
+      ms,
+      this.#minLatencyMs * (inflight <= minWindow ? minLatencyGrowth : 1)
+    )
     const target = (inflight * (this.#minLatencyMs + targetQueueMs)) / ms + 1
     const next = this.#window + smoothing * (target - this.#window)
     this.#window = Math.min(this.#maxWindow, Math.max(minWindow, next))

@@ -2,7 +2,12 @@ import { fromText, toHex, toText, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { SerialQueue } from '../../base/queue.ts'
 import { HOUR } from '../../base/units.ts'
-import { initialLiveness, updateLiveness, type FeedObservation, type FeedLiveness } from './liveness.ts'
+import {
+  initialLiveness,
+  updateLiveness,
+  type FeedObservation,
+  type FeedLiveness
+} from './liveness.ts'
 import * as json from '../../records/json-format.ts'
 
 /** A crash loses at most this much accumulated silence. */
@@ -49,7 +54,10 @@ export class FeedLivenessStore {
   }
 
   /** Applies an observation. A change of state is saved before this returns. */
-  async observe(feed: Bytes, observation: FeedObservation): Promise<{ readonly before: FeedLiveness; readonly after: FeedLiveness }> {
+  async observe(
+    feed: Bytes,
+    observation: FeedObservation
+  ): Promise<{ readonly before: FeedLiveness; readonly after: FeedLiveness }> {
     const name = toHex(feed)
     const before = this.get(feed)
     const after = updateLiveness(before, observation)

@@ -24,7 +24,10 @@ export interface FeedObservation {
 }
 
 /** Applies one observation. A dead feed recovers as soon as it is available again. */
-export function updateLiveness(liveness: FeedLiveness, { elapsedMs, hasPeers, isHeard }: FeedObservation): FeedLiveness {
+export function updateLiveness(
+  liveness: FeedLiveness,
+  { elapsedMs, hasPeers, isHeard }: FeedObservation
+): FeedLiveness {
   if (isHeard) return initialLiveness
   if (!hasPeers) return liveness
   const silentMs = Math.min(deadAfterMs, liveness.silentMs + Math.min(elapsedMs, maxIntervalMs))

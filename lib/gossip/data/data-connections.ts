@@ -69,7 +69,11 @@ export class DataConnections {
   readonly #timers: TimerGroup
   readonly #readCoalescer: ReadCoalescer
 
-  constructor(context: Pick<GossipContext, 'clock' | 'log'>, options: DataOptions, deps: DataConnectionsDeps) {
+  constructor(
+    context: Pick<GossipContext, 'clock' | 'log'>,
+    options: DataOptions,
+    deps: DataConnectionsDeps
+  ) {
     this.#context = context
     this.#options = options
     this.#deps = deps

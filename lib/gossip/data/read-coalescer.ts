@@ -59,7 +59,14 @@ export class ReadCoalescer {
   /** Coalesces reads on a socket until it closes. */
   watch(socket: Socket): void {
     const nowMs = this.#clock.steadyMs()
-    const state: SocketState = { socket, sinceMs: nowMs, bytesRead: 0, bytesWritten: 0, measures: 0, waitMs: 0 }
+    const state: SocketState = {
+      socket,
+      sinceMs: nowMs,
+      bytesRead: 0,
+      bytesWritten: 0,
+      measures: 0,
+      waitMs: 0
+    }
     socket.on('data', ({ length }) => this.#onData(state, length))
     socket.once('close', () => this.#paused.delete(socket))
   }
@@ -107,7 +114,11 @@ function pauseLength(state: SocketState, nowMs: number): number {
   state.measures = elapsedMs < 4 * measureMs ? state.measures + 1 : 0
   const isProbe = state.measures % probeEvery === 0
   const limitMs = Math.min(maxPauseMs, maxSentPerPause / sendRate)
-  state.waitMs = isProbe ? 0 : receiveRate <= slowRate ? limitMs : Math.min(limitMs, maxReceivedPerPause / receiveRate)
+  state.waitMs = isProbe
+    ? 0
+    : receiveRate <= slowRate
+      ? limitMs
+      : Math.min(limitMs, maxReceivedPerPause / receiveRate)
   state.sinceMs = nowMs
   state.bytesRead = bytesRead
   state.bytesWritten = bytesWritten

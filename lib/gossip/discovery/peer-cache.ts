@@ -39,7 +39,11 @@ export class PeerCache {
   readonly #connected = new Set<string>()
   readonly #peers = new Map<string, StaticPeer>()
 
-  constructor(context: Pick<GossipContext, 'clock' | 'random'>, store: PeerCacheStore, dialler: PeerCacheDialler) {
+  constructor(
+    context: Pick<GossipContext, 'clock' | 'random'>,
+    store: PeerCacheStore,
+    dialler: PeerCacheDialler
+  ) {
     this.#context = context
     this.#store = store
     this.#dialler = dialler

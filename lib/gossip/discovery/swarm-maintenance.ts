@@ -85,10 +85,14 @@ export class SwarmMaintenance {
     // Ignore an empty census, or after an outage the whole fleet would join a single topic.
     if (nodes > 0) this.#bits = shardBitsFor(nodes, previousBits)
     this.#turn += 1
-    if (this.#bits !== previousBits) this.#context.log('gossip-shards', { nodes, shards: 2 ** this.#bits })
+    if (this.#bits !== previousBits)
+      this.#context.log('gossip-shards', { nodes, shards: 2 ** this.#bits })
     if (this.#bits > 0 || previousBits > 0) {
       const sharding = { bits: this.#bits, turn: this.#turn }
-      this.#swarm.meet(topicsForNode(this.#options.network, this.#swarm.key, sharding), this.#options.report)
+      this.#swarm.meet(
+        topicsForNode(this.#options.network, this.#swarm.key, sharding),
+        this.#options.report
+      )
     }
     this.#timers.once('move', reshardIntervalMs, () => this.#reshard())
   }

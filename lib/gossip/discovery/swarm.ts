@@ -263,7 +263,11 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   /** Adds a static peer, retrying until its host name resolves. */
-  #dialStaticPeer(instance: SwarmInstance, peer: StaticPeer, onError: (error: unknown) => void): void {
+  #dialStaticPeer(
+    instance: SwarmInstance,
+    peer: StaticPeer,
+    onError: (error: unknown) => void
+  ): void {
     const isClosed = (): boolean => this.#isClosed || instance.swarm.destroyed
     if (isClosed()) return
     instance.dht.addAddress(peer).then(

@@ -21,7 +21,14 @@ import type { Peer } from '../peer.ts'
 import { sampleItems, samplePeers } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import type { Broadcast } from './broadcast.ts'
-import { bucketIndex, emptySet, bucketFingerprints, isBucketMarked, markBucket, summarizeSet } from './set-fingerprints.ts'
+import {
+  bucketIndex,
+  emptySet,
+  bucketFingerprints,
+  isBucketMarked,
+  markBucket,
+  summarizeSet
+} from './set-fingerprints.ts'
 
 const roundIntervalMs = 30 * SECOND
 const roundJitterMs = 20 * SECOND
@@ -106,7 +113,8 @@ export class AntiEntropy {
 
   /** Starts a round with `count` random peers. */
   startSome(count: number): void {
-    for (const peer of sampleItems(this.#context.random, [...this.#states.keys()], count)) this.start(peer)
+    for (const peer of sampleItems(this.#context.random, [...this.#states.keys()], count))
+      this.start(peer)
   }
 
   /** Starts the initial round with a peer, which covers more sets than later ones. Idempotent. */
@@ -235,11 +243,13 @@ export class AntiEntropy {
   }
 
   #schedule(): void {
-    const everyMs = roundIntervalMs - roundJitterMs / 2 + this.#context.random.next() * roundJitterMs
+    const everyMs =
+      roundIntervalMs - roundJitterMs / 2 + this.#context.random.next() * roundJitterMs
     this.#timers.once('sum', this.#context.scaled(everyMs), () => {
       const counted = [...this.#states.keys()].filter((peer) => peer.counted)
       // Half of the rounds go to peers that count towards settling, preferring members.
-      const [peer] = this.#context.random.next() < 0.5 ? samplePeers(this.#context.random, counted, 1) : []
+      const [peer] =
+        this.#context.random.next() < 0.5 ? samplePeers(this.#context.random, counted, 1) : []
       if (peer === undefined) this.startSome(1)
       else this.start(peer)
       this.#schedule()

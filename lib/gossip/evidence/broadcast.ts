@@ -91,7 +91,11 @@ export class Broadcast {
       statements: fixedRateBucket(this.#context, 200, 40),
       listed: new TokenBucket(this.#context.clock, listed),
       served: fixedRateBucket(this.#context, 2 * haveMax, haveMax),
-      verified: fixedRateBucket(this.#context, 2 * verifyPerPeerPerSecondMax, verifyPerPeerPerSecondMax)
+      verified: fixedRateBucket(
+        this.#context,
+        2 * verifyPerPeerPerSecondMax,
+        verifyPerPeerPerSecondMax
+      )
     })
   }
 
@@ -105,7 +109,8 @@ export class Broadcast {
     const offered = this.#context.pool.offer(item, this.#context.clock.wallMs())
     if (offered.answer !== 'accepted') return offered
     if (offered.id !== null) this.wantList.markReceived(offered.id)
-    for (const peer of samplePeers(this.#context.random, this.#peers(), ownPush)) this.send(peer, item)
+    for (const peer of samplePeers(this.#context.random, this.#peers(), ownPush))
+      this.send(peer, item)
     this.#context.accepted(item, offered.ref)
     return offered
   }

@@ -36,5 +36,8 @@ export function advanceSearch(
   if (dueMs === null || nowMs < dueMs) return { ladder: state, rung: null }
   // Always in the range 1 to 6.
   const step = ((state.rung % lastStep) + 1) as SearchStep
-  return { ladder: { rung: step, dueMs: nowMs + (step === lastStep ? restartDelayMs : stepIntervalMs) }, rung: step }
+  return {
+    ladder: { rung: step, dueMs: nowMs + (step === lastStep ? restartDelayMs : stepIntervalMs) },
+    rung: step
+  }
 }

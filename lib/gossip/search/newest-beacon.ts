@@ -13,7 +13,10 @@ export const beaconSet: SetRef = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0
 const maxFutureSeconds = (5 * MINUTE) / SECOND
 
 /** Time and sequence number of the newest local beacon, or zeros if there is none. */
-export function newestBeacon({ pool, network }: Pick<GossipContext, 'pool' | 'network'>): BeaconPosition {
+export function newestBeacon({
+  pool,
+  network
+}: Pick<GossipContext, 'pool' | 'network'>): BeaconPosition {
   const set = pool.sets().find(({ ref }) => ref.type === beaconSet.type)
   let newest: BeaconPosition = { beaconTsS: 0, beaconSeq: 0 }
   for (const { wire } of set?.members ?? []) {

@@ -1,5 +1,11 @@
 import { SECOND } from '../../base/units.ts'
-import { beginSearch, advanceSearch, idleSearch, type SearchState, type SearchStep } from './escalation.ts'
+import {
+  beginSearch,
+  advanceSearch,
+  idleSearch,
+  type SearchState,
+  type SearchStep
+} from './escalation.ts'
 import type { GossipContext } from '../context.ts'
 
 /** A whole fleet goes stale at the same moment and must not reconnect all at once. */

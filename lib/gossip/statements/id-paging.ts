@@ -11,5 +11,8 @@ export function selectIdPage<T>(list: readonly T[], page: number, max = authIdsM
   const rest = list.slice(fixedCount)
   const size = max - fixedCount
   const from = (page * size) % rest.length
-  return [...list.slice(0, fixedCount), ...[...rest, ...rest].slice(from, from + size)].slice(0, max)
+  return [...list.slice(0, fixedCount), ...[...rest, ...rest].slice(from, from + size)].slice(
+    0,
+    max
+  )
 }

@@ -89,7 +89,9 @@ export class StatementRequester {
   get hasPending(): boolean {
     const nowMs = this.#context.clock.steadyMs()
     return [...this.#states.values()].some(({ offers, asked }) => {
-      const pending = offers.filter(({ name }) => nowMs < (asked.get(name) ?? -requestTtlMs) + initialRetryMs)
+      const pending = offers.filter(
+        ({ name }) => nowMs < (asked.get(name) ?? -requestTtlMs) + initialRetryMs
+      )
       return pending.length > 0 && this.#context.authority.wants(pending).length > 0
     })
   }
@@ -138,7 +140,9 @@ export class StatementRequester {
         }
       }
     }
-    return new Map([...asked].map(([name, { lastMs, count }]) => [name, lastMs + retryDelayMs(count)]))
+    return new Map(
+      [...asked].map(([name, { lastMs, count }]) => [name, lastMs + retryDelayMs(count)])
+    )
   }
 }
 

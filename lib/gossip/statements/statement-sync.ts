@@ -178,7 +178,8 @@ export class StatementSync {
       if (!isOtaError(error)) throw error
       return this.#penalize(peer, `auth: ${error.message}`)
     }
-    if (!this.#requests.recordReply(peer, id)) return this.#penalize(peer, 'auth: unsolicited statement')
+    if (!this.#requests.recordReply(peer, id))
+      return this.#penalize(peer, 'auth: unsolicited statement')
     this.#ingest(peer, bytes).catch((error: unknown) => {
       // Log local failures, such as disk errors, without penalising the peer.
       if (isOtaError(error))
@@ -241,7 +242,8 @@ export class StatementSync {
     if (state === undefined || peer.heads === null || this.isInSync(peer)) return
     const pair = toHex(this.#heads.digest) + toHex(peer.heads.digest)
     const nowMs = this.#context.clock.steadyMs()
-    if (pair === state.lastPair && nowMs < state.lastPairMs + this.#context.scaled(samePairMs)) return
+    if (pair === state.lastPair && nowMs < state.lastPairMs + this.#context.scaled(samePairMs))
+      return
     this.#sendIds(peer)
   }
 

@@ -7,7 +7,11 @@ import type { GossipContext } from '../context.ts'
 import { newestBeacon } from '../search/newest-beacon.ts'
 
 /** Builds the HELLO that this node sends when a channel opens. */
-export function buildHello(context: GossipContext, options: GossipOptions, shardBits: number): Hello {
+export function buildHello(
+  context: GossipContext,
+  options: GossipOptions,
+  shardBits: number
+): Hello {
   const { keyPair, membership, nodePair, servesBytes, running, versions } = options
   const { trustVersion, digest } = context.authority.heads()
   const roles =

@@ -4,7 +4,10 @@ import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import { fromZ32 } from '../../trust/z32.ts'
 
 /** Describes a release, given by its z-base-32 id, for peers. Null if absent or unknown. */
-export function describeRunningRelease(trustState: TrustState, release: string | null): Running | null {
+export function describeRunningRelease(
+  trustState: TrustState,
+  release: string | null
+): Running | null {
   const statement = release === null ? null : findHeldRelease(trustState, fromZ32(release))
   if (statement === null) return null
   const { channel, epoch, seq } = statement.body

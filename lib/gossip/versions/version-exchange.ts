@@ -64,7 +64,10 @@ export class VersionExchange {
   }
 
   joined(peer: Peer): void {
-    const limit = new TokenBucket(this.#context.clock, { burst: 8, perSecond: () => SECOND / MINUTE })
+    const limit = new TokenBucket(this.#context.clock, {
+      burst: 8,
+      perSecond: () => SECOND / MINUTE
+    })
     this.#states.set(peer, { rateLimit: limit, notifiedRelease: '', verdict: 'none' })
     this.classifyPeers()
   }
@@ -122,7 +125,8 @@ export class VersionExchange {
       state.verdict = verdict
       peer.verdict = verdict
       peer.isOutdated = (peer.hello?.high ?? lowest) < lowest
-      if (verdict !== 'behind' || peer.running === null || peer.version < minProtocolVersion) continue
+      if (verdict !== 'behind' || peer.running === null || peer.version < minProtocolVersion)
+        continue
       const newest = this.#options.newest(peer.running.channel)
       if (newest === null || state.notifiedRelease === toHex(newest.release)) continue
       state.notifiedRelease = toHex(newest.release)

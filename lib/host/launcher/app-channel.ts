@@ -1,5 +1,12 @@
 import type { Socket } from 'node:net'
-import { applyAppMessage, shouldForward, emptyAppReport, parseAppMessage, type AppMessage, type AppReport } from './app-messages.ts'
+import {
+  applyAppMessage,
+  shouldForward,
+  emptyAppReport,
+  parseAppMessage,
+  type AppMessage,
+  type AppReport
+} from './app-messages.ts'
 import { ControlLines, lineBytesMax } from './control-lines.ts'
 
 export interface ChannelOptions {

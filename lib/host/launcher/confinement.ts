@@ -1,4 +1,10 @@
-import { removeCgroup, killCgroup, machineOomKills, oomKills, createSlotCgroup } from '../sandbox/privileges/cgroup.ts'
+import {
+  removeCgroup,
+  killCgroup,
+  machineOomKills,
+  oomKills,
+  createSlotCgroup
+} from '../sandbox/privileges/cgroup.ts'
 import { dropPrivileges, detectConfinement, execErrno } from '../sandbox/privileges/drop.ts'
 import { noLimits, type ConfinementSupport } from '../sandbox/privileges/limits.ts'
 import type { LaunchConfig, SpawnOrder } from './types.ts'
@@ -33,7 +39,8 @@ export class Confinement {
     const errno = await execErrno(program, { cwd: order.cwd, path })
     if (errno !== null) return errno
     const limits = order.limits ?? noLimits
-    const group = support.cgroup === null ? null : await createSlotCgroup(support.cgroup, slot, limits)
+    const group =
+      support.cgroup === null ? null : await createSlotCgroup(support.cgroup, slot, limits)
     if (group === null) this.#groups.delete(slot)
     else this.#groups.set(slot, group)
     return (argv) => dropPrivileges(argv, { user: this.#user ?? null, limits, group }, support)

@@ -11,7 +11,10 @@ const eventsMax = 1_000
 const PROTOCOL = { low: 1, high: 1 } as const
 
 /** Handles a request. A thrown error becomes the response's `error` and `errno`. */
-export type LauncherRequestHandler = (verb: string, request: Record<string, unknown>) => Promise<object> | object
+export type LauncherRequestHandler = (
+  verb: string,
+  request: Record<string, unknown>
+) => Promise<object> | object
 
 /**
  * Serves `run/launcher.sock` to one daemon at a time. `hello` takes control, closes the previous

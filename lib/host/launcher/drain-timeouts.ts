@@ -6,7 +6,10 @@ export interface DrainTimeouts extends DrainLimits {
 }
 
 /** Shortens the timeouts to fit in `allMs`. */
-export function capTimeouts({ lingerMs, drainMaxMs, ...rest }: DrainTimeouts, allMs: number): DrainTimeouts {
+export function capTimeouts(
+  { lingerMs, drainMaxMs, ...rest }: DrainTimeouts,
+  allMs: number
+): DrainTimeouts {
   const linger = Math.min(lingerMs, allMs)
   return { ...rest, lingerMs: linger, drainMaxMs: Math.min(drainMaxMs, allMs - linger) }
 }

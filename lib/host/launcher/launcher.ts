@@ -34,7 +34,10 @@ import { detachBlocker } from './detach-check.ts'
 const strayGraceMs = 1_000
 /** Limits the drain at shutdown, because many service managers wait only a minute. */
 const stopMs = 55_000
-const defaultShutdown: ShutdownOptions = { drain: { lingerMs: 1_500, drainMaxMs: 30_000 }, graceMs: 5_000 }
+const defaultShutdown: ShutdownOptions = {
+  drain: { lingerMs: 1_500, drainMaxMs: 30_000 },
+  graceMs: 5_000
+}
 
 /**
  * Owns a home's public ports, app processes and daemon, and is never replaced while they run. It
@@ -89,7 +92,12 @@ export class Launcher {
       start: async (app) => await this.#startAlone(app)
     })
     const missed = (): void => this.#fallback.onDaemonExit()
-    this.#daemon = new DaemonSupervisor(config, { pids: this.#pids, gaveUp, missed, own: this.#selector })
+    this.#daemon = new DaemonSupervisor(config, {
+      pids: this.#pids,
+      gaveUp,
+      missed,
+      own: this.#selector
+    })
   }
 
   /** Locks the home, stops leftover processes and starts the daemon. Throws `LOCKED`. */

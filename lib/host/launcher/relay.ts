@@ -49,7 +49,13 @@ export class Relay {
       const refused = (): void => void this.refused++
       const way = (target: RelayTarget): UpstreamAddress | null => this.#upstreamFor(name, target)
       const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
-      new RelayConnection(client, { target: this.#target, address: way, findMs, refused, stalled }).isIdle(0)
+      new RelayConnection(client, {
+        target: this.#target,
+        address: way,
+        findMs,
+        refused,
+        stalled
+      }).isIdle(0)
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)

@@ -1,7 +1,12 @@
 import { realpathSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
-import { listenViolation, spawnViolation, type LauncherPolicy, type SpawnRequest } from '../sandbox/privileges/launcher-policy.ts'
+import {
+  listenViolation,
+  spawnViolation,
+  type LauncherPolicy,
+  type SpawnRequest
+} from '../sandbox/privileges/launcher-policy.ts'
 
 /** The launcher settings that restrict requests. */
 interface Grants {

@@ -5,7 +5,6 @@ import { stopSignals, type PassOptions, type ServingMode, type SpawnOrder } from
 import { defaultPassOptions } from './start-process.ts'
 import type { ShutdownOptions } from './slot.ts'
 
-
 export type Request = Readonly<Record<string, unknown>>
 
 export function parseSlot(value: unknown): 'a' | 'b' {

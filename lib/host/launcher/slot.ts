@@ -11,7 +11,13 @@ import { capTimeouts, type DrainTimeouts } from './drain-timeouts.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
 import { freePort, someTaken } from './ports.ts'
 import { stopGroup } from './process-group.ts'
-import { detachProcess, closeOutput, defaultPassOptions, startProcess, type ConfinedCommand } from './start-process.ts'
+import {
+  detachProcess,
+  closeOutput,
+  defaultPassOptions,
+  startProcess,
+  type ConfinedCommand
+} from './start-process.ts'
 import { signalGroup } from '../system/signal-group.ts'
 
 export interface SlotOptions {
@@ -22,7 +28,9 @@ export interface SlotOptions {
   readonly incarnation: { readonly raise: () => number; readonly last: () => number }
   readonly socket: (name: string) => number | undefined
   /** Returns a function that confines a command, or an errno if the program is missing. */
-  readonly confine: (order: SpawnOrder) => Promise<((argv: readonly string[]) => ConfinedCommand) | string>
+  readonly confine: (
+    order: SpawnOrder
+  ) => Promise<((argv: readonly string[]) => ConfinedCommand) | string>
   /** Drains the proxies; resolves with the number of requests cut off. */
   readonly drain: (target: RelayTarget, timeouts: DrainTimeouts) => Promise<number>
   /** Kills processes that left the process group. */
@@ -214,7 +222,10 @@ export class AppSlot {
     const lost = this.#options.drain(target, timeouts)
     if (this.#channel?.send('OTA=drain') === true && this.#child !== null) {
       const gone = this.#whenGone()
-      await Promise.race([gone, sleep(timeouts.lingerMs + timeouts.drainMaxMs, undefined, { ref: false })])
+      await Promise.race([
+        gone,
+        sleep(timeouts.lingerMs + timeouts.drainMaxMs, undefined, { ref: false })
+      ])
     }
     return await lost
   }

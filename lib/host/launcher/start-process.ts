@@ -33,7 +33,12 @@ export interface Started {
   readonly stream: Socket | null
 }
 
-export const defaultPassOptions: PassOptions = { level: 0, mode: 'live', sockets: [], watchdogMs: 0 }
+export const defaultPassOptions: PassOptions = {
+  level: 0,
+  mode: 'live',
+  sockets: [],
+  watchdogMs: 0
+}
 
 /**
  * Starts one process of the app in a group of its own, with its sockets from descriptor 3 on, then

@@ -43,7 +43,11 @@ export function blockingDisk(): Disk {
     readAt: async (path, offset, size, into) =>
       size > shortBytes
         ? await disk.readAt(path, offset, size, into)
-        : await runBlocking('read', path, async () => await asPromise(() => readPart(path, offset, size, into))),
+        : await runBlocking(
+            'read',
+            path,
+            async () => await asPromise(() => readPart(path, offset, size, into))
+          ),
     list: async (path) =>
       await runBlocking('list', path, async () => {
         return sortBytewise((await nullIfMissing(asPromise(() => readdirSync(path)))) ?? [])
@@ -54,7 +58,11 @@ export function blockingDisk(): Disk {
         return found === null ? null : toStat(found)
       }),
     readLink: async (path) =>
-      await runBlocking('read the link', path, async () => await asPromise(() => readlinkSync(path))),
+      await runBlocking(
+        'read the link',
+        path,
+        async () => await asPromise(() => readlinkSync(path))
+      ),
     clone: async (path, from, mode) =>
       await runBlocking('copy', path, async () => await cloner.clone(path, from, mode))
   }

@@ -22,7 +22,8 @@ export function realDisk({ links = true } = {}): Disk {
   const writes = new KeyedMutex()
 
   return {
-    read: async (path) => await onDisk('read', path, async () => await nullIfMissing(readWhole(path))),
+    read: async (path) =>
+      await onDisk('read', path, async () => await nullIfMissing(readWhole(path))),
     readAt: async (path, offset, size, into) =>
       await onDisk('read', path, async () => await readPart(path, offset, size, into)),
     list: async (path) => await onDisk('list', path, async () => await listNames(path)),

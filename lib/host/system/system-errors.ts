@@ -51,7 +51,9 @@ export async function onDisk<T>(action: string, path: string, run: () => Promise
     const errno = errnoOf(cause) ?? 'unknown'
     const kind = kinds[errno]
     const text =
-      kind === undefined ? `cannot ${action} "${path}": ${describeErrno(errno)}` : `"${path}" ${kind}`
+      kind === undefined
+        ? `cannot ${action} "${path}": ${describeErrno(errno)}`
+        : `"${path}" ${kind}`
     throw new OtaError(codes[errno] ?? 'INTERNAL', text, { cause, facts: { path, errno } })
   }
 }

@@ -38,7 +38,10 @@ export function checkPatchMemory(memoryBytes: number): void {
  * child and throws the abort reason. Throws like `packPatches`, `USAGE` if the memory limit is too
  * low, and `INTERNAL` if the child exits without a result.
  */
-export async function makePatches(order: PatchJob, options: MakePatchesOptions): Promise<PatchJobResult> {
+export async function makePatches(
+  order: PatchJob,
+  options: MakePatchesOptions
+): Promise<PatchJobResult> {
   options.signal.throwIfAborted()
   const bytes = order.bases.reduce((sum, { manifest }) => sum + totalFileBytes(manifest), 0)
   const bounded = { ...order, memoryBytes: windowBudget(order) }
@@ -88,13 +91,9 @@ function windowBudget({ memoryBytes, bases, to }: PatchJob): number | null {
   const taken = BASE_BYTES + ENTRY_BYTES * entries
   if (memoryBytes >= taken + MIN_WINDOW_BYTES) return memoryBytes - taken
   const min = Math.ceil((taken + MIN_WINDOW_BYTES) / MIB)
-  throw new OtaError(
-    'USAGE',
-    `patches of trees with ${entries} files need ${min} MiB of memory`,
-    {
-      hint: 'raise --patch-memory, or leave patches out with --no-patches'
-    }
-  )
+  throw new OtaError('USAGE', `patches of trees with ${entries} files need ${min} MiB of memory`, {
+    hint: 'raise --patch-memory, or leave patches out with --no-patches'
+  })
 }
 
 function lowerPriority({ pid }: ChildProcess): void {

@@ -8,7 +8,13 @@ import { packTree, type Pack } from '../../artifact/pack.ts'
 import { unpackPatch } from '../../artifact/unpack-patch.ts'
 import { unpackTree } from '../../artifact/unpack.ts'
 import { blockingDisk } from '../system/blocking-disk.ts'
-import type { WorkerRequest, WorkerError, TreeJob, ToTreeWorker, FromTreeWorker } from './tree-messages.ts'
+import type {
+  WorkerRequest,
+  WorkerError,
+  TreeJob,
+  ToTreeWorker,
+  FromTreeWorker
+} from './tree-messages.ts'
 
 /** Entry point of the low-priority thread that packs, unpacks or patches one tree. */
 const port = parentPort
@@ -41,7 +47,8 @@ function onMessage(message: ToTreeWorker): void {
   else {
     const waiting = pending.get(message.number)
     pending.delete(message.number)
-    if (message.tag === 'refusal') waiting?.fail(new Refused('the request failed on the main thread'))
+    if (message.tag === 'refusal')
+      waiting?.fail(new Refused('the request failed on the main thread'))
     else waiting?.give(message.bytes ?? new Uint8Array(0))
   }
 }

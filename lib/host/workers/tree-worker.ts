@@ -7,7 +7,14 @@ import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
 import type { Pack } from '../../artifact/pack.ts'
 import { inlineTreeWorker, type TreeWorker } from '../../artifact/tree-worker.ts'
-import type { WorkerRequest, WorkerError, TreeJob, ToTreeWorker, PackMetadata, FromTreeWorker } from './tree-messages.ts'
+import type {
+  WorkerRequest,
+  WorkerError,
+  TreeJob,
+  ToTreeWorker,
+  PackMetadata,
+  FromTreeWorker
+} from './tree-messages.ts'
 
 /** A tree up to this size takes less time than starting a thread. */
 const smallBytes = 4 * MIB
@@ -175,7 +182,8 @@ class Thread {
 
   #errorOf(fault: WorkerError): unknown {
     if (fault.tag === 'broken') return new Error(fault.text)
-    if (fault.tag === 'yours') return this.#localError?.error ?? workerError('the tree worker was aborted')
+    if (fault.tag === 'yours')
+      return this.#localError?.error ?? workerError('the tree worker was aborted')
     const { code, message, hint, facts } = fault
     return new OtaError(code, message, { ...(hint !== null && { hint }), facts })
   }

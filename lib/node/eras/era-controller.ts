@@ -31,7 +31,12 @@ export interface EraControllerDeps {
 const counterPollMs = 250
 const maxIntervalMs = HOUR
 
-const upcomingPhases: ReadonlySet<string> = new Set(['announced', 'dated', 'signalling', 'locked-in'])
+const upcomingPhases: ReadonlySet<string> = new Set([
+  'announced',
+  'dated',
+  'signalling',
+  'locked-in'
+])
 
 /**
  * Manages eras on a node: persists each activation, notifies the app, and stops an app that does
@@ -215,7 +220,8 @@ export class EraController {
     const hour = Math.floor(nowMs() / HOUR)
     const running = this.#running
     const missing = this.#states.filter(
-      ({ plan, phase }) => upcomingPhases.has(phase) && this.#isSupported(plan.name, running) === false
+      ({ plan, phase }) =>
+        upcomingPhases.has(phase) && this.#isSupported(plan.name, running) === false
     )
     const hasChanged = phaseKey(before) !== phaseKey(this.#states)
     if (missing.length === 0 || (hour === this.#lastWarningHour && !hasChanged)) return

@@ -3,7 +3,13 @@ import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps } from '../dependencies.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import type { EventPublisher } from '../event-publisher.ts'
-import { afterInstall, toggleEntry, holdEndMs, type IneligibleRelease, type OperatorOverrides } from './overrides.ts'
+import {
+  afterInstall,
+  toggleEntry,
+  holdEndMs,
+  type IneligibleRelease,
+  type OperatorOverrides
+} from './overrides.ts'
 import { overridesNote } from '../journal-notes.ts'
 
 export interface OperatorSettingsDeps {
@@ -110,12 +116,16 @@ export class OperatorSettings {
     await this.#change((overrides) => ({
       ...overrides,
       now: options.now ? toggleEntry(overrides.now, release, true) : overrides.now,
-      skipWindow: options.skipWindow ? toggleEntry(overrides.skipWindow, release, true) : overrides.skipWindow
+      skipWindow: options.skipWindow
+        ? toggleEntry(overrides.skipWindow, release, true)
+        : overrides.skipWindow
     }))
   }
 
   /** Sets labels; an empty value removes one. Throws `USAGE`. */
-  async label(updates: Readonly<Record<string, string>>): Promise<Readonly<Record<string, string>>> {
+  async label(
+    updates: Readonly<Record<string, string>>
+  ): Promise<Readonly<Record<string, string>>> {
     for (const [name, value] of Object.entries(updates)) {
       if (labelPattern.test(name) && valuePattern.test(value)) continue
       throw new OtaError('USAGE', `invalid label "${name}=${value}"`, {

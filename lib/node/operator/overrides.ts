@@ -29,11 +29,15 @@ export const noOverrides: OperatorOverrides = {
 }
 
 /** Removes the `apply` options of a release once it is installed. */
-export function afterInstall(overrides: OperatorOverrides, release: string | null): OperatorOverrides {
+export function afterInstall(
+  overrides: OperatorOverrides,
+  release: string | null
+): OperatorOverrides {
   if (release === null) return overrides
   const now = overrides.now.filter((name) => name !== release)
   const skipWindow = overrides.skipWindow.filter((name) => name !== release)
-  const isSame = now.length === overrides.now.length && skipWindow.length === overrides.skipWindow.length
+  const isSame =
+    now.length === overrides.now.length && skipWindow.length === overrides.skipWindow.length
   return isSame ? overrides : { ...overrides, now, skipWindow }
 }
 
@@ -59,7 +63,9 @@ export function resolveRelease(believed: TrustState, text: string): Bytes {
   const known = [...believed.held.values()].flatMap(({ parsed }) =>
     parsed.tag === 'release' ? [parsed.known] : []
   )
-  const byId = known.filter(({ id }) => text.length >= minPrefixLength && toZ32(id).startsWith(text))
+  const byId = known.filter(
+    ({ id }) => text.length >= minPrefixLength && toZ32(id).startsWith(text)
+  )
   // Match labels only among admitted releases, whose text a quorum signed.
   const byLabel = believed.releases.filter(({ body }) => text !== '' && body.label === text)
   const matches = byId.length > 0 ? byId : byLabel
@@ -74,7 +80,11 @@ export function resolveRelease(believed: TrustState, text: string): Bytes {
 }
 
 /** Combines configuration and overrides into the operator policy for a decision. */
-export function buildOperatorPolicy(options: NodeOptions, overrides: OperatorOverrides, unfit: readonly IneligibleRelease[]): OperatorPolicy {
+export function buildOperatorPolicy(
+  options: NodeOptions,
+  overrides: OperatorOverrides,
+  unfit: readonly IneligibleRelease[]
+): OperatorPolicy {
   return {
     windows: options.windows ?? [],
     zone: options.zone ?? noZone,

@@ -4,7 +4,11 @@ import { PPM, SECOND } from '../../base/units.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import { reasonCode } from '../../cutover/failure-reasons.ts'
 import type { Op } from '../../cutover/state.ts'
-import { runAuthorityChecks, type AuthorityCheckId, type CheckOutcome } from '../../rollout/decide/authority-checks.ts'
+import {
+  runAuthorityChecks,
+  type AuthorityCheckId,
+  type CheckOutcome
+} from '../../rollout/decide/authority-checks.ts'
 import { releaseAuthorization } from '../../rollout/decide/release-facts.ts'
 import { checkUpgradePath } from '../../rollout/decide/upgrade-path.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -206,13 +210,23 @@ function positionView({ moment, options }: NodeSnapshot, known: KnownRelease): P
 }
 
 /** The conditions for a release other than the next one. */
-function staticConditions(snapshot: NodeSnapshot, known: KnownRelease | null): readonly ConditionView[] {
+function staticConditions(
+  snapshot: NodeSnapshot,
+  known: KnownRelease | null
+): readonly ConditionView[] {
   if (known === null) return []
   const { moment, decision, options, state } = snapshot
   const halted = decision?.halted.some((other) => equal(other, known.id)) ?? false
   const context = { first: state.pointer === null, halted }
-  const results = runAuthorityChecks(moment, releaseAuthorization(moment.trustState, known), context)
-  const condition = (id: AuthorityCheckId): ConditionView => ({ id, ...(results[id] satisfies CheckOutcome) })
+  const results = runAuthorityChecks(
+    moment,
+    releaseAuthorization(moment.trustState, known),
+    context
+  )
+  const condition = (id: AuthorityCheckId): ConditionView => ({
+    id,
+    ...(results[id] satisfies CheckOutcome)
+  })
   const offered = known.body.artifacts.map(({ platform }) => platform)
   const isOffered = offered.includes(options.platform)
   return [
@@ -242,7 +256,10 @@ function queueCondition(snapshot: NodeSnapshot, known: KnownRelease): ConditionV
   return { id: 'queue', ok: text === null, text: text ?? 'not queued' }
 }
 
-function barrierConditions({ moment, state }: NodeSnapshot, { body }: KnownRelease): readonly ConditionView[] {
+function barrierConditions(
+  { moment, state }: NodeSnapshot,
+  { body }: KnownRelease
+): readonly ConditionView[] {
   const running = state.pointer === null ? null : fromZ32(state.pointer.release)
   const results = checkUpgradePath({ trustState: moment.trustState, running }, body.policy)
   return [
@@ -277,9 +294,14 @@ function operatorConditions(
 }
 
 function orderCondition({ moment, state }: NodeSnapshot, known: KnownRelease): ConditionView {
-  const running = state.pointer && findHeldRelease(moment.trustState, fromZ32(state.pointer.release))
+  const running =
+    state.pointer && findHeldRelease(moment.trustState, fromZ32(state.pointer.release))
   const isOlder = running ? compareOrder(known.body, running.body) < 0 : false
-  return { id: 'order', ok: !isOlder, text: isOlder ? 'older than the running release' : 'not older' }
+  return {
+    id: 'order',
+    ok: !isOlder,
+    text: isOlder ? 'older than the running release' : 'not older'
+  }
 }
 
 function quarantineCondition({ state }: NodeSnapshot, { id }: KnownRelease): ConditionView {

@@ -13,7 +13,10 @@ export interface IncludedArtifact {
 }
 
 /** Lists the artifacts of admitted releases that can be installed from `cores`. */
-export function findIncludedArtifacts(believed: TrustState | null, cores: readonly CoreRef[]): readonly IncludedArtifact[] {
+export function findIncludedArtifacts(
+  believed: TrustState | null,
+  cores: readonly CoreRef[]
+): readonly IncludedArtifact[] {
   const has = (item: CoreRef | null): item is CoreRef =>
     item !== null && cores.some(({ key }) => equal(key, item.key))
   const describe = ({ tree, patch, platform }: Artifact) => {

@@ -24,19 +24,28 @@ import { escapeText } from '../../base/format-text.ts'
 import type { InputRecord } from './read-records.ts'
 import type { VerificationRow } from './result-row.ts'
 
-type CheckResult = Pick<VerificationRow, 'what' | 'code' | 'reason'> & Partial<Pick<VerificationRow, 'id' | 'signers' | 'hint'>>
+type CheckResult = Pick<VerificationRow, 'what' | 'code' | 'reason'> &
+  Partial<Pick<VerificationRow, 'id' | 'signers' | 'hint'>>
 
 /** Returns no rows for statements and answers, which `verifyRecords` handles. */
-export function verifySingleSigner(record: InputRecord, believed: TrustState | null): readonly VerificationRow[] {
+export function verifySingleSigner(
+  record: InputRecord,
+  believed: TrustState | null
+): readonly VerificationRow[] {
   if (record.tag === 'statement' || record.tag === 'answer') return []
   const { source } = record
-  const result = record.tag === 'unreadable' ? unreadableResult(record) : checkRecord(record, believed)
+  const result =
+    record.tag === 'unreadable' ? unreadableResult(record) : checkRecord(record, believed)
   const have = result.code === null ? 1 : 0
   const verdict = result.code === null ? 'admitted' : 'refused'
   return [{ source, verdict, have, need: 1, id: null, signers: [], hint: null, ...result }]
 }
 
-function unreadableResult({ code, message, hint }: Extract<InputRecord, { readonly tag: 'unreadable' }>): CheckResult {
+function unreadableResult({
+  code,
+  message,
+  hint
+}: Extract<InputRecord, { readonly tag: 'unreadable' }>): CheckResult {
   return { what: 'file', code, reason: message, hint }
 }
 
@@ -89,7 +98,9 @@ function checkInviteAgainstTrust(
   if (trust !== null && !hasKey(trust.body, 'enrol', enrol)) {
     return { code: 'NOT_ELIGIBLE', reason: 'not signed by an enrol key of the current trust' }
   }
-  const isRevoked = revokes.some(({ body }) => equal(body.invite, invite) && body.slots.length === 0)
+  const isRevoked = revokes.some(
+    ({ body }) => equal(body.invite, invite) && body.slots.length === 0
+  )
   return isRevoked ? { code: 'NOT_ELIGIBLE', reason: 'the invite is revoked' } : null
 }
 

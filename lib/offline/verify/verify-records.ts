@@ -32,7 +32,10 @@ export interface VerificationReport {
  * into their requests, trusts are applied first by version, and pending statements are retried.
  * Expiry is not checked; the caller reports it.
  */
-export function verifyRecords(records: readonly InputRecord[], initial: TrustState | null): VerificationReport {
+export function verifyRecords(
+  records: readonly InputRecord[],
+  initial: TrustState | null
+): VerificationReport {
   const parsed = parseStatements(records)
   const start = initial ?? inferInitialState(parsed)
   const believed = start === null ? null : admitAll(parsed, start)
@@ -42,7 +45,10 @@ export function verifyRecords(records: readonly InputRecord[], initial: TrustSta
   )
   const others = records.flatMap((record) => verifySingleSigner(record, believed))
   const statements = rows.toSorted((a, b) => compareSortKeys(a.order, b.order))
-  return { rows: [...statements.map(({ row }) => row), ...answers, ...others], trustState: believed }
+  return {
+    rows: [...statements.map(({ row }) => row), ...answers, ...others],
+    trustState: believed
+  }
 }
 
 /** A statement with the signatures from all records that contain it. */
@@ -98,7 +104,11 @@ function parseStatement(source: string, bytes: Bytes): ParsedStatement {
   }
 }
 
-function mergeSignatures(item: ParsedStatement, statement: Statement, extra: Statement['entries']): ParsedStatement {
+function mergeSignatures(
+  item: ParsedStatement,
+  statement: Statement,
+  extra: Statement['entries']
+): ParsedStatement {
   const valid = [...statement.entries, ...extra].filter((entry) => {
     const signature = decodeEntry(entry)
     return signature !== null && verify(statement.canonical, signature.signature, signature.key)
@@ -144,7 +154,8 @@ function admitAll(parsed: readonly ParsedStatement[], start: TrustState): TrustS
   let believed = start
   for (let round = 0; round < maxRounds; round++) {
     const before = believed
-    for (const { bytes } of ordered) believed = verifyOffline(bytes, believed).trustState ?? believed
+    for (const { bytes } of ordered)
+      believed = verifyOffline(bytes, believed).trustState ?? believed
     if (believed === before || statusFingerprint(believed) === statusFingerprint(before)) break
   }
   return believed
@@ -185,7 +196,14 @@ function compareSortKeys(a: SortKey, b: SortKey): number {
 function statementRow(item: ParsedStatement, believed: TrustState | null): VerificationRow {
   const result = verifyOffline(item.bytes, believed)
   const { have, need, signers, id } = result
-  const base = { source: item.source, what: describeStatement(item), id: item.id ?? id, have, need, signers }
+  const base = {
+    source: item.source,
+    what: describeStatement(item),
+    id: item.id ?? id,
+    have,
+    need,
+    signers
+  }
   if (item.misnamed) {
     const reason = 'the file name does not match the statement id'
     return { ...base, verdict: 'refused', code: 'NOT_CANONICAL', reason, hint: null }

@@ -63,7 +63,11 @@ function listArtifacts({ held }: TrustState): readonly ReleaseArtifact[] {
 }
 
 function mismatch(digest: Bytes, expected: string): OtaError {
-  return new OtaError('HASH_MISMATCH', `the tree has digest ${toShortZ32(digest)}, not ${expected}`, {
-    hint: 'list the known releases with: ota-node trust'
-  })
+  return new OtaError(
+    'HASH_MISMATCH',
+    `the tree has digest ${toShortZ32(digest)}, not ${expected}`,
+    {
+      hint: 'list the known releases with: ota-node trust'
+    }
+  )
 }

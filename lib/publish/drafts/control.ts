@@ -111,7 +111,11 @@ export function activeBlockers(
   return [...found, ...singleKey]
 }
 
-function toBlocker(trustState: TrustState, id: Bytes, what: ReleaseBlocker['what']): ReleaseBlocker {
+function toBlocker(
+  trustState: TrustState,
+  id: Bytes,
+  what: ReleaseBlocker['what']
+): ReleaseBlocker {
   const any = trustState.held.get(toHex(id))?.parsed
   const untilMs = null
   if (any?.tag === 'control') {

@@ -94,7 +94,11 @@ export async function makeInvite(
  * Writes a new owner-only file. The invite is recorded in the home first, so it can be revoked
  * after the file is lost.
  */
-export async function writeInvite(publisher: PublisherContext, path: string, file: Bytes): Promise<void> {
+export async function writeInvite(
+  publisher: PublisherContext,
+  path: string,
+  file: Bytes
+): Promise<void> {
   if ((await publisher.disk.stat(path)) !== null) {
     throw new OtaError('USAGE', `${path} exists already`, { hint: 'name another file with -o' })
   }
@@ -111,7 +115,9 @@ export interface IssuedInvite {
 }
 
 /** Lists invites issued from this home, oldest first. */
-export async function listIssuedInvites(publisher: PublisherContext): Promise<readonly IssuedInvite[]> {
+export async function listIssuedInvites(
+  publisher: PublisherContext
+): Promise<readonly IssuedInvite[]> {
   const bytes = await publisher.disk.read(invitesPath(publisher))
   const lines = bytes === null ? [] : toText(bytes).split('\n')
   return lines.flatMap((line) => {

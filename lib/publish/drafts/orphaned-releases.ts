@@ -51,7 +51,11 @@ export function lapsingEras(trustState: TrustState, next: Trust): readonly Known
  * Throws `ORPHANS_RELEASE` if an in-use release would lose its quorum despite the extra signatures
  * and is not dropped (S91). The error lists the required signers.
  */
-export function checkNoOrphans(trustState: TrustState, next: Trust, carryover: TrustCarryover): void {
+export function checkNoOrphans(
+  trustState: TrustState,
+  next: Trust,
+  carryover: TrustCarryover
+): void {
   const left = orphans(trustState, next, carryover)
   if (left.length === 0) return
   const names = left.map(({ release }) => nameOfRelease(release)).join(', ')
@@ -67,7 +71,10 @@ export function checkNoOrphans(trustState: TrustState, next: Trust, carryover: T
 }
 
 /** Re-encodes releases with their extra signatures, omitting keys that `next` does not list. */
-export function mergeReleaseSignatures(next: Trust, answers: readonly ReleaseAnswer[]): readonly Bytes[] {
+export function mergeReleaseSignatures(
+  next: Trust,
+  answers: readonly ReleaseAnswer[]
+): readonly Bytes[] {
   const releases = new Map(answers.map(({ release }) => [toHex(release.id), release]))
   const listed = new Set(roleMembers(next, 'release').map(({ key }) => toHex(key)))
   return [...releases.values()].flatMap(({ id, statement }) => {

@@ -154,7 +154,10 @@ function highestVersion({ trusts, held, trust }: TrustState): number {
 }
 
 /** Lists added and dropped role members. */
-export function diffRoleMembers(before: Trust, next: Trust): { added: string[]; dropped: string[] } {
+export function diffRoleMembers(
+  before: Trust,
+  next: Trust
+): { added: string[]; dropped: string[] } {
   const [old, now] = [roleAssignments(before), roleAssignments(next)]
   return {
     added: [...now].filter(([part]) => !old.has(part)).map(([, text]) => text),

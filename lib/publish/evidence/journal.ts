@@ -21,7 +21,10 @@ export interface EvidenceJournalEntry {
 const LINE = /^(brake|attest) (\w{52}) (\w{52}) (\d+) (\d+) (\d+) (\d+) (\w{52})$/
 
 /** Reads a key's journal, oldest first. Throws `JOURNAL_DAMAGED`. */
-export async function readEvidenceJournal(publisher: PublisherContext, label: string): Promise<readonly EvidenceJournalEntry[]> {
+export async function readEvidenceJournal(
+  publisher: PublisherContext,
+  label: string
+): Promise<readonly EvidenceJournalEntry[]> {
   const path = journalPath(publisher, label)
   const bytes = await publisher.disk.read(path)
   if (bytes === null) return []
@@ -33,7 +36,11 @@ export async function readEvidenceJournal(publisher: PublisherContext, label: st
 }
 
 /** Appends an entry. Must be called before signing. */
-export async function appendEvidenceJournal(publisher: PublisherContext, label: string, entry: EvidenceJournalEntry): Promise<void> {
+export async function appendEvidenceJournal(
+  publisher: PublisherContext,
+  label: string,
+  entry: EvidenceJournalEntry
+): Promise<void> {
   const { kind, network, release, epoch, seq, fromMs, untilMs, id } = entry
   const fields = [kind, toZ32(network), toZ32(release), epoch, seq, fromMs, untilMs, toZ32(id)]
   await publisher.disk.append(journalPath(publisher, label), fromText(`${fields.join(' ')}\n`))

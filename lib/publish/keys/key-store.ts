@@ -198,7 +198,11 @@ export async function exportKey(publisher: PublisherContext, label: string): Pro
 }
 
 /** Imports a file from `exportKey`. The feed seed is not transferred. */
-export async function importKey(publisher: PublisherContext, line: Bytes, fileName: string): Promise<KeyInfo> {
+export async function importKey(
+  publisher: PublisherContext,
+  line: Bytes,
+  fileName: string
+): Promise<KeyInfo> {
   const file = decodeKeyFile(fromLine(line, fileName), fileName)
   await checkLabelFree(publisher, file.label)
   await publisher.disk.makeFolder(publisher.places.keys, 0o700)

@@ -118,7 +118,10 @@ function checkSlotsFree(
  * Maps each slot to the first id that used it. A partial last line is safe to drop, because signing
  * follows the write.
  */
-async function readJournal(publisher: PublisherContext, label: string): Promise<ReadonlyMap<string, string>> {
+async function readJournal(
+  publisher: PublisherContext,
+  label: string
+): Promise<ReadonlyMap<string, string>> {
   const path = pathOf(publisher, label)
   const signed = new Map<string, string>()
   const bytes = await publisher.disk.read(path)

@@ -17,7 +17,10 @@ const POLL_MS = SECOND
 /** For this many seconds, peers are polled every other second. */
 const BURST_SECONDS = 12
 
-export async function loadStoredEvidence(publisher: PublisherContext, authority: Authority): Promise<Pool> {
+export async function loadStoredEvidence(
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<Pool> {
   const pool = new Pool(authority.trustState)
   await openEvidenceStore(publisher, pool, noop)
   return pool
@@ -68,7 +71,11 @@ export async function syncUntilStable(
 }
 
 /** Live brakes and disputes of a release, over all its platforms. */
-export function releaseObjections(pool: Pool, release: KnownRelease, nowMs: number): ReleaseObjections {
+export function releaseObjections(
+  pool: Pool,
+  release: KnownRelease,
+  nowMs: number
+): ReleaseObjections {
   const hex = toHex(release.id)
   const disputes = release.body.artifacts.flatMap(
     (_, index) => pool.attestations(hex, index, nowMs).conflicts

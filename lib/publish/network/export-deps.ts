@@ -4,7 +4,11 @@ import type { BundleStorage } from '../../offline/bundle-storage.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
 
 /** Adapts a publisher peer for bundle and mirror export. */
-export function createExportDeps(publisher: PublisherContext, peer: PublisherPeer, authority: Authority): BundleStorage {
+export function createExportDeps(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  authority: Authority
+): BundleStorage {
   const { disk, clock, places } = publisher
   const nowMs = (): number => clock.wallMs()
   return {

@@ -28,7 +28,10 @@ export async function appendAnswer(
 }
 
 /** Whether this machine writes one of the feeds that the trust lists. */
-export async function ownsFeed(publisher: PublisherContext, { trust }: TrustState): Promise<boolean> {
+export async function ownsFeed(
+  publisher: PublisherContext,
+  { trust }: TrustState
+): Promise<boolean> {
   const pairs = await feedPairs(publisher)
   for (const { secret } of pairs) wipe(secret)
   const feeds = trust?.body.feeds ?? []

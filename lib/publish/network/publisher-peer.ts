@@ -84,7 +84,9 @@ export class PublisherPeer extends Resource {
     const { pool } = this
     const authority = this.#authority
     this.own(trackAuthority(pool, authority))
-    const evidence = (this.#evidence = this.own(await openEvidenceStore(this.#publisher, pool, this.#log)))
+    const evidence = (this.#evidence = this.own(
+      await openEvidenceStore(this.#publisher, pool, this.#log)
+    ))
     if (this.#hasFeeds) await this.#startStore()
     if (this.#network !== null) this.#wire = this.own(await this.#createWire(this.#network))
     const store = this.#hasFeeds ? this.store : null
@@ -174,7 +176,11 @@ export class PublisherPeer extends Resource {
 }
 
 /** Loads the home's evidence file into the pool. */
-export async function openEvidenceStore(publisher: PublisherContext, pool: Pool, log: Log): Promise<EvidenceStore> {
+export async function openEvidenceStore(
+  publisher: PublisherContext,
+  pool: Pool,
+  log: Log
+): Promise<EvidenceStore> {
   const { disk, clock, places } = publisher
   const path = `${places.home}/evidence`
   return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })

@@ -19,7 +19,11 @@ import { saveExcludePatterns, loadExcludePatterns } from '../exclusions.ts'
 const KEPT_RELEASES = 10
 
 /** Builds one tree core from the folder it was packed from, unless the store holds it whole. */
-export async function buildTree(publisher: PublisherContext, peer: PublisherPeer, artifact: Artifact): Promise<void> {
+export async function buildTree(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  artifact: Artifact
+): Promise<void> {
   if (await peer.store.hasWhole(artifact.tree)) return
   const folder = await packedFolder(publisher, artifact.treeDigest)
   if (folder === null) {
@@ -165,7 +169,9 @@ function keptReleases(trustState: TrustState): readonly KnownRelease[] {
 }
 
 function heldReleases({ held }: TrustState): readonly KnownRelease[] {
-  return [...held.values()].flatMap(({ parsed }) => (parsed.tag === 'release' ? [parsed.known] : []))
+  return [...held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known] : []
+  )
 }
 
 function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {

@@ -1,6 +1,11 @@
 import { alloc, equal, toHex } from '../../base/bytes.ts'
 import type { Authority } from '../../authority/authority.ts'
-import type { Attestations, Brakes, WithholdingClaim, Freshness } from '../../evidence/roles/types.ts'
+import type {
+  Attestations,
+  Brakes,
+  WithholdingClaim,
+  Freshness
+} from '../../evidence/roles/types.ts'
 import { approvalsView } from '../../node/status/approvals.ts'
 import type { ApprovalsView } from '../../node/status/views.ts'
 import type { PublisherContext } from '../context.ts'

@@ -38,7 +38,10 @@ export async function withPeer<T>(
 /** Waits until `isHere` is true. A timeout is not an error. */
 export async function syncUntil(
   { out, signal }: OperationOptions,
-  { desk: publisher, station: peer }: { readonly desk: PublisherContext; readonly station: PublisherPeer },
+  {
+    desk: publisher,
+    station: peer
+  }: { readonly desk: PublisherContext; readonly station: PublisherPeer },
   request: { readonly what: string; readonly withinMs: number; readonly isHere: () => boolean }
 ): Promise<void> {
   const endMs = publisher.clock.steadyMs() + request.withinMs

@@ -53,13 +53,15 @@ export function namedBases(query: PatchBaseQuery, ids: readonly Bytes[]): readon
   }
   const bases = distinct(newestFirst(found))
   if (bases.length <= maxPatchBases) return bases
-  throw new OtaError('USAGE', `--patch-from names ${bases.length} releases, at most ${maxPatchBases}`)
+  throw new OtaError(
+    'USAGE',
+    `--patch-from names ${bases.length} releases, at most ${maxPatchBases}`
+  )
 }
 
 function baseNamed(trustState: TrustState, id: Bytes, platform: string): PatchBase {
   const any = trustState.held.get(toHex(id))?.parsed
-  if (any?.tag !== 'release')
-    throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
+  if (any?.tag !== 'release') throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
   const [base] = onPlatform([any.known], platform)
   if (base !== undefined) return base
   const has = any.known.body.artifacts.map((artifact) => artifact.platform).join(', ')

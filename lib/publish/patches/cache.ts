@@ -15,7 +15,10 @@ export function patchFile({ places }: PublisherContext, key: Bytes): string {
 }
 
 /** Returns the cached blocks, or null if they are unavailable. */
-export async function cachedPatches(publisher: PublisherContext, core: CoreRef): Promise<BlockFile | null> {
+export async function cachedPatches(
+  publisher: PublisherContext,
+  core: CoreRef
+): Promise<BlockFile | null> {
   try {
     return await readBlockFile(publisher.disk, patchFile(publisher, core.key), core)
   } catch (error) {
@@ -25,7 +28,10 @@ export async function cachedPatches(publisher: PublisherContext, core: CoreRef):
 }
 
 /** Returns the cached index, or an empty list. */
-export async function cachedPatchIndex(publisher: PublisherContext, core: CoreRef): Promise<readonly PatchIndexItem[]> {
+export async function cachedPatchIndex(
+  publisher: PublisherContext,
+  core: CoreRef
+): Promise<readonly PatchIndexItem[]> {
   const bytes = await publisher.disk.read(indexFile(publisher, core.key))
   return bytes === null ? [] : decodePatchIndex(bytes, core.blocks)
 }
@@ -70,7 +76,10 @@ async function readLedger({ disk, places }: PublisherContext): Promise<readonly 
   })
 }
 
-async function writeLedger({ disk, places }: PublisherContext, lines: readonly LedgerEntry[]): Promise<void> {
+async function writeLedger(
+  { disk, places }: PublisherContext,
+  lines: readonly LedgerEntry[]
+): Promise<void> {
   const text = lines.map(({ platform, name }) => `${platform} ${name}\n`).join('')
   await disk.writeDurable(`${places.packs}/patches`, fromText(text))
 }

@@ -32,7 +32,11 @@ export function isPatchIneffective({ madeBytes, chunkBytes }: BaseCost): boolean
  * Reports the largest changed files that share under half their 8-grams with the old content, or
  * else the largest changed file.
  */
-export async function findUnpatchableFiles(disk: Disk, from: TreeOnDisk, to: TreeOnDisk): Promise<readonly Lint[]> {
+export async function findUnpatchableFiles(
+  disk: Disk,
+  from: TreeOnDisk,
+  to: TreeOnDisk
+): Promise<readonly Lint[]> {
   const changed = replacing(from, to, newFiles(from, to)).toSorted((a, b) => b.size - a.size)
   const grams = await gramsOf(disk, from.folder, newFiles(to, from))
   const dissimilar: FileEntry[] = []

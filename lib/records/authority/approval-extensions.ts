@@ -66,7 +66,11 @@ export function withApprovalExtensions(
 }
 
 /** Decodes the extension with the given tag. */
-export function readPolicyExtension<T>(ext: readonly Ext[], tag: number, codec: Codec<T>): ExtensionValue<T> {
+export function readPolicyExtension<T>(
+  ext: readonly Ext[],
+  tag: number,
+  codec: Codec<T>
+): ExtensionValue<T> {
   const found = ext.find((extension) => extension.tag === tag)
   if (found === undefined) return 'none'
   try {

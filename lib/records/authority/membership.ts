@@ -152,7 +152,12 @@ type Signed = Pick<Invite, 'canonical' | 'signature'>
 
 /** Combines a signed invite and certificate. Throws like `decodeMembership`. */
 export function encodeMembership(invitePart: Signed, certificatePart: Signed): Membership {
-  const parts = [invitePart.canonical, invitePart.signature, certificatePart.canonical, certificatePart.signature]
+  const parts = [
+    invitePart.canonical,
+    invitePart.signature,
+    certificatePart.canonical,
+    certificatePart.signature
+  ]
   return decodeMembership(concat(parts))
 }
 
@@ -167,7 +172,10 @@ export function decodeMembership(bytes: Bytes, network?: Bytes): Membership {
   const invitePart = reader.field('invite', () => signedInvite.read(reader))
   const certificatePart = reader.field('certificate', () => signedCertificate.read(reader))
   reader.end()
-  if (!equal(invitePart.network, certificatePart.network) || !equal(invitePart.network, network ?? invitePart.network)) {
+  if (
+    !equal(invitePart.network, certificatePart.network) ||
+    !equal(invitePart.network, network ?? invitePart.network)
+  ) {
     throw new OtaError('WRONG_NETWORK', 'membership: made for another network')
   }
   checkMatch(invitePart, certificatePart, (code, reason) => reader.fail(code, reason))
@@ -175,7 +183,8 @@ export function decodeMembership(bytes: Bytes, network?: Bytes): Membership {
 }
 
 function checkMatch(invitePart: Invite, certificatePart: Certificate, fail: Fail): void {
-  if (!equal(invitePart.invite, certificatePart.invite)) fail('NOT_CANONICAL', 'certificate of another invite')
+  if (!equal(invitePart.invite, certificatePart.invite))
+    fail('NOT_CANONICAL', 'certificate of another invite')
   if (certificatePart.slot >= invitePart.slots) {
     fail('NOT_CANONICAL', `slot ${certificatePart.slot}, the invite has ${invitePart.slots}`)
   }

@@ -1,7 +1,14 @@
 /** The binary format of a release's rollout policy. */
 import type { Bytes } from '../../base/bytes.ts'
 import { releaseBytesMax } from '../../base/limits.ts'
-import { decodeWhole, encodeWhole, refine, withReadCache, struct, type Codec } from '../codec/codec.ts'
+import {
+  decodeWhole,
+  encodeWhole,
+  refine,
+  withReadCache,
+  struct,
+  type Codec
+} from '../codec/codec.ts'
 import { ext, inOrder, list, opt, times, type Ext } from '../codec/collections.ts'
 import {
   id,

@@ -14,7 +14,10 @@ export const stratumBytesMax = 128
 const strata: Codec<readonly string[]> = refine(
   list(strataMax, text(stratumBytesMax)),
   (selectors, fail) => {
-    const isValid = selectors.length > 0 && !selectors.includes('') && new Set(selectors).size === selectors.length
+    const isValid =
+      selectors.length > 0 &&
+      !selectors.includes('') &&
+      new Set(selectors).size === selectors.length
     if (!isValid) fail('NOT_CANONICAL', 'strata are one or more different tests')
   }
 )

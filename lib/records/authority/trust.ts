@@ -7,7 +7,6 @@ import { id, key, ms, name, oneOf, text, u32, u8, uint } from '../codec/primitiv
 import { ROLE, type Member, type Role } from './roles.ts'
 import { checkTrust } from './validate-trust.ts'
 
-
 export interface Trust {
   readonly name: string
   readonly version: number

@@ -37,7 +37,8 @@ function checkLabels(roles: readonly Role[], reject: Reject): void {
       const hex = toHex(key)
       if (keys.has(hex)) reject(`a key twice in role ${role}`)
       keys.add(hex)
-      if ((labels.get(hex) ?? label) !== label) reject(`one key under two labels, one is "${label}"`)
+      if ((labels.get(hex) ?? label) !== label)
+        reject(`one key under two labels, one is "${label}"`)
       labels.set(hex, label)
     }
   }

@@ -41,7 +41,11 @@ interface DecodeOptions {
  * Decodes all of `bytes`. Throws `OVER_LIMIT` above `bytesMax`, `NOT_CANONICAL` if the value would
  * encode differently (S9), or a field's error.
  */
-export function decodeWhole<T>(codec: Codec<T>, bytes: Bytes, { what, bytesMax }: DecodeOptions): T {
+export function decodeWhole<T>(
+  codec: Codec<T>,
+  bytes: Bytes,
+  { what, bytesMax }: DecodeOptions
+): T {
   checkSize(bytes.byteLength, { what, bytesMax })
   const reader = new Reader(bytes, what)
   const value = codec.read(reader)

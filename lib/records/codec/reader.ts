@@ -101,7 +101,8 @@ export class Reader {
     const { length } = bytes
     if (end - start < length) return false
     const input = this.#bytes
-    for (let index = 0; index < length; index++) if (input[start + index] !== bytes[index]) return false
+    for (let index = 0; index < length; index++)
+      if (input[start + index] !== bytes[index]) return false
     this.#state.start = start + length
     return true
   }
@@ -169,6 +170,7 @@ export class Reader {
 
 function matchesAscii(bytes: Bytes, text: string): boolean {
   const { length } = text
-  for (let index = 0; index < length; index++) if (bytes[index] !== text.charCodeAt(index)) return false
+  for (let index = 0; index < length; index++)
+    if (bytes[index] !== text.charCodeAt(index)) return false
   return true
 }

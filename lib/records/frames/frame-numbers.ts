@@ -1,4 +1,3 @@
-
 /** Gossip message numbers, in the order they are registered on the channel. Append only. */
 export const FRAME = {
   push: 0,

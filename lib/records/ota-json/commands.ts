@@ -49,7 +49,10 @@ export function readStart(field: Field, ports: readonly string[]): Argv {
     for (const [placeholder, port, name] of argument.matchAll(/\$\{([^}]*)\}|\{([A-Za-z_]+)\}/g)) {
       if (port !== undefined && ports.includes(port)) continue
       if (name !== undefined && placeholders.includes(name)) continue
-      const known = [...placeholders.map((item) => `{${item}}`), ...ports.map((item) => `\${${item}}`)]
+      const known = [
+        ...placeholders.map((item) => `{${item}}`),
+        ...ports.map((item) => `\${${item}}`)
+      ]
       const needs = '${PORT} needs a listen entry and handover.proxy'
       const hint = `${needs}; known here: ${known.join(' ')}`
       field.fail(`unknown placeholder ${placeholder}`, hint)

@@ -35,8 +35,10 @@ function checkHandover({ handover, level, listen, state }: OtaJson, get: GetFiel
 
 function checkState({ state, migrate, check }: OtaJson, get: GetField): void {
   const isSnapshot = state.class === 'snapshot'
-  if (isSnapshot && check === null) get('check').fail('is missing, state of class snapshot needs it')
-  if (state.class === 'none' && migrate !== null) get('migrate').fail('there is no state to migrate')
+  if (isSnapshot && check === null)
+    get('check').fail('is missing, state of class snapshot needs it')
+  if (state.class === 'none' && migrate !== null)
+    get('migrate').fail('there is no state to migrate')
   if (!isSnapshot && migrate !== null) {
     get('migrate').fail(`only state of class snapshot is migrated, this one is ${state.class}`)
   }
@@ -84,7 +86,8 @@ function checkParams({ level, params, parts, start }: OtaJson, get: GetField): v
   for (const [name, { restart }] of params) {
     if (restart === 'all') continue
     if (level < 2) get('params').fail(`${name}: restart other than "all" needs level 2`)
-    const unknown = restart === 'nothing' ? undefined : restart.find((item) => !parts.includes(item))
+    const unknown =
+      restart === 'nothing' ? undefined : restart.find((item) => !parts.includes(item))
     if (unknown !== undefined) get('params').fail(`${name}: "${unknown}" is none of the parts`)
   }
 }

@@ -44,7 +44,8 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
   get('ota').oneOf(1)
   const listen = get('listen').or([], readListen)
   const handover = readHandover(get('handover'))
-  const ports = handover.proxy === 'off' ? [] : listen.map((value, i) => portVariable(value.name, i))
+  const ports =
+    handover.proxy === 'off' ? [] : listen.map((value, i) => portVariable(value.name, i))
   const ota: OtaJson = {
     name: get('name').text(32, namePattern),
     version: get('version').or('', (field) => field.text(64)),

@@ -121,7 +121,9 @@ export class Field {
     const value = this.#value
     if (value === undefined) return this.fail(`is missing, need ${expected}`)
     const actual =
-      typeof value === 'object' ? describeType(value) : showHidden(JSON.stringify(value)).slice(0, 64)
+      typeof value === 'object'
+        ? describeType(value)
+        : showHidden(JSON.stringify(value)).slice(0, 64)
     return this.fail(`need ${expected}, have ${actual}`)
   }
 }

@@ -38,7 +38,8 @@ export function readParams(field: Field): Params {
   }
   const params = new Map<string, Param>()
   for (const [name, item] of field.entries(paramsMax)) {
-    if (!paramNamePattern.test(name)) item.fail(`invalid parameter name: need ${paramNamePattern.source}`)
+    if (!paramNamePattern.test(name))
+      item.fail(`invalid parameter name: need ${paramNamePattern.source}`)
     const get = item.object(...keys)
     const type = readType(get)
     params.set(name, {
@@ -142,7 +143,8 @@ function readValue(field: Field, type: ParamType): ParamValue {
 function readType(get: (key: Key) => Field, isInList = false): ParamType {
   const tag = get('type').oneOf('boolean', 'integer', 'number', 'text', 'choice', 'list')
   for (const key of ['min', 'max', 'of', 'most'] as const) {
-    if (!bounds[tag].includes(key)) get(key).or(null, (item) => item.fail(`does not go with ${tag}`))
+    if (!bounds[tag].includes(key))
+      get(key).or(null, (item) => item.fail(`does not go with ${tag}`))
   }
   switch (tag) {
     case 'boolean':

@@ -33,7 +33,9 @@ export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
   if (text.startsWith('\ufeff')) {
     reject('begins with a byte order mark', 'save the file as UTF-8 without it, "without BOM"')
   }
-  return equal(fromText(text), bytes) ? parseJsonText(text, rejectSyntax) : rejectSyntax(notUtf8(text))
+  return equal(fromText(text), bytes)
+    ? parseJsonText(text, rejectSyntax)
+    : rejectSyntax(notUtf8(text))
 }
 
 /** Throws the caller's error for a syntax error. */

@@ -37,7 +37,10 @@ export interface Voter {
  * (no vote required), `NOT_ELIGIBLE` (no voting slot), `VOTE_CLOSED`, `OVER_LIMIT` (changed too
  * often) or `USAGE` (reason too long).
  */
-export function draftVote(voter: Voter, { release, choice, reason }: VoteRequest): EvidenceDraft | null {
+export function draftVote(
+  voter: Voter,
+  { release, choice, reason }: VoteRequest
+): EvidenceDraft | null {
   const { trustState, pool, nodeKey, said, nowMs } = voter
   const releaseName = `release ${toShortZ32(release)}`
   const rollout = rolloutsOf(trustState).get(toHex(release))
@@ -53,7 +56,8 @@ export function draftVote(voter: Voter, { release, choice, reason }: VoteRequest
   }
   const seat = pool.seatOf(nodeKey)
   if (seat?.mayVote !== true) {
-    const message = seat === null ? 'this node has no slot' : 'the invite of this node gives no vote'
+    const message =
+      seat === null ? 'this node has no slot' : 'the invite of this node gives no vote'
     throw new OtaError('NOT_ELIGIBLE', message, {
       hint: 'ask a publisher for one: ota-publish invite --vote'
     })
@@ -64,7 +68,10 @@ export function draftVote(voter: Voter, { release, choice, reason }: VoteRequest
     })
   }
   if (rollout.excluded.has(toHex(nodeKey))) {
-    throw new OtaError('NOT_ELIGIBLE', `a resume of the signers excluded this node from ${releaseName}`)
+    throw new OtaError(
+      'NOT_ELIGIBLE',
+      `a resume of the signers excluded this node from ${releaseName}`
+    )
   }
   const endMs = pool.votes(toHex(release))?.endMs ?? 0
   if (nowMs > endMs) {
@@ -84,7 +91,10 @@ export function draftVote(voter: Voter, { release, choice, reason }: VoteRequest
   if (previous?.choice === vote.choice && previous.reason === vote.reason) return null
   const seq = (last?.seq ?? 0) + 1
   if (seq > votesPerSlotMax) {
-    throw new OtaError('OVER_LIMIT', `this slot has voted ${votesPerSlotMax} times on ${releaseName}`)
+    throw new OtaError(
+      'OVER_LIMIT',
+      `this slot has voted ${votesPerSlotMax} times on ${releaseName}`
+    )
   }
   const ttlS = Math.max(1, Math.ceil((endMs - nowMs) / SECOND))
   return { subject, stage: 0, interval: rollout.resume, seq, ttlS, body: { tag: 'vote', vote } }

@@ -19,7 +19,11 @@ const stateTexts: Readonly<Record<Endorsement['state'], string>> = {
 }
 
 /** In addition to the quorum, a release may require endorsement by one key outside the trust. */
-export function checkEndorsement({ pool, nowMs }: EndorsementContext, hex: string, { ext }: Policy): CheckOutcome {
+export function checkEndorsement(
+  { pool, nowMs }: EndorsementContext,
+  hex: string,
+  { ext }: Policy
+): CheckOutcome {
   const endorser = endorserOf(ext)
   if (endorser === 'none') return { ok: true, text: 'no endorsement asked for' }
   if (endorser === 'unreadable') {
@@ -31,7 +35,10 @@ export function checkEndorsement({ pool, nowMs }: EndorsementContext, hex: strin
 }
 
 /** When the current endorsement expires, or null. */
-export function endorsementExpiryMs({ pool, nowMs }: EndorsementContext, hex: string): number | null {
+export function endorsementExpiryMs(
+  { pool, nowMs }: EndorsementContext,
+  hex: string
+): number | null {
   const { state, untilMs } = pool.endorsement(hex, nowMs)
   return state === 'given' ? untilMs : null
 }

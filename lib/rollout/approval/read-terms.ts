@@ -30,7 +30,11 @@ export interface ApprovalTerms {
 }
 
 /** Reads `votes` and `endorse`. The total voting weight, `votes.of`, defaults to `nodes`. */
-export function readApprovalTerms(file: Section, others: Policy['others'], nodes: number): ApprovalTerms {
+export function readApprovalTerms(
+  file: Section,
+  others: Policy['others'],
+  nodes: number
+): ApprovalTerms {
   const section = file.section('votes')
   const votes = {
     votesNeedPpm: section.get('need', others.votesNeedPpm, readShare),
@@ -53,7 +57,10 @@ export function readApprovalTerms(file: Section, others: Policy['others'], nodes
 }
 
 /** Returns the policy with the terms written into its fields and extensions. */
-export function withApprovalTerms(policy: Policy, { votes, ballot, endorser }: ApprovalTerms): Policy {
+export function withApprovalTerms(
+  policy: Policy,
+  { votes, ballot, endorser }: ApprovalTerms
+): Policy {
   const ext = withApprovalExtensions(policy.ext, { ballot, endorser })
   return { ...policy, others: { ...policy.others, ...votes }, ext }
 }

@@ -48,7 +48,11 @@ export function voteResult(votes: VoteTally, thresholds: VoteThresholds, nowMs: 
  * In an open network anyone can create keys, so a vote can only delay a release, until at most
  * `openHold` after it closes (S60, S61).
  */
-export function checkVotes({ pool, nowMs }: VoteContext, hex: string, policy: Policy): CheckOutcome {
+export function checkVotes(
+  { pool, nowMs }: VoteContext,
+  hex: string,
+  policy: Policy
+): CheckOutcome {
   const { others, gate } = policy
   if (others.votesNeedPpm === 0) return { ok: true, text: 'no vote asked for' }
   // Do not recount after completion: the voters' slots may no longer exist.
@@ -98,7 +102,8 @@ function countText({ yes, no, abstain, of }: VoteTally): string {
 }
 
 function stateText(state: VoteState, { reasons, endMs }: VoteTally, nowMs: number): string {
-  const reasonList = reasons.length === 0 ? '' : ` (${reasons.map((reason) => `"${reason}"`).join(', ')})`
+  const reasonList =
+    reasons.length === 0 ? '' : ` (${reasons.map((reason) => `"${reason}"`).join(', ')})`
   switch (state) {
     case 'accepted':
       return 'accepted by vote'

@@ -112,13 +112,18 @@ const checkOrder: readonly AuthorityCheckId[] = [
   'endorsement'
 ]
 
-export function firstFailedCheck(results: Readonly<Record<AuthorityCheckId, CheckOutcome>>): CheckOutcome | null {
+export function firstFailedCheck(
+  results: Readonly<Record<AuthorityCheckId, CheckOutcome>>
+): CheckOutcome | null {
   const id = checkOrder.find((checkId) => !results[checkId].ok)
   return id === undefined ? null : results[id]
 }
 
 /** Whether all checks pass except `trust`, which affects every release alike. */
-export function passesReleaseChecks(input: AuthorityCheckInput, release: ReleaseAuthorization): boolean {
+export function passesReleaseChecks(
+  input: AuthorityCheckInput,
+  release: ReleaseAuthorization
+): boolean {
   const results = runAuthorityChecks(input, release, { first: true, halted: false })
   return checkOrder.every((id) => id === 'trust' || results[id].ok)
 }
@@ -140,7 +145,8 @@ export function checkTrustState(input: AuthorityCheckInput, first: boolean): Che
     const supported = `this program speaks up to ${wireVersions.high}`
     return unmet('PROTOCOL_RANGE', `${required}, ${supported}: update it`)
   }
-  if (isTrustExpired(trustState, nowMs)) return unmet('TRUST_EXPIRED', `trust ${version} has expired`)
+  if (isTrustExpired(trustState, nowMs))
+    return unmet('TRUST_EXPIRED', `trust ${version} has expired`)
   if (isClockOff(clockSkewMs)) {
     return unmet('CLOCK_SKEW', 'this clock is more than an hour off the median of its peers')
   }
@@ -163,7 +169,10 @@ export function isClockOff(skewMs: number | null): boolean {
   return skewMs !== null && Math.abs(skewMs) > HOUR
 }
 
-function checkSignatures({ trustState }: AuthorityCheckInput, { permission, admitted }: ReleaseAuthorization): CheckOutcome {
+function checkSignatures(
+  { trustState }: AuthorityCheckInput,
+  { permission, admitted }: ReleaseAuthorization
+): CheckOutcome {
   const { have, need, signers } = permission
   const under = trustState.trust === null ? '' : ` under trust ${trustState.trust.body.version}`
   const text = `${have} of ${need} signatures (${signers.join(', ')})${under}`
@@ -175,7 +184,10 @@ function checkSignatures({ trustState }: AuthorityCheckInput, { permission, admi
 }
 
 /** A brake pauses a rollout for at most a day (S104). */
-export function checkBrake({ pool, nowMs }: AuthorityCheckInput, { hex }: ReleaseAuthorization): CheckOutcome {
+export function checkBrake(
+  { pool, nowMs }: AuthorityCheckInput,
+  { hex }: ReleaseAuthorization
+): CheckOutcome {
   const { live, acts, untilMs } = pool.brakes(hex, nowMs)
   if (live.length === 0) return met('no brake')
   const labels = [...new Set(live.map(({ label }) => label))].join(', ')
@@ -190,7 +202,10 @@ export function checkBrake({ pool, nowMs }: AuthorityCheckInput, { hex }: Releas
  * trust, policy and operator requirements applies (S54). A listed builder that got a different tree
  * blocks the release until a resume lifts the dispute (S55).
  */
-export function checkAttestations(input: AuthorityCheckInput, { known, hex }: ReleaseAuthorization): CheckOutcome {
+export function checkAttestations(
+  input: AuthorityCheckInput,
+  { known, hex }: ReleaseAuthorization
+): CheckOutcome {
   const { artifacts, policy } = known.body
   const need = Math.max(
     input.trustState.trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0,

@@ -26,7 +26,8 @@ export function chooseAction(state: DecisionState): ChosenAction {
   if (input.node.running === null) return chooseFirstInstall(state)
   const manual = chooseManual(state)
   if (manual !== null && manual.act.tag !== 'wait') return manual
-  const liveAction = live === null || runsNewerRelease(input, live) ? null : chooseLiveAction(state, live)
+  const liveAction =
+    live === null || runsNewerRelease(input, live) ? null : chooseLiveAction(state, live)
   if (liveAction !== null && liveAction.act.tag !== 'wait') return liveAction
   const completed = releases.filter(
     (facts) => rolloutStatus(input, facts) === 'completed' && isNewer(input, facts)
@@ -102,7 +103,8 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
     const status = rolloutStatus(input, facts)
     return status !== 'halted' && status !== 'ended'
   })
-  const isAllowed = (facts: ReleaseFacts) => passesReleaseChecks(checkInput, facts) && isCandidateRelease(input, facts)
+  const isAllowed = (facts: ReleaseFacts) =>
+    passesReleaseChecks(checkInput, facts) && isCandidateRelease(input, facts)
   const facts =
     completed.findLast(isAllowed) ?? others.findLast(isAllowed) ?? completed.at(-1) ?? others.at(-1)
   return facts === undefined
@@ -136,7 +138,8 @@ function waitOnNewest({ draft, releases, live, alarm }: DecisionState): ChosenAc
   const act: RolloutAction = { tag: 'wait', untilMs: null }
   if (facts === undefined) return { act, about: null, conditions: () => [] }
   const { memory, nowMs } = draft.input
-  const behind = live !== null && live !== facts ? describeQueueWait(live.known, memory, nowMs) : null
+  const behind =
+    live !== null && live !== facts ? describeQueueWait(live.known, memory, nowMs) : null
   const run = draft.getRun(facts.hex)
   const context = { input: draft.input, facts, alarm }
   const conditions = once(() =>

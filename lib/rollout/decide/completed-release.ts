@@ -19,7 +19,8 @@ export interface CompletionInput {
 export function newestCompleted(input: CompletionInput, channel: string): CompletedRelease | null {
   const { trustState, pool, nowMs } = input
   const isCompleted = (known: KnownRelease): boolean =>
-    pool.verdicts(toHex(known.id)).tag === 'completed' || (pool.isOpen && isPresumedCompleted(known, nowMs))
+    pool.verdicts(toHex(known.id)).tag === 'completed' ||
+    (pool.isOpen && isPresumedCompleted(known, nowMs))
   const found = admittedReleases(trustState, channel).find(isCompleted)
   return found === undefined
     ? null

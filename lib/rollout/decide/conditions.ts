@@ -6,10 +6,20 @@ import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import { runAuthorityChecks } from './authority-checks.ts'
 import { selectArtifact } from './select-artifact.ts'
-import { matchesSelector, isOwnDelayOver, evaluateOperatorConditions, unmetRequirement } from './operator-conditions.ts'
+import {
+  matchesSelector,
+  isOwnDelayOver,
+  evaluateOperatorConditions,
+  unmetRequirement
+} from './operator-conditions.ts'
 import { rolloutStatus, isNewer } from './release-queue.ts'
 import { evidenceToHold } from '../stages/hold-reasons.ts'
-import { authorityCheckInput, stageByWeight, suspensionReason, type RolloutContext } from '../stages/context.ts'
+import {
+  authorityCheckInput,
+  stageByWeight,
+  suspensionReason,
+  type RolloutContext
+} from '../stages/context.ts'
 import { shadowText } from '../stages/shadow-phase.ts'
 import type { Turn } from '../stages/upgrade-turn.ts'
 import type { ReleaseFacts } from './release-facts.ts'
@@ -37,7 +47,10 @@ export function listConditions(results: ConditionResults): readonly Condition[] 
   return conditionOrder.map((id) => ({ id, ...(results[id] ?? notReached) }))
 }
 
-export function evaluateConditions(context: RolloutContext, query: ConditionQuery): ConditionResults {
+export function evaluateConditions(
+  context: RolloutContext,
+  query: ConditionQuery
+): ConditionResults {
   return {
     ...authorityConditions(context, query),
     ...eligibilityConditions(context),
@@ -49,7 +62,10 @@ export function evaluateConditions(context: RolloutContext, query: ConditionQuer
 }
 
 /** Whether all conditions are met, ignoring `except` and those checked at install time. */
-export function areConditionsMet(results: ConditionResults, except: readonly ConditionId[]): boolean {
+export function areConditionsMet(
+  results: ConditionResults,
+  except: readonly ConditionId[]
+): boolean {
   return conditionOrder.every(
     (id) => results[id]?.ok === true || checkedAtInstall.has(id) || except.includes(id)
   )
@@ -65,7 +81,10 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
   const { network, node } = input
   const { drawers } = facts.known.body
   const first = query.way === 'first'
-  const checks = runAuthorityChecks(authorityCheckInput(input), facts, { first, halted: isHalted(context) })
+  const checks = runAuthorityChecks(authorityCheckInput(input), facts, {
+    first,
+    halted: isHalted(context)
+  })
   const isSettled = !first || network.trustSettled
   const blocking = node.quarantine.find((entry) => isBlocking(entry, context, query))
   return {
@@ -135,7 +154,10 @@ export function awaitsRetry(run: Run): boolean {
 }
 
 /** Heavy nodes may have to wait, so that a small stage never exposes much of the fleet's weight. */
-function weightCondition(context: RolloutContext, { way, run }: ConditionQuery): Omit<Condition, 'id'> {
+function weightCondition(
+  context: RolloutContext,
+  { way, run }: ConditionQuery
+): Omit<Condition, 'id'> {
   const weight = context.input.pool.seatOf(context.input.self.nodeKey)?.weight ?? 1
   const from = way === 'live' && run !== null ? stageByWeight(context) : 0
   const isOk = run === null || run.stage >= from
@@ -152,13 +174,19 @@ function eligibilityConditions(context: RolloutContext): ConditionResults {
   const hasTree = result(offer.artifact !== null, offer.text)
   const { requires, selector } = policy.who
   const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon ?? '', requires.daemon)
-  const supportsProtocol = requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
+  const supportsProtocol =
+    requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
   const schema = input.node.schema ?? null
-  const unfit = unmetRequirement(context) ?? (canMigrateSchema(policy, schema) ? null : schemaMismatchText(policy, schema))
+  const unfit =
+    unmetRequirement(context) ??
+    (canMigrateSchema(policy, schema) ? null : schemaMismatchText(policy, schema))
   return {
     platform: offer.code === null ? hasTree : { ...hasTree, code: offer.code },
     channel: result(channel === self.channel, `channel ${channel}`),
-    selector: result(matchesSelector(input, facts), selector === '' ? 'no selector' : `for ${selector}`),
+    selector: result(
+      matchesSelector(input, facts),
+      selector === '' ? 'no selector' : `for ${selector}`
+    ),
     requirements: result(
       isNewEnough && supportsProtocol && unfit === null,
       unfit ?? requiredText(policy, supportsProtocol)
@@ -192,11 +220,15 @@ function eraCondition({ input, facts, alarm }: RolloutContext): Omit<Condition, 
   const missing = who.requires.eras.filter((name) => !active.includes(name))
   if (missing.length > 0) return result(false, `needs the era ${missing.join(', ')} in force`)
   const isNear = nextMs !== null && nextMs <= input.nowMs + time.trialMs
-  if (isNear && !alarm.reached(nextMs)) return result(false, 'an era begins before its trial is over')
+  if (isNear && !alarm.reached(nextMs))
+    return result(false, 'an era begins before its trial is over')
   return result(true, active.length === 0 ? 'no era' : `era ${active.at(-1) ?? ''}`)
 }
 
-function fleetConditions(context: RolloutContext, { way, run, turn }: ConditionQuery): ConditionResults {
+function fleetConditions(
+  context: RolloutContext,
+  { way, run, turn }: ConditionQuery
+): ConditionResults {
   const { input, facts } = context
   // The tree is also present if the release is being installed or is running.
   const { staged, busy, running } = input.node
@@ -233,7 +265,11 @@ function fleetConditions(context: RolloutContext, { way, run, turn }: ConditionQ
   }
 }
 
-function delayCondition(context: RolloutContext, run: Run | null, turn: Turn): Omit<Condition, 'id'> {
+function delayCondition(
+  context: RolloutContext,
+  run: Run | null,
+  turn: Turn
+): Omit<Condition, 'id'> {
   const isOver = isOwnDelayOver(context, run)
   return result(turn.jitter && isOver, isOver ? (turn.delay ?? 'drawn delay') : 'own drawn delay')
 }
@@ -257,6 +293,9 @@ function includesId(id: Uint8Array, list: readonly Uint8Array[]): boolean {
 }
 
 /** Whether a rollback to `previous` is allowed: it must not be below a floor. */
-export function mayRollBackTo({ input }: Pick<RolloutContext, 'input'>, previous: Uint8Array): boolean {
+export function mayRollBackTo(
+  { input }: Pick<RolloutContext, 'input'>,
+  previous: Uint8Array
+): boolean {
   return refusals(input.trustState, previous).floor === null
 }

@@ -11,7 +11,13 @@ import { reportOutcomes, reportVerdict } from '../reporting/own-evidence.ts'
 import { reportShadow } from '../stages/shadow-phase.ts'
 import { once } from './once.ts'
 import { isNewer, findLiveRelease, queuedBehind, rolloutStatus } from './release-queue.ts'
-import { NextWakeup, haltStageOf, newRun, haltRollsBack, type RolloutContext } from '../stages/context.ts'
+import {
+  NextWakeup,
+  haltStageOf,
+  newRun,
+  haltRollsBack,
+  type RolloutContext
+} from '../stages/context.ts'
 import type { Decision } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
@@ -50,7 +56,9 @@ export function decide(input: DecideInput): Decision {
   const chosen = chooseAction({ draft: builder, releases, live: open, alarm })
   const statuses = releases.map((facts) => rolloutStatus(builder.input, facts))
   const queued = queuedBehind(builder.input, releases, open)
-  const view = once(() => buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), { alarm, queued }))
+  const view = once(() =>
+    buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), { alarm, queued })
+  )
   return {
     memory: builder.memory,
     act: chosen.act.tag === 'wait' ? { tag: 'wait', untilMs: alarm.untilMs } : chosen.act,
@@ -75,7 +83,10 @@ function idsOf(releases: readonly ReleaseFacts[]): readonly Bytes[] {
 }
 
 /** The newest release with a run, used to show how the last rollout ended. */
-function lastWithRun(builder: DecisionBuilder, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
+function lastWithRun(
+  builder: DecisionBuilder,
+  releases: readonly ReleaseFacts[]
+): ReleaseFacts | null {
   return releases.findLast(({ hex }) => builder.getRun(hex) !== null) ?? null
 }
 
@@ -85,7 +96,9 @@ function stepLive(context: RolloutContext, builder: DecisionBuilder): void {
   const { resume } = facts.rollout
   const stored = builder.getRun(facts.hex)
   const before =
-    stored === null ? newRun(resume, input.nowMs) : applyResume(context, discountAbsence(context, stored))
+    stored === null
+      ? newRun(resume, input.nowMs)
+      : applyResume(context, discountAbsence(context, stored))
   const adopted = adoptMajorityVerdict(context, before)
   let run = adopted === before ? advanceRun(context, before) : adopted
   if ((run.phase === 'halted' || run.phase === 'completed') && run.learnedMs === null) {
@@ -113,7 +126,8 @@ function applyResume(context: RolloutContext, run: Run): Run {
 function recordCompletions(builder: DecisionBuilder, releases: readonly ReleaseFacts[]): void {
   for (const facts of releases) {
     if (facts.first || builder.getRun(facts.hex) !== null) continue
-    if (rolloutStatus(builder.input, facts) !== 'completed' || !isNewer(builder.input, facts)) continue
+    if (rolloutStatus(builder.input, facts) !== 'completed' || !isNewer(builder.input, facts))
+      continue
     const { nowMs } = builder.input
     const run = newRun(facts.rollout.resume, nowMs)
     builder.setRun(facts.hex, { ...run, phase: 'completed', away: true, learnedMs: nowMs })

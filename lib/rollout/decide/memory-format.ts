@@ -2,7 +2,14 @@
 import type { Metric } from '../../records/evidence/types.ts'
 import * as json from '../../records/json-format.ts'
 import type { Treatment } from './input.ts'
-import type { CensusMemory, EraSignalMemory, OwnEnrolment, RolloutMemory, Run, Suspension } from './memory.ts'
+import type {
+  CensusMemory,
+  EraSignalMemory,
+  OwnEnrolment,
+  RolloutMemory,
+  Run,
+  Suspension
+} from './memory.ts'
 
 export const causeFormat = json.oneOf(
   'none',

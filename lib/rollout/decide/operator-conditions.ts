@@ -99,7 +99,9 @@ const displayOrder = ['level', 'hold', 'pin', 'window', 'consent'] as const
  * because a window may have closed during the rehearsal.
  */
 export function findOperatorBlock(input: DecideInput, release: Bytes): Condition | null {
-  const facts = channelReleases(input.trustState, input.self.channel).find(({ id }) => equal(id, release))
+  const facts = channelReleases(input.trustState, input.self.channel).find(({ id }) =>
+    equal(id, release)
+  )
   if (facts === undefined) return null
   return firstOperatorBlock({ input, facts, alarm: new NextWakeup(input.nowMs) })
 }
@@ -123,7 +125,9 @@ export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
   const releases = channelReleases(input.trustState, self.channel)
   const isRestart = node.running !== null && equal(node.running, release)
   // A control restart follows the rules of the rollout that requested it.
-  const facts = isRestart ? findLiveRelease(input, releases) : releases.find(({ id }) => equal(id, release))
+  const facts = isRestart
+    ? findLiveRelease(input, releases)
+    : releases.find(({ id }) => equal(id, release))
   if (!facts) return false
   const { how, time } = facts.rollout.policy
   const { windows } = self.wishes ?? defaultOperatorPolicy
@@ -192,12 +196,19 @@ function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: 
   if (first) return result(true, 'nothing runs here that a window would protect')
   if (isExpedited(facts, operator)) return result(true, 'urgent: windows do not hold it')
   if (releaseWindows.length + operatorWindows.length === 0) {
-    return result(true, isSkipped ? 'window skipped by the operator' : 'a canary waits for no window')
+    return result(
+      true,
+      isSkipped ? 'window skipped by the operator' : 'a canary waits for no window'
+    )
   }
-  const states = [releaseWindows, operatorWindows].map((list) => windowsAt(list, input.nowMs, operator.zone))
+  const states = [releaseWindows, operatorWindows].map((list) =>
+    windowsAt(list, input.nowMs, operator.zone)
+  )
   for (const { changesMs } of states) if (changesMs !== null) alarm.reached(changesMs)
   const closed = states.find(({ open }) => !open)
-  return closed === undefined ? result(true, 'window open') : result(false, closedText(closed, input))
+  return closed === undefined
+    ? result(true, 'window open')
+    : result(false, closedText(closed, input))
 }
 
 /** Urgent and critical releases skip windows and the local delay, unless the operator opts out. */

@@ -6,7 +6,11 @@ import { formatTimeSpan } from './authority-checks.ts'
 import type { RolloutMemory, Run } from './memory.ts'
 
 /** Describes the rollout that a newer release is queued behind, and the minimum wait (S69). */
-export function describeQueueWait({ id, body }: KnownRelease, { runs }: RolloutMemory, nowMs: number) {
+export function describeQueueWait(
+  { id, body }: KnownRelease,
+  { runs }: RolloutMemory,
+  nowMs: number
+) {
   const name = body.label || toShortZ32(id)
   const run = runs[toHex(id)]
   if (run === undefined) return `waits behind ${name}`

@@ -67,7 +67,8 @@ export function actionForRelease(
     const isNotify = input.self.level === 'notify' || facts.rollout.policy.how.level === 'notify'
     if (isNotify || !(isTurn || shouldPrefetch(context, run))) return wait
     // A hold still allows the download; a skip or a pin to another release does not.
-    const mayFetch = isCandidateRelease(input, facts) && areConditionsMet(answers(), ignoredForFetch)
+    const mayFetch =
+      isCandidateRelease(input, facts) && areConditionsMet(answers(), ignoredForFetch)
     return mayFetch ? { ...wait, act: { tag: 'fetch', release: facts.id } } : wait
   }
   if (shadows) {

@@ -5,8 +5,17 @@ import { PPM } from '../../base/units.ts'
 import { rolloutsOf, type Rollout } from '../../evidence/rollouts.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
-import { admittedReleases, compareOrder, conflictingReleases } from '../../trust/state/release-order.ts'
-import { permission, refusals, widenedTo, type Permission } from '../../trust/queries/release-permission.ts'
+import {
+  admittedReleases,
+  compareOrder,
+  conflictingReleases
+} from '../../trust/state/release-order.ts'
+import {
+  permission,
+  refusals,
+  widenedTo,
+  type Permission
+} from '../../trust/queries/release-permission.ts'
 import { checkPolicy } from '../plan/validate-policy.ts'
 
 /** A release's signatures and controls, whether or not it has a quorum. */
@@ -70,7 +79,8 @@ function buildFacts(
     widenTo: widened <= rollout.bands.list.length ? widened : 0,
     superseded: all.some(
       ({ body }) =>
-        compareOrder(body, known.body) > 0 && (isThisRelease(body.supersedes) || isThisRelease(body.fixes))
+        compareOrder(body, known.body) > 0 &&
+        (isThisRelease(body.supersedes) || isThisRelease(body.fixes))
     ),
     first: !all.some(({ body }) => compareOrder(body, known.body) < 0),
     invalid: findPolicyError(rollout)
@@ -78,7 +88,10 @@ function buildFacts(
 }
 
 /** The current authorization of a release, even one that is no longer admitted (S6, S19). */
-export function releaseAuthorization(believed: TrustState, known: KnownRelease): ReleaseAuthorization {
+export function releaseAuthorization(
+  believed: TrustState,
+  known: KnownRelease
+): ReleaseAuthorization {
   const admitted = admittedReleases(believed, known.body.channel)
   return buildAuthorization(
     believed,
@@ -87,7 +100,11 @@ export function releaseAuthorization(believed: TrustState, known: KnownRelease):
   )
 }
 
-function buildAuthorization(believed: TrustState, known: KnownRelease, admitted: boolean): ReleaseAuthorization {
+function buildAuthorization(
+  believed: TrustState,
+  known: KnownRelease,
+  admitted: boolean
+): ReleaseAuthorization {
   const { aborted, paused, floor } = refusals(believed, known.id)
   return {
     hex: toHex(known.id),

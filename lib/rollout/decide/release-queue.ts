@@ -56,13 +56,19 @@ function statusOfRun(run: Run, resume: number): RolloutStatus {
  * The channel's single live rollout, or null. Newer releases wait until it ends. The newest of them
  * then starts and the others are skipped permanently (S69).
  */
-export function findLiveRelease(input: DecideInput, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
+export function findLiveRelease(
+  input: DecideInput,
+  releases: readonly ReleaseFacts[]
+): ReleaseFacts | null {
   const lastStarted = releases.findLast(({ hex }) => input.memory.runs[hex] !== undefined)
   const status = lastStarted === undefined ? 'new' : rolloutStatus(input, lastStarted)
   const current = status === 'open' || status === 'resumed' ? lastStarted : undefined
   if (current !== undefined && !isIdle(input, current)) return current
   const candidates = releases.filter(
-    (facts) => facts.equals === 0 && isAbove(input, facts, lastStarted) && rolloutStatus(input, facts) === 'new'
+    (facts) =>
+      facts.equals === 0 &&
+      isAbove(input, facts, lastStarted) &&
+      rolloutStatus(input, facts) === 'new'
   )
   // A node that was offline joins the rollout the fleet has started, even if it is not the newest.
   const begun = candidates.find(
@@ -92,7 +98,11 @@ export function queuedBehind(
   )
 }
 
-function isAbove(input: DecideInput, facts: ReleaseFacts, lastStarted: ReleaseFacts | undefined): boolean {
+function isAbove(
+  input: DecideInput,
+  facts: ReleaseFacts,
+  lastStarted: ReleaseFacts | undefined
+): boolean {
   if (lastStarted !== undefined) return compareOrder(facts.known.body, lastStarted.known.body) > 0
   const { running } = input.node
   const known = running === null ? null : findHeldRelease(input.trustState, running)
@@ -111,7 +121,10 @@ export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
  * Whether the node already runs a newer release, applied manually before this rollout ended. Such a
  * node belongs to neither arm.
  */
-export function runsNewerRelease({ node, trustState }: DecideInput, { known }: ReleaseFacts): boolean {
+export function runsNewerRelease(
+  { node, trustState }: DecideInput,
+  { known }: ReleaseFacts
+): boolean {
   const running = node.running === null ? null : findHeldRelease(trustState, node.running)
   return running !== null && compareOrder(running.body, known.body) > 0
 }

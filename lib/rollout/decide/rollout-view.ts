@@ -41,7 +41,9 @@ export function buildRolloutView(
     controls: fold.controlsEnrolled,
     failures: fold.failed,
     controlsFailed: fold.blocks.reduce((sum, { y }) => sum + y, 0),
-    good: small ? input.pool.reporters(live.hex).filter(hasSucceeded).length : fold.done - fold.failed,
+    good: small
+      ? input.pool.reporters(live.hex).filter(hasSucceeded).length
+      : fold.done - fold.failed,
     members,
     e: toE(evaluateGate(fold, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),

@@ -12,7 +12,10 @@ export interface ArtifactSelection {
  * Selects a release's artifact for a platform. If there is none, the text lists the available
  * platforms (S49). If one component is missing for the platform, none is used (S51).
  */
-export function selectArtifact(artifacts: readonly Artifact[], platform: string): ArtifactSelection {
+export function selectArtifact(
+  artifacts: readonly Artifact[],
+  platform: string
+): ArtifactSelection {
   if (artifacts.length === 0) {
     // There is no signed tree to verify a build against (S52).
     const reason = `${platform}, offered: a source alone, of which no tree is signed`

@@ -13,7 +13,10 @@ export interface UpgradeOrigin {
 }
 
 /** The barrier release that must be installed first, or null (S50). */
-export function missedBarrier({ trustState, running }: UpgradeOrigin, { who }: Policy): Waypoint | null {
+export function missedBarrier(
+  { trustState, running }: UpgradeOrigin,
+  { who }: Policy
+): Waypoint | null {
   const current = running === null ? null : findHeldRelease(trustState, running)
   if (current === null) return null
   const missed = who.barriers.find(({ release }) => {
@@ -34,7 +37,10 @@ export function canMigrateSchema({ who }: Policy, current: number | null): boole
 }
 
 /** Checks barriers, dead ends and the `from` range against the running release. */
-export function checkUpgradePath(origin: UpgradeOrigin, policy: Policy): Record<'barrier' | 'dead-end', CheckOutcome> {
+export function checkUpgradePath(
+  origin: UpgradeOrigin,
+  policy: Policy
+): Record<'barrier' | 'dead-end', CheckOutcome> {
   const { deadends, from } = policy.who
   const { trustState, running } = origin
   const current = running === null ? null : findHeldRelease(trustState, running)
@@ -55,7 +61,10 @@ export function checkUpgradePath(origin: UpgradeOrigin, policy: Policy): Record<
     barrier: { ok: missed === null && isInRange, text },
     'dead-end': {
       ok: deadEnd === undefined,
-      text: deadEnd === undefined ? 'no dead end' : `what runs here is a dead end${reasonSuffix(deadEnd.reason)}`
+      text:
+        deadEnd === undefined
+          ? 'no dead end'
+          : `what runs here is a dead end${reasonSuffix(deadEnd.reason)}`
     }
   }
 }

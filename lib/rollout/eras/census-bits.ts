@@ -16,7 +16,8 @@ export function eraBacking(
   nowMs: number
 ): Backing {
   const reports = collectEraReports(pool, nowMs)
-  const backed = plan.bit < lockBit ? eraShare(reports.now, plan.bit + lockBit, reports.nodes).ppm : 0
+  const backed =
+    plan.bit < lockBit ? eraShare(reports.now, plan.bit + lockBit, reports.nodes).ppm : 0
   const nodes = Math.max(reports.nodes, reports.now.length)
   return { ready: eraReadiness(plan, reports).ready, backedPpm: backed, nodes }
 }

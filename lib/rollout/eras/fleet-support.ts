@@ -40,7 +40,10 @@ export interface Readiness {
 }
 
 /** Collects the pool's era reports and attaches each node's weight. */
-export function collectEraReports(pool: Pick<Pool, 'eraHeard' | 'seatOf'>, nowMs: number): EraReports {
+export function collectEraReports(
+  pool: Pick<Pool, 'eraHeard' | 'seatOf'>,
+  nowMs: number
+): EraReports {
   const { now, hours, nodes } = pool.eraHeard(nowMs)
   const reports = (members: readonly CensusMember[]): readonly EraReport[] =>
     members.map(({ key, eraBits }) => ({ bits: eraBits, weight: pool.seatOf(key)?.weight ?? 1 }))
@@ -60,7 +63,9 @@ export function eraShare(reports: readonly EraReport[], bit: number, nodes: numb
   }
   const ppm = totalWeight === 0 ? 0 : Math.floor((supportingWeight * PPM) / totalWeight)
   const isComplete = nodes <= reports.length
-  const margin = isComplete ? 0 : zScore * Math.sqrt((ppm * (PPM - ppm)) / Math.max(1, reports.length))
+  const margin = isComplete
+    ? 0
+    : zScore * Math.sqrt((ppm * (PPM - ppm)) / Math.max(1, reports.length))
   return { voices: reports.length, ppm, leastPpm: Math.max(0, Math.floor(ppm - margin)) }
 }
 
@@ -73,7 +78,9 @@ export function eraReadiness(
   { now, hours, nodes }: EraReports
 ): Readiness {
   const shares = [now, ...hours].map((reports) => eraShare(reports, bit, nodes))
-  const firstBelow = shares.findIndex((sample) => sample.voices === 0 || sample.leastPpm < thresholdPpm)
+  const firstBelow = shares.findIndex(
+    (sample) => sample.voices === 0 || sample.leastPpm < thresholdPpm
+  )
   const inRow = firstBelow < 0 ? shares.length : firstBelow
   const [share = eraShare([], bit, nodes)] = shares
   return { ready: inRow >= Math.max(1, censuses), share, inRow }

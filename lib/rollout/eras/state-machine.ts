@@ -101,7 +101,12 @@ export function stepEras(input: EraInput): EraStep {
 }
 
 /** Phases from which an era may still begin. */
-const pendingPhases: ReadonlySet<EraPhase> = new Set(['dated', 'signalling', 'locked-in', 'postponed'])
+const pendingPhases: ReadonlySet<EraPhase> = new Set([
+  'dated',
+  'signalling',
+  'locked-in',
+  'postponed'
+])
 
 function evaluateEra(name: string, input: EraInput): { kept: StoredEra; state: EraState } {
   const previous = input.memory.eras.find(({ plan }) => plan.name === name) ?? null
@@ -118,14 +123,20 @@ function evaluateEra(name: string, input: EraInput): { kept: StoredEra; state: E
   return evaluateDated(stored, plan.date, input)
 }
 
-function evaluateDated(stored: StoredEra, date: EraDate, input: EraInput): { kept: StoredEra; state: EraState } {
+function evaluateDated(
+  stored: StoredEra,
+  date: EraDate,
+  input: EraInput
+): { kept: StoredEra; state: EraState } {
   const { plan } = stored
   const signals = needsLockIn(plan)
   const { nowMs } = input
   const signal = signals
     ? updateLockIn(stored, plan, { backing: input.backing(plan), nowMs })
     : { backs: false, locked: true }
-  const isSame = (['backs', 'locked', 'most'] as const).every((name) => signal[name] === stored[name])
+  const isSame = (['backs', 'locked', 'most'] as const).every(
+    (name) => signal[name] === stored[name]
+  )
   const updated = isSame ? stored : { ...stored, ...signal }
   const isDue = isDateReached(date, input)
   const waitsForClock = isDue && date.source === 'time' && input.isClockOff

@@ -94,7 +94,9 @@ export function relative(blocks: readonly Block[], margin: Ratio, discounted = 0
 
 /** Absolute e-process per ρ: x of n treated nodes failed, against a tolerance ε per node. */
 export function absoluteLgs(x: number, n: number, tolerance: Ratio): readonly Lg[] {
-  return oddsOf(tolerance).map(({ failed, healthy }) => BigInt(x) * failed + BigInt(n - x) * healthy)
+  return oddsOf(tolerance).map(
+    ({ failed, healthy }) => BigInt(x) * failed + BigInt(n - x) * healthy
+  )
 }
 
 /** The contribution of one failed or healthy node per ρ. Cached per tolerance. */

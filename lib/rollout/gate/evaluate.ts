@@ -81,7 +81,10 @@ function weighted(crashLg: Lg, fold: Aggregate, { policy }: Rollout): readonly W
   const metricWeight = (1_000n - crashWeightWithMetrics - silenceWeight) / BigInt(metrics.length)
   return [
     { weight: crashWeightWithMetrics, lg: crashLg },
-    ...metrics.map(({ margin }, i) => ({ weight: metricWeight, lg: metricEvidenceLg(fold.readings(i), margin) }))
+    ...metrics.map(({ margin }, i) => ({
+      weight: metricWeight,
+      lg: metricEvidenceLg(fold.readings(i), margin)
+    }))
   ]
 }
 

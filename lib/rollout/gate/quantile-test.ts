@@ -47,7 +47,10 @@ export function lnBuckets(lg: Lg): number {
  * Counts one block at each quantile, after subtracting the margin from treated values. Thresholds
  * come from the pooled arms, so x and y depend only on the arm assignment.
  */
-export function countAtQuantiles({ treated, controls }: MetricReadings, margin: number): readonly QuantileCounts[] {
+export function countAtQuantiles(
+  { treated, controls }: MetricReadings,
+  margin: number
+): readonly QuantileCounts[] {
   const shifted = treated.map((bucket) => bucket - margin)
   const pooled = [...shifted, ...controls].toSorted((a, b) => a - b)
   if (pooled.length === 0) return []
@@ -71,9 +74,13 @@ export function countAtQuantiles({ treated, controls }: MetricReadings, margin: 
  */
 export function metricEvidenceLg(blocks: readonly MetricReadings[], margin: number): Lg {
   const shift = marginBuckets(margin)
-  const blockCounts = blocks.map((block) => countAtQuantiles(block, shift)).filter(({ length }) => length > 0)
+  const blockCounts = blocks
+    .map((block) => countAtQuantiles(block, shift))
+    .filter(({ length }) => length > 0)
   if (blockCounts.length === 0) return 0n
-  const lgs = quantiles.flatMap((_, q) => rhos.map((rho, i) => processLg(blockCounts, { q, rho, i })))
+  const lgs = quantiles.flatMap((_, q) =>
+    rhos.map((rho, i) => processLg(blockCounts, { q, rho, i }))
+  )
   return meanq(lgs)
 }
 

@@ -87,9 +87,12 @@ export function readText(value: unknown, path: string): string {
   return typeof value === 'string' ? value : rejectValue(value, path, 'text')
 }
 
-export function oneOf<T extends string>(choices: readonly T[]): (value: unknown, path: string) => T {
+export function oneOf<T extends string>(
+  choices: readonly T[]
+): (value: unknown, path: string) => T {
   return (value, path) =>
-    choices.find((choice) => choice === value) ?? rejectValue(value, path, `one of ${choices.join(', ')}`)
+    choices.find((choice) => choice === value) ??
+    rejectValue(value, path, `one of ${choices.join(', ')}`)
 }
 
 export function readOptional(value: unknown, path: string): string | null {
@@ -130,4 +133,5 @@ export function rejectField(path: string, reason: string): never {
 }
 
 /** The error text for a setting that belongs in `ota.json`. */
-export const belongsInOtaJson = (name: string): string => `belongs to the program: say \`${name}\` in ota.json`
+export const belongsInOtaJson = (name: string): string =>
+  `belongs to the program: say \`${name}\` in ota.json`

@@ -61,7 +61,10 @@ export function withGateExtensions(
   return { ...policy, ext: [...encoded, ...others].toSorted((a, b) => a.tag - b.tag) }
 }
 
-type ReadEntry<T> = (view: DataView, offset: number) => { readonly value: T; readonly end: number } | null
+type ReadEntry<T> = (
+  view: DataView,
+  offset: number
+) => { readonly value: T; readonly end: number } | null
 
 function readExtension<T>(
   ext: readonly Ext[],
@@ -132,7 +135,8 @@ function writeStop({ what, sharePpm, count, minSample }: ExtraStop): Bytes {
 
 const readStop: ReadEntry<ExtraStop> = (view, offset) => {
   const end = offset + 10
-  if (end > view.byteLength || view.getUint8(offset) > 1 || view.getUint8(offset + 1) > 1) return null
+  if (end > view.byteLength || view.getUint8(offset) > 1 || view.getUint8(offset + 1) > 1)
+    return null
   const value = view.getUint32(offset + 2)
   const isShare = view.getUint8(offset + 1) === 0
   const minSample = view.getUint32(offset + 6)

@@ -40,7 +40,12 @@ export function compilePlan(preset: Preset, census: PlanCensus): Policy {
   if (preset === 'urgent') {
     const urgent = { ...defaultPolicy, how: { ...defaultPolicy.how, urgent: true } }
     if (nodes <= smallNodesMax) return smallPolicy(nodes, urgent)
-    return stagedPolicy(urgent, nodes, shortStages(nodes, { firstMs: urgentBakeMs, laterMs: urgentBakeMs }), 25_000)
+    return stagedPolicy(
+      urgent,
+      nodes,
+      shortStages(nodes, { firstMs: urgentBakeMs, laterMs: urgentBakeMs }),
+      25_000
+    )
   }
   if (preset === 'short') {
     const drafts = shortStages(nodes, { firstMs: 6 * HOUR, laterMs: HOUR })

@@ -66,7 +66,8 @@ export function readStrata(value: unknown, path: string): readonly string[] {
     const isValid = text.length <= stratumBytesMax && parseSelector(text) !== null
     return isValid ? text : rejectField(`${path}[${i}]`, `"${text}" is not like "site = a"`)
   })
-  if (selectors.length > strataMax) rejectField(path, `at most ${strataMax}, have ${selectors.length}`)
+  if (selectors.length > strataMax)
+    rejectField(path, `at most ${strataMax}, have ${selectors.length}`)
   if (new Set(selectors).size < selectors.length) rejectField(path, 'two are the same')
   return selectors
 }

@@ -88,9 +88,13 @@ export function readPolicyFile(
   const approval = readApprovalTerms(file, plain.others, plain.plan.nodes)
   const { selector } = plain.who
   if (selector !== '' && plain.plan.small) {
-    rejectField('selector', 'plan small asks every member in turn: take plan short, or give `stages`')
+    rejectField(
+      'selector',
+      'plan small asks every member in turn: take plan short, or give `stages`'
+    )
   }
-  if (selector !== '' && size === null) rejectField('selector', 'say in `nodes` how many it chooses')
+  if (selector !== '' && size === null)
+    rejectField('selector', 'say in `nodes` how many it chooses')
   if (plain.plan.small) {
     const reason = 'plan small has no controls: use plan short, or leave them out'
     if (strata.length > 0) rejectField('gate.strata', reason)
@@ -206,12 +210,22 @@ function readHealth(file: Section, base: Policy): Policy['health'] {
   const { badForMs, crashMax, crashWithinMs, boots } = health
   const fixedReason = 'three exits within a minute are a crash loop, on every node'
   const result = {
-    badForMs: file.get('badFor', badForMs, fixedValue(badForMs, readDuration, belongsInOtaJson('health.badFor'))),
+    badForMs: file.get(
+      'badFor',
+      badForMs,
+      fixedValue(badForMs, readDuration, belongsInOtaJson('health.badFor'))
+    ),
     crashMax: loop.get('max', crashMax, fixedValue(crashMax, readCount, fixedReason)),
-    crashWithinMs: loop.get('within', crashWithinMs, fixedValue(crashWithinMs, readDuration, fixedReason)),
+    crashWithinMs: loop.get(
+      'within',
+      crashWithinMs,
+      fixedValue(crashWithinMs, readDuration, fixedReason)
+    ),
     boots: file.get('boots', boots, fixedValue(boots, readCount, fixedReason))
   }
-  file.get('checks', [], (value, path) => readEmptyList(value, path, belongsInOtaJson('health.probe')))
+  file.get('checks', [], (value, path) =>
+    readEmptyList(value, path, belongsInOtaJson('health.probe'))
+  )
   loop.end()
   file.end()
   return result

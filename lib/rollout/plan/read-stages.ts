@@ -40,7 +40,10 @@ export function readPlan(
     ? listed.map((entry, i) => readStage(new Section(entry, `stages[${i}]`), options.nodes))
     : base.plan.stages
   if (drafts[0]?.approve === 1) {
-    rejectField('stages[0].approve', 'signing the release approves its first stage: use `start` to delay it')
+    rejectField(
+      'stages[0].approve',
+      'signing the release approves its first stage: use `start` to delay it'
+    )
   }
   const counted = drafts.map((draft, i) => ({
     ...draft,
@@ -58,7 +61,8 @@ export function readPlan(
 function readStage(entry: Section, nodes: number): StageDraft {
   const share = entry.get<number | null>('share', null, readShare)
   const count = entry.get<number | null>('count', null, readCount)
-  if (share !== null && count !== null) rejectField(entry.path, 'needs exactly one of share and count')
+  if (share !== null && count !== null)
+    rejectField(entry.path, 'needs exactly one of share and count')
   if (count !== null && (count < 1 || count > nodes)) {
     rejectField(entry.at('count'), `is between 1 and the ${nodes} nodes of the fleet`)
   }

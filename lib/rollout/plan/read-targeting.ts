@@ -34,7 +34,9 @@ export function readTargeting(file: Section, base: Policy, find: FindRelease): P
     selector: file.get('selector', '', (value, path) => {
       const text = readText(value, path).trim()
       const isValid = text === '' || parseSelector(text) !== null
-      return isValid ? text : rejectField(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
+      return isValid
+        ? text
+        : rejectField(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
     }),
     from: readFrom(file, find),
     barriers: file.get('barriers', [], (value, path) => readWaypoints(value, path, find)),

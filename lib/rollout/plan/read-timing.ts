@@ -36,7 +36,11 @@ export function readTime(file: Section, base: Policy, parseTime: TimeParser): Po
       const tries = readCount(value, path)
       return tries <= 3 ? tries : rejectField(path, 'a node tries three times at most')
     }),
-    retryTimedOut: retry.get('timedOut', 2, fixedValue(2, readCount, 'a start that times out counts as a failure')),
+    retryTimedOut: retry.get(
+      'timedOut',
+      2,
+      fixedValue(2, readCount, 'a start that times out counts as a failure')
+    ),
     maxParallel: file.get('maxParallel', 0, fixedValue(0, readCount, 'say `rate.perMinute`')),
     startAtMs: file.get('start', 0, timestampReader(parseTime)),
     endAtMs: file.get('end', 0, timestampReader(parseTime)),

@@ -1,7 +1,14 @@
 /** Parses weekly maintenance windows. */
 import { DAY, MINUTE } from '../../base/units.ts'
 import type { Window } from '../../records/authority/policy.ts'
-import { readDuration, readList, readText, rejectField, rejectKeys, Section } from './field-readers.ts'
+import {
+  readDuration,
+  readList,
+  readText,
+  rejectField,
+  rejectKeys,
+  Section
+} from './field-readers.ts'
 
 /** In the bit order of `Window.days`. */
 export const dayNames = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']
@@ -41,18 +48,24 @@ function readWindow(entry: Section): Window {
   const window = {
     days: entry.get('days', 0b111_1111, (value, path) => {
       const text = readText(value, path)
-      return parseWeekdays(text) ?? rejectField(path, `"${text}" is not like "sat,sun", "mon-fri" or "daily"`)
+      return (
+        parseWeekdays(text) ??
+        rejectField(path, `"${text}" is not like "sat,sun", "mon-fri" or "daily"`)
+      )
     }),
     startMinute: entry.get('start', -1, (value, path) => {
       const text = readText(value, path)
-      return parseTimeOfDay(text) ?? rejectField(path, `"${text}" is not a time of the day like "02:00"`)
+      return (
+        parseTimeOfDay(text) ?? rejectField(path, `"${text}" is not a time of the day like "02:00"`)
+      )
     }),
     lengthMs: entry.get('length', 0, readDuration),
     tz: entry.get('tz', 'UTC', readText)
   }
   rejectKeys(entry, { cron: 'windows are weekly: say `days`, `start` and `length`' })
   entry.end()
-  if (window.startMinute < 0) rejectField(entry.at('start'), 'is missing: write a time like "02:00"')
+  if (window.startMinute < 0)
+    rejectField(entry.at('start'), 'is missing: write a time like "02:00"')
   const isInRange = window.lengthMs >= 10 * MINUTE && window.lengthMs <= 7 * DAY
   if (!isInRange) rejectField(entry.at('length'), 'is from 10m to 7d')
   return window

@@ -96,7 +96,11 @@ class Parser {
     if (name === null) return null
     const operator = this.#tokens[this.#position++] ?? ''
     const isListed = operator === 'in' || operator === 'notin'
-    const values = isListed ? this.#list() : operator === '=' || operator === '!=' ? [this.#name()] : null
+    const values = isListed
+      ? this.#list()
+      : operator === '=' || operator === '!='
+        ? [this.#name()]
+        : null
     if (values === null || values.includes(null)) return null
     const isIn = operator === 'in' || operator === '='
     return (labels) => {

@@ -34,7 +34,9 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
   const { protoLow, protoHigh } = policy.who.requires
   checkRange('requires.protocol', protoLow, 1, protoHigh)
   if (how.control !== 'observe') {
-    const reason = policy.plan.small ? 'plan small has no controls' : 'a params release does not restart nodes'
+    const reason = policy.plan.small
+      ? 'plan small has no controls'
+      : 'a params release does not restart nodes'
     if (policy.plan.small || kind === 'params') fail('gate.control', reason)
   }
   if (time.endAtMs > 0 && time.endAtMs <= time.startAtMs) fail('end', 'comes after `start`')
@@ -64,7 +66,8 @@ function checkReservedFields({ time, health }: Policy): void {
     ['health.crashLoop.within', health.crashWithinMs, known.health.crashWithinMs],
     ['health.boots', health.boots, known.health.boots]
   ]
-  for (const [path, value, supported] of fixed) if (value !== supported) failUnsupported(path, String(value))
+  for (const [path, value, supported] of fixed)
+    if (value !== supported) failUnsupported(path, String(value))
 }
 
 /** Every critical extension must be known and fully readable. */
@@ -140,7 +143,8 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
     }
     return
   }
-  if (previous.who < stage.who) fail(`stages[${i}].who`, 'the nodes of the fixed release come first')
+  if (previous.who < stage.who)
+    fail(`stages[${i}].who`, 'the nodes of the fixed release come first')
   if (previous.sharePpm !== PPM) fail(path, 'the entries before end at 100 %')
 }
 

@@ -44,7 +44,10 @@ export function longAbsenceMs({ self, network }: DecideInput): number {
 }
 
 /** The absence state to store with the census of `interval`. */
-export function absenceStateAt({ memory, self, network }: DecideInput, interval: number): AbsenceState {
+export function absenceStateAt(
+  { memory, self, network }: DecideInput,
+  interval: number
+): AbsenceState {
   const { census } = memory
   const hours = self.absentFor ?? 0
   const quietUntil = hours > shortAbsenceHours ? interval + quietIntervals : census?.quietUntil

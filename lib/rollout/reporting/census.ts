@@ -3,7 +3,13 @@ import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { censusCutoff, censusSalt, censusTicket } from '../../evidence/draws.ts'
 import { log2q } from '../../evidence/fixed-point.ts'
-import { censusInterval, censusMax, hourly, tenMinutes, censusTtlMs } from '../../evidence/census/census-set.ts'
+import {
+  censusInterval,
+  censusMax,
+  hourly,
+  tenMinutes,
+  censusTtlMs
+} from '../../evidence/census/census-set.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { draw64 } from '../../trust/draw.ts'
@@ -117,7 +123,11 @@ interface DelayWindow {
   readonly windowMs: number
 }
 
-function uniformDelay({ self }: DecideInput, anchor: Bytes, { interval, windowMs }: DelayWindow): number {
+function uniformDelay(
+  { self }: DecideInput,
+  anchor: Bytes,
+  { interval, windowMs }: DelayWindow
+): number {
   const u = draw64('census-delay', [anchor, interval, self.nodeKey])
   return Number((BigInt(Math.floor(windowMs)) * u) >> 64n)
 }

@@ -8,7 +8,13 @@ import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { restartsControls } from '../stages/control-restart.ts'
-import { checkpointMs, isCovered, isSettled, type RolloutContext, type RolloutPosition } from '../stages/context.ts'
+import {
+  checkpointMs,
+  isCovered,
+  isSettled,
+  type RolloutContext,
+  type RolloutPosition
+} from '../stages/context.ts'
 import { runsNewerRelease } from '../decide/release-queue.ts'
 import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
@@ -29,7 +35,11 @@ export interface EnrolmentRequest {
  * Enrols this node in one arm of a stage. The enrolment is always recorded, but published only if
  * the node was drawn as a reporter and the pool lacks k better-ranked reports.
  */
-export function enrol(context: RolloutContext, run: Run, { arm, stage, standing }: EnrolmentRequest): EvidenceUpdate {
+export function enrol(
+  context: RolloutContext,
+  run: Run,
+  { arm, stage, standing }: EnrolmentRequest
+): EvidenceUpdate {
   const { input } = context
   if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, say: [] }
   const { stratum } = standing
@@ -62,7 +72,11 @@ function baselineMask({ input, facts }: RolloutContext): number {
 }
 
 /** Captures the metrics once, at the last checkpoint within the bake. */
-function captureMetrics(context: RolloutContext, enrolled: OwnEnrolment, seq: number): Pick<OwnEnrolment, 'metrics'> {
+function captureMetrics(
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
+  seq: number
+): Pick<OwnEnrolment, 'metrics'> {
   const { dataMask = 0, stage } = enrolled
   if (dataMask === 0) return {}
   if (enrolled.metrics !== undefined) return { metrics: enrolled.metrics }
@@ -81,7 +95,10 @@ function clamp(bucket: number): number {
   return Math.max(-32_766, Math.min(32_767, bucket))
 }
 
-function draftEnrolment(context: RolloutContext, { arm, stage, stratum, dataMask = 0 }: OwnEnrolment): EvidenceDraft {
+function draftEnrolment(
+  context: RolloutContext,
+  { arm, stage, stratum, dataMask = 0 }: OwnEnrolment
+): EvidenceDraft {
   const body: EvidenceBody = { tag: 'enrol', enrol: { arm, stratum, dataMask } }
   return draftEvidence(context, { stage, seq: 0, body })
 }
@@ -92,7 +109,10 @@ export function isReporter(context: RolloutContext, options: EnrolmentRequest): 
 }
 
 /** Whether the node is one of the k reporters, a reserve, or neither. */
-function reporterRole(context: RolloutContext, options: EnrolmentRequest): 'reporter' | 'reserve' | 'none' {
+function reporterRole(
+  context: RolloutContext,
+  options: EnrolmentRequest
+): 'reporter' | 'reserve' | 'none' {
   const { arm, stage, standing } = options
   const { facts, input } = context
   const band = facts.rollout.bands.list[stage - 1]
@@ -115,7 +135,10 @@ function mayReport(context: RolloutContext, { arm, stage, standing }: EnrolmentR
   if (rollout.excluded.has(toHex(nodeKey))) return false
   if (seat.issuedMs >= rollout.reportersBeforeMs) return false
   // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
-  return armOf(rollout.bands, stage, { u, who: populationOf(stratum), lag: stageLag(rollout, seat) }) === arm
+  return (
+    armOf(rollout.bands, stage, { u, who: populationOf(stratum), lag: stageLag(rollout, seat) }) ===
+    arm
+  )
 }
 
 /** Builds the due outcomes for all of this node's enrolments in the rollout. */
@@ -137,8 +160,14 @@ export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdat
   return { run: next, say }
 }
 
-function nextOutcome(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
-  return enrolled.arm === 'treated' ? treatedOutcome(context, run, enrolled) : controlOutcome(context, enrolled)
+function nextOutcome(
+  context: RolloutContext,
+  run: Run,
+  enrolled: OwnEnrolment
+): OutcomeUpdate | null {
+  return enrolled.arm === 'treated'
+    ? treatedOutcome(context, run, enrolled)
+    : controlOutcome(context, enrolled)
 }
 
 function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
@@ -168,7 +197,11 @@ interface OutcomeUpdate {
   readonly run?: Partial<Run>
 }
 
-function treatedOutcome(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
+function treatedOutcome(
+  context: RolloutContext,
+  run: Run,
+  enrolled: OwnEnrolment
+): OutcomeUpdate | null {
   const { treatment } = context.input.node
   const { facts } = context
   if (treatment === null || toHex(treatment.release) !== facts.hex) return null
@@ -181,7 +214,11 @@ function treatedOutcome(context: RolloutContext, run: Run, enrolled: OwnEnrolmen
   return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? treatment.tries : 0 })
 }
 
-function reserveFailure({ reserve }: OwnEnrolment, cause: Cause, tries: number): Pick<OwnEnrolment, 'failed'> {
+function reserveFailure(
+  { reserve }: OwnEnrolment,
+  cause: Cause,
+  tries: number
+): Pick<OwnEnrolment, 'failed'> {
   return reserve === true ? { failed: { cause, tries } } : {}
 }
 
@@ -202,12 +239,17 @@ function failedUpgradeOutcome(
   const isFirst = tries === 1 && others === 0 && enrolled.seq === 0 && allowsRetry(context)
   if (isFirst) {
     // An `ok` at checkpoint 0 is not a success. It means "one attempt failed, still alive".
-    const say = [draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })]
+    const say = [
+      draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })
+    ]
     return { mine: { ...enrolled, seq: 1 }, say, run: memory }
   }
   const age = input.nowMs - treatment.startedMs
   const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
-  return { ...recordFailure(context, enrolled, { seq, cause: treatment.cause, tries }), run: memory }
+  return {
+    ...recordFailure(context, enrolled, { seq, cause: treatment.cause, tries }),
+    run: memory
+  }
 }
 
 /** Whether a treated node retries its first failure before it counts. */
@@ -237,7 +279,8 @@ function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
     const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
     return recordFailure(context, enrolled, { seq, cause: restarted.cause, tries: 1 })
   }
-  if (enrolled.sinceMs !== undefined) return checkpointOutcome(context, enrolled, { sinceMs: enrolled.sinceMs, tries: 0 })
+  if (enrolled.sinceMs !== undefined)
+    return checkpointOutcome(context, enrolled, { sinceMs: enrolled.sinceMs, tries: 0 })
   if (restarted === null || restarted.atMs < enrolled.enrolMs) return null
   const since = { ...enrolled, sinceMs: restarted.atMs }
   const update = checkpointOutcome(context, since, { sinceMs: since.sinceMs, tries: 0 })

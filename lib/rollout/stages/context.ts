@@ -8,7 +8,13 @@ import { compareOrder } from '../../trust/state/release-order.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { checkEndorsement, endorsementExpiryMs } from '../approval/endorsement.ts'
 import { checkVotes, nextVoteChangeMs } from '../approval/vote-result.ts'
-import { checkAttestations, checkBrake, formatTimeSpan, checkTrustState, type AuthorityCheckInput } from '../decide/authority-checks.ts'
+import {
+  checkAttestations,
+  checkBrake,
+  formatTimeSpan,
+  checkTrustState,
+  type AuthorityCheckInput
+} from '../decide/authority-checks.ts'
 import { firstMatchingSelector, type Labels } from '../plan/selector.ts'
 import { exposedPpm, channelReleases, type ReleaseFacts } from '../decide/release-facts.ts'
 import { rolloutStatus } from '../decide/release-queue.ts'
@@ -133,7 +139,13 @@ function isFilled(have: number, needPpm: number, of: number): boolean {
   return have * PPM >= Math.floor(expected) * needPpm
 }
 
-export function authorityCheckInput({ trustState, pool, nowMs, network, self }: DecideInput): AuthorityCheckInput {
+export function authorityCheckInput({
+  trustState,
+  pool,
+  nowMs,
+  network,
+  self
+}: DecideInput): AuthorityCheckInput {
   const { clockSkewMs } = network
   return { trustState, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
 }
@@ -171,7 +183,10 @@ function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, alarm
   return results.find(({ ok }) => !ok)?.text ?? null
 }
 
-function unmetPrecondition({ input, facts, alarm }: RolloutContext, checkInput: AuthorityCheckInput): string | null {
+function unmetPrecondition(
+  { input, facts, alarm }: RolloutContext,
+  checkInput: AuthorityCheckInput
+): string | null {
   if (facts.invalid !== null) return facts.invalid
   const trust = checkTrustState(checkInput, false)
   if (!trust.ok) return trust.text
@@ -225,8 +240,10 @@ export function stageByWeight(context: RolloutContext): number {
 /** The comparison group: previous version in the low nibble, platform and label in the high one. */
 function stratumOf(context: RolloutContext): number {
   const { platforms, strata } = context.facts.rollout
-  const platformIndex = platforms.length < 2 ? 0 : Math.max(0, platforms.indexOf(context.input.self.platform))
-  const label = strata.length === 0 ? 0 : 1 + firstMatchingSelector(strata, nodeLabels(context.input))
+  const platformIndex =
+    platforms.length < 2 ? 0 : Math.max(0, platforms.indexOf(context.input.self.platform))
+  const label =
+    strata.length === 0 ? 0 : 1 + firstMatchingSelector(strata, nodeLabels(context.input))
   return versionBefore(context) + 16 * Math.min(15, platformIndex * (strata.length + 1) + label)
 }
 
@@ -244,7 +261,8 @@ function versionBefore({ input, facts }: RolloutContext): number {
   if (supersedes !== null && equal(running, supersedes)) return 3
   const last = channelReleases(input.trustState, input.self.channel).findLast(
     (other) =>
-      compareOrder(other.known.body, facts.known.body) < 0 && rolloutStatus(input, other) === 'completed'
+      compareOrder(other.known.body, facts.known.body) < 0 &&
+      rolloutStatus(input, other) === 'completed'
   )
   return last !== undefined && equal(running, last.id) ? 1 : 0
 }

@@ -44,7 +44,8 @@ export function mayRestartNow(context: RolloutContext, run: Run): boolean {
 export function findRestartBlock(input: DecideInput): string | null {
   const facts = findLiveRelease(input, channelReleases(input.trustState, input.self.channel))
   const run = facts === null ? undefined : input.memory.runs[facts.hex]
-  if (facts === null || run === undefined || rolloutStatus(input, facts) !== 'open') return noRollout
+  if (facts === null || run === undefined || rolloutStatus(input, facts) !== 'open')
+    return noRollout
   const context = { input, facts, alarm: new NextWakeup(input.nowMs) }
   if (dueRestart(run) === undefined) return noRollout
   return suspensionReason(context) ?? firstOperatorBlock(context)?.text ?? null

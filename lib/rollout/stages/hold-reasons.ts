@@ -60,7 +60,10 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
   if (run.held) reasons.push('treated nodes fail more often than controls')
-  const { ceilingLg } = evaluateGate(context.input.pool.fold(context.facts.hex), context.facts.rollout)
+  const { ceilingLg } = evaluateGate(
+    context.input.pool.fold(context.facts.hex),
+    context.facts.rollout
+  )
   if (ceilingLg >= thresholds(context.facts.rollout).ceiling) {
     reasons.push('more treated nodes fail than the ceiling allows, whatever controls say')
   }
@@ -71,7 +74,10 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
  * With open membership anyone can create keys, so evidence holds a release for at most `openHold`
  * in total. After that each node relies on its local checks (S61).
  */
-export function isOpenHoldOver({ input, facts, alarm }: RolloutContext, { openHeldMs }: Run): boolean {
+export function isOpenHoldOver(
+  { input, facts, alarm }: RolloutContext,
+  { openHeldMs }: Run
+): boolean {
   if (!input.pool.isOpen || openHeldMs === undefined) return false
   return alarm.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)
 }

@@ -37,7 +37,11 @@ export function effectiveStartMs(context: RolloutContext, run: Run): number {
  * it may report; otherwise a fleet that was entirely offline would upgrade unreported and stall.
  * Other nodes, including those leaving a broken release, do not wait.
  */
-export function isReportNeeded(context: RolloutContext, run: Run, standing: RolloutPosition): boolean {
+export function isReportNeeded(
+  context: RolloutContext,
+  run: Run,
+  standing: RolloutPosition
+): boolean {
   if (run.solo) return true
   const quota = bandAt(context, run.stage)?.qT ?? 0
   return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, standing })

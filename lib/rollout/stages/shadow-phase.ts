@@ -6,7 +6,13 @@ import type { Rollout } from '../../evidence/rollouts.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Run } from '../decide/memory.ts'
 import { applySuspension } from './suspension.ts'
-import { bandAt, rolloutPosition, suspensionReason, type RolloutContext, type RolloutPosition } from './context.ts'
+import {
+  bandAt,
+  rolloutPosition,
+  suspensionReason,
+  type RolloutContext,
+  type RolloutPosition
+} from './context.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
@@ -62,7 +68,11 @@ export function leaveShadow(
  * Whether this node should run a shadow now. The range of eligible positions doubles every
  * `settle`, so that offline or incapable nodes do not block the rollout.
  */
-export function isShadowTurn(context: RolloutContext, run: Run, { u, seat, stage }: RolloutPosition): boolean {
+export function isShadowTurn(
+  context: RolloutContext,
+  run: Run,
+  { u, seat, stage }: RolloutPosition
+): boolean {
   const { input, facts, alarm } = context
   const { rollout, hex } = facts
   if (run.phase !== 'shadow' || run.stood || stage !== 1 || run.toldShadow === true) return false

@@ -29,7 +29,10 @@ export function newerReleasePrefixes({ input, facts }: RolloutContext): Readonly
  * Sorts members by tier, then with above-average weights last, then by drawn position. Cached per
  * member list, which the pool reuses while it is unchanged.
  */
-export function upgradeOrder({ input, facts }: RolloutContext, members: readonly CensusMember[]): readonly CensusMember[] {
+export function upgradeOrder(
+  { input, facts }: RolloutContext,
+  members: readonly CensusMember[]
+): readonly CensusMember[] {
   const { rollout } = facts
   const byRollout = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
   cache.set(members, byRollout)

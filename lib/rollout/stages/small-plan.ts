@@ -8,7 +8,13 @@ import { smallWidth } from '../plan/validate-policy.ts'
 import { updateQueue } from './small-plan-queue.ts'
 import { applySuspension } from './suspension.ts'
 import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
-import { checkpointMs, isCovered, isSettled, suspensionReason, type RolloutContext } from './context.ts'
+import {
+  checkpointMs,
+  isCovered,
+  isSettled,
+  suspensionReason,
+  type RolloutContext
+} from './context.ts'
 import type { Run } from '../decide/memory.ts'
 
 /** The progress of a small plan, recomputed at each step. */
@@ -32,7 +38,9 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   const { input, facts } = context
   const { rollout } = facts
   const prefix = facts.hex.slice(0, 16)
-  const reporters = new Map(input.pool.reporters(facts.hex).map((reporter) => [reporter.hex, reporter]))
+  const reporters = new Map(
+    input.pool.reporters(facts.hex).map((reporter) => [reporter.hex, reporter])
+  )
   const order = upgradeOrder(context, input.pool.members(input.nowMs))
   const newer = newerReleasePrefixes(context)
   const waiting = order.filter(
@@ -100,10 +108,14 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
 }
 
 /** The reasons why no node may start even though there is capacity. */
-export function smallReasons(context: RolloutContext, progress: SmallPlanProgress): readonly string[] {
+export function smallReasons(
+  context: RolloutContext,
+  progress: SmallPlanProgress
+): readonly string[] {
   const suspension = suspensionReason(context)
   const reasons = suspension === null ? [] : [suspension]
-  if (progress.silent > 1) reasons.push(`${progress.silent} nodes switched and did not report in time`)
+  if (progress.silent > 1)
+    reasons.push(`${progress.silent} nodes switched and did not report in time`)
   if (progress.retrying) reasons.push('a failed node waits for its one retry')
   return reasons
 }
@@ -111,7 +123,8 @@ export function smallReasons(context: RolloutContext, progress: SmallPlanProgres
 /** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
 export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const { input, facts, alarm } = context
-  if (run.phase !== 'filling' || run.nextMs === null || suspensionReason(context) !== null) return false
+  if (run.phase !== 'filling' || run.nextMs === null || suspensionReason(context) !== null)
+    return false
   // After a brake ends, wait a full bake, which in a small plan lasts until checkpoint 1.
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !alarm.reached(lapsedMs + checkpointMs(context, 1))) return false
@@ -150,7 +163,12 @@ function stepActive(context: RolloutContext, run: Run): Run {
       : { ...held, phase: 'stalled' }
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run
-  if (progress.waiting.length === 0 && progress.inFlight === 0 && progress.tries > 0 && hasFailed(context)) {
+  if (
+    progress.waiting.length === 0 &&
+    progress.inFlight === 0 &&
+    progress.tries > 0 &&
+    hasFailed(context)
+  ) {
     return { ...open, phase: 'stalled', nextMs: null }
   }
   return updateQueue(context, open, progress)
@@ -196,14 +214,18 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   // A live node that never reports blocks the channel only until the last checkpoint.
   const reporters = input.pool.reporters(facts.hex).filter((reporter) => {
     const hasResult = hasSucceeded(reporter) || reporter.live.result === 'fail'
-    return !reporter.conflict && (hasResult || !alarm.reached(reporter.heardMs + checkpointMs(context, 4)))
+    return (
+      !reporter.conflict &&
+      (hasResult || !alarm.reached(reporter.heardMs + checkpointMs(context, 4)))
+    )
   })
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
   // A node that has just returned counts as waiting, even before its own census appears.
   if (input.self.member && !live.has(toHex(input.self.nodeKey))) return false
   if (reporters.some((reporter) => live.has(reporter.hex) && !hasSucceeded(reporter))) return false
   const last = reporters.reduce((latest, reporter) => Math.max(latest, reporter.heardMs), 0)
-  if (!reporters.every((reporter) => reporter.heardMs < last || reporter.live.seq >= 3)) return false
+  if (!reporters.every((reporter) => reporter.heardMs < last || reporter.live.seq >= 3))
+    return false
   // A node that has just started knows only itself, so require synced evidence.
   return isSettled(context, last)
 }

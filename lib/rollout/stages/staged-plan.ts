@@ -158,8 +158,14 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const { treatedPpm } = armsAt(context, band)
   // Signed quotas assume tier 0. Nodes of higher tiers are missing from the first stages.
   const isReduced = treatedPpm < band.widthPpm
-  const qT = isReduced ? Math.min(band.qT, treatedQuota(band.kT, (nodes * treatedPpm) / PPM)) : band.qT
-  if (!run.solo && treated >= effectiveQuota(context, run.stage, { qT, treated }) && controls >= band.qC) {
+  const qT = isReduced
+    ? Math.min(band.qT, treatedQuota(band.kT, (nodes * treatedPpm) / PPM))
+    : band.qT
+  if (
+    !run.solo &&
+    treated >= effectiveQuota(context, run.stage, { qT, treated }) &&
+    controls >= band.qC
+  ) {
     return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
   }
   if (run.stood) return run
@@ -167,12 +173,15 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   // Skip a tiny stage that the draw left empty. Silence in a larger stage is not chance.
   const isTiny = nodes * treatedPpm <= tinyNodes * PPM
   if (treated === 0 && isTiny && alarm.reached(run.startMs + band.bakeMs / 2)) {
-    return bandAt(context, run.stage + 1) === undefined ? run : startStage(run, run.stage + 1, nowMs)
+    return bandAt(context, run.stage + 1) === undefined
+      ? run
+      : startStage(run, run.stage + 1, nowMs)
   }
   if (!alarm.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
     return followMajority(context, run)
   }
-  const isHalfFilled = !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && fold.failed === 0
+  const isHalfFilled =
+    !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && fold.failed === 0
   return isHalfFilled
     ? { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
     : { ...run, phase: 'stalled' }
@@ -222,7 +231,11 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
 }
 
 /** The first non-empty stage bakes at least as long as stage 1, which tiers may leave empty. */
-function effectiveBakeMs({ input, facts }: RolloutContext, { stage }: Run, { bakeMs }: Band): number {
+function effectiveBakeMs(
+  { input, facts }: RolloutContext,
+  { stage }: Run,
+  { bakeMs }: Band
+): number {
   const { stages } = input.pool.fold(facts.hex)
   const isFirst = stages.slice(0, stage).every((counts) => counts.treated === 0)
   return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
@@ -277,7 +290,8 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
 export function turnMs({ input, facts }: RolloutContext, run: Run, stage: number): number {
   const { lottery, policy } = facts.rollout
   const bakeMs =
-    facts.rollout.bands.list[stage - 1]?.bakeMs ?? checkpointMs({ input, facts } as RolloutContext, 1)
+    facts.rollout.bands.list[stage - 1]?.bakeMs ??
+    checkpointMs({ input, facts } as RolloutContext, 1)
   const windowMs = (bakeMs * policy.plan.jitter) / 1_000
   return run.startMs + jitterMs({ lottery, stage, nodeKey: input.self.nodeKey }, windowMs)
 }

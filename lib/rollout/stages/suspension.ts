@@ -18,7 +18,9 @@ export function applySuspension(context: RolloutContext, run: Run): Run {
     return { ...run, stood: { sinceMs, byPeople: bySigners }, heldSinceMs: null, nextMs: null }
   }
   if (suspension !== null) {
-    return suspension.byPeople ? restartStage(context, run, nowMs) : continueStage(run, suspension.sinceMs, nowMs)
+    return suspension.byPeople
+      ? restartStage(context, run, nowMs)
+      : continueStage(run, suspension.sinceMs, nowMs)
   }
   const { lastEndMs } = context.input.pool.brakes(context.facts.hex, nowMs)
   // A brake began and ended while this node was offline.

@@ -4,8 +4,18 @@ import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
 import { isSoloTurn } from './solo-canary.ts'
-import { checkpointMs, stageByWeight, type RolloutContext, type RolloutPosition } from './context.ts'
-import { describeQuietPeriod, isReportNeeded, isInQuietPeriod, effectiveStartMs } from './returning-node.ts'
+import {
+  checkpointMs,
+  stageByWeight,
+  type RolloutContext,
+  type RolloutPosition
+} from './context.ts'
+import {
+  describeQuietPeriod,
+  isReportNeeded,
+  isInQuietPeriod,
+  effectiveStartMs
+} from './returning-node.ts'
 import { armText } from './control-restart.ts'
 import { isSmallPlanTurn, smallPlanProgress } from './small-plan.ts'
 import { evidenceToHold } from './hold-reasons.ts'
@@ -141,7 +151,10 @@ function lastSwitched(context: RolloutContext, stage: number): Switched | null {
   const last = context.input.pool
     .reporters(context.facts.hex)
     .filter((reporter) => reporter.arm === 'treated' && reporter.stage === stage)
-    .map((reporter): Switched => ({ heardMs: reporter.heardMs, delay: delayOf(context, stage, reporter.key) }))
+    .map((reporter): Switched => ({
+      heardMs: reporter.heardMs,
+      delay: delayOf(context, stage, reporter.key)
+    }))
     .reduce<Switched | null>(mergeLatest, null)
   byStage.set(stage, last)
   return last

@@ -71,9 +71,16 @@ const [add, xor]: readonly [Code, Code] = [[0x7c], [0x85]]
 const [extendUnsigned, extendSigned]: readonly [Code, Code] = [[0xad], [0xac]]
 
 function prologue(): Code {
-  const words = Array.from({ length: 16 }, (_, i) => [load(memoryLayout.block, i), set(message + i)])
+  const words = Array.from({ length: 16 }, (_, i) => [
+    load(memoryLayout.block, i),
+    set(message + i)
+  ])
   const first = blake2bIv.map((_, i) => [load(memoryLayout.state, i), set(work + i)])
-  const second = blake2bIv.map((value, i) => [constant(value), counterAndFlag(i), set(work + 8 + i)])
+  const second = blake2bIv.map((value, i) => [
+    constant(value),
+    counterAndFlag(i),
+    set(work + 8 + i)
+  ])
   return [words, first, second].flat(2).flat()
 }
 
@@ -92,7 +99,11 @@ function round(index: number): Code {
   })
 }
 
-function halfMix([a = 0, b = 0, c = 0, d = 0]: Code, at: number, by: readonly [bigint, bigint]): Code {
+function halfMix(
+  [a = 0, b = 0, c = 0, d = 0]: Code,
+  at: number,
+  by: readonly [bigint, bigint]
+): Code {
   const first = [get(a), get(b), add, get(message + at), add, tee(a)]
   const second = [get(d), xor, rotate(by[0]), tee(d), get(c), add, tee(c)]
   const third = [get(b), xor, rotate(by[1]), set(b)]

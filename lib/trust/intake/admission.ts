@@ -12,7 +12,13 @@ import { trustKeys } from '../state/quorum.ts'
 import { isTrustExpired } from '../state/derive-state.ts'
 import { lowerBound } from '../state/sorted-list.ts'
 import { evictStatements, exceedsQuota } from './eviction.ts'
-import { eligibleKeys, sameEntries, mergeSignatures, withEntries, type MergedSignatures } from './signatures.ts'
+import {
+  eligibleKeys,
+  sameEntries,
+  mergeSignatures,
+  withEntries,
+  type MergedSignatures
+} from './signatures.ts'
 import { excessPending } from './pending-limits.ts'
 import { readStatement } from './read-statement.ts'
 
@@ -117,7 +123,8 @@ export class Admission {
       return unchanged(before, merged, id)
     }
     const possessionError = checkPossession(ledger, start, merged)
-    if (possessionError !== null) return { tag: 'refused', code: 'BAD_TRUST', message: possessionError, id }
+    if (possessionError !== null)
+      return { tag: 'refused', code: 'BAD_TRUST', message: possessionError, id }
     return this.#store({ parsed: withEntries(start, merged), hex, before, merged }, nowMs)
   }
 
@@ -131,7 +138,8 @@ export class Admission {
     if (limitError !== null) return overLimit(id, limitError)
     const { trust } = ledger
     const held = ledger.put(hex, parsed)
-    const affectsPending = ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
+    const affectsPending =
+      ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
     if (affectsPending && ledger.waiting.size > 0) ledger.drop(excessPending(ledger))
     evictStatements(ledger, this.#inUse, false)
     const isHeld = ledger.held.has(hex)
@@ -192,14 +200,21 @@ function overLimit(id: Bytes, message: string): AdmissionResult {
 }
 
 /** Until a trust is adopted, only trusts known by id can be verified. */
-function canVerify({ trust, network, checkpoint, adopted }: TrustState, parsed: ParsedStatement): boolean {
+function canVerify(
+  { trust, network, checkpoint, adopted }: TrustState,
+  parsed: ParsedStatement
+): boolean {
   if (trust !== null) return true
   const knownIds = [network, checkpoint?.id, adopted?.id].filter((id) => id !== undefined)
   return parsed.tag === 'trust' && knownIds.some((id) => equal(id, parsed.known.id))
 }
 
 /** Trust 1 must be signed by every key it lists, as proof of possession (S94). */
-function checkPossession({ network }: TrustState, parsed: ParsedStatement, merged: MergedSignatures): string | null {
+function checkPossession(
+  { network }: TrustState,
+  parsed: ParsedStatement,
+  merged: MergedSignatures
+): string | null {
   if (parsed.tag !== 'trust' || !equal(parsed.known.id, network)) return null
   const listed = trustKeys(parsed.known.body)
   const have = merged.signers.length
@@ -213,9 +228,12 @@ function checkLimits(ledger: Ledger, parsed: ParsedStatement): string | null {
   if (parsed.tag === 'trust') {
     const { version } = parsed.known.body
     const rivals = [...ledger.held.values()].filter(
-      (held) => held.parsed.tag === 'trust' && held.parsed.known.body.version === version && held.settled
+      (held) =>
+        held.parsed.tag === 'trust' && held.parsed.known.body.version === version && held.settled
     )
-    return rivals.length < trustForksMax ? null : `trust ${version} has ${rivals.length} rivals already`
+    return rivals.length < trustForksMax
+      ? null
+      : `trust ${version} has ${rivals.length} rivals already`
   }
   if (parsed.tag !== 'release') return null
   const { channel } = parsed.known.body

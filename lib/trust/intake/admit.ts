@@ -18,7 +18,11 @@ export type AdmissionVerdict =
  * they reference, by distinct key. An incomplete statement stays pending, and any that this one
  * completes are admitted with it. `nowMs` affects only the `TRUST_EXPIRED` alarm.
  */
-export function admit(trustState: TrustState, statement: Statement, nowMs: number): AdmissionVerdict {
+export function admit(
+  trustState: TrustState,
+  statement: Statement,
+  nowMs: number
+): AdmissionVerdict {
   const admission = new Admission(trustState)
   const result = admission.take(statement, nowMs)
   return toAdmissionVerdict(result, admission.finish())
@@ -28,7 +32,10 @@ export function admit(trustState: TrustState, statement: Statement, nowMs: numbe
  * Combines a result with the final state of its batch. A statement that was admitted and then
  * evicted by newer ones is reported as refused.
  */
-export function toAdmissionVerdict(result: AdmissionResult, trustState: TrustState): AdmissionVerdict {
+export function toAdmissionVerdict(
+  result: AdmissionResult,
+  trustState: TrustState
+): AdmissionVerdict {
   switch (result.tag) {
     case 'known':
     case 'refused':

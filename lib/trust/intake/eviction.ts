@@ -24,7 +24,11 @@ const batchSlack = 256
  * changes the digest, and a flood cannot displace a refusal. Those statements may exceed the limit,
  * up to a quota per trust (`exceedsQuota`).
  */
-export function evictStatements(ledger: Ledger, inUse: readonly Bytes[], isEndOfBatch = true): void {
+export function evictStatements(
+  ledger: Ledger,
+  inUse: readonly Bytes[],
+  isEndOfBatch = true
+): void {
   const max = authoritySetMax + (isEndOfBatch ? 0 : batchSlack)
   if (ledger.settledCount <= max && ledger.settledBytes <= authoritySetBytesMax) return
   const { candidates, needed } = scan(ledger, inUse)
@@ -110,7 +114,8 @@ function scan(ledger: Ledger, inUse: readonly Bytes[]): ScanResult {
   ledger.held.forEach((held, hex) => {
     const { parsed, settled } = held
     if (parsed.tag === 'control') protectForControl(parsed.known, ledger, needed)
-    if (parsed.tag === 'release' && settled) protectForRelease(parsed.known, hex, { ledger, needed, draws })
+    if (parsed.tag === 'release' && settled)
+      protectForRelease(parsed.known, hex, { ledger, needed, draws })
     if (ledger.waiting.has(hex)) return
     if (parsed.tag === 'release' && held.status.tag === 'pending') lapsed.push(parsed.known)
     const rank = evictionRank(held, ledger)
@@ -147,7 +152,11 @@ function evictionRank({ parsed, status }: HeldStatement, trustState: TrustState)
 }
 
 /** A resume protects its release; an unlifted abort protects the release its floor names. */
-function protectForControl({ id, body }: KnownControl, { lifted }: Ledger, needed: Set<string>): void {
+function protectForControl(
+  { id, body }: KnownControl,
+  { lifted }: Ledger,
+  needed: Set<string>
+): void {
   const { action, release, floor } = body
   if (action === 'resume') needed.add(toHex(release))
   if (action !== 'abort' || floor.tag === 'none' || lifted.has(toHex(id))) return
@@ -160,7 +169,11 @@ interface ScanState {
   readonly draws: Map<number, string>
 }
 
-function protectForRelease({ body }: KnownRelease, hex: string, { ledger, needed, draws }: ScanState): void {
+function protectForRelease(
+  { body }: KnownRelease,
+  hex: string,
+  { ledger, needed, draws }: ScanState
+): void {
   const { floor, drawNumber } = body
   if (floor.tag !== 'none' && !ledger.lifted.has(hex)) {
     needed.add(hex)

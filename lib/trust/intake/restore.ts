@@ -31,7 +31,10 @@ export type TrustRoots = Pick<TrustStateInput, 'network' | 'checkpoint' | 'adopt
  * Throws `BOOTSTRAP_MISMATCH` if the first trust is another network's or is not signed by all its
  * keys (S25). Errors from `readStatement` propagate.
  */
-export function restoreTrustState(roots: TrustRoots, stored: readonly StoredStatement[]): RestoreResult {
+export function restoreTrustState(
+  roots: TrustRoots,
+  stored: readonly StoredStatement[]
+): RestoreResult {
   const decoded = stored.map(({ statement, settled }): DecodedItem => ({
     parsed: readStatement(roots.network, statement),
     entries: statement.entries,
@@ -39,15 +42,21 @@ export function restoreTrustState(roots: TrustRoots, stored: readonly StoredStat
   }))
   const trusts = decoded.filter(({ parsed }) => parsed.tag === 'trust')
   // Accept signatures by the roots of any stored trust; the chain walk decides which ones count.
-  const storedTrusts = trusts.flatMap(({ parsed }) => (parsed.tag === 'trust' ? [parsed.known] : []))
-  const provisional: TrustState = { ...deriveTrustState({ ...roots, items: new Map() }), trusts: storedTrusts }
+  const storedTrusts = trusts.flatMap(({ parsed }) =>
+    parsed.tag === 'trust' ? [parsed.known] : []
+  )
+  const provisional: TrustState = {
+    ...deriveTrustState({ ...roots, items: new Map() }),
+    trusts: storedTrusts
+  }
   const items = new Map(
     trusts.map((item) => [toHex(item.parsed.known.id), verifyItem(provisional, item)] as const)
   )
   let trustState = deriveTrustState({ ...roots, items })
   checkFirstTrust(trustState)
   // Each walk takes at most 256 steps, so repeat to the end of the stored chain (S20).
-  for (let next = advanceChain(trustState); next !== null; next = advanceChain(trustState)) trustState = next
+  for (let next = advanceChain(trustState); next !== null; next = advanceChain(trustState))
+    trustState = next
   const rest = decoded.filter(({ parsed }) => parsed.tag !== 'trust')
   const all = new Map([
     ...trustState.held,
@@ -67,7 +76,10 @@ interface DecodedItem {
 
 function verifyItem(trustState: TrustState, { parsed, entries, settled }: DecodedItem): Item {
   return {
-    parsed: withEntries(parsed, mergeSignatures(trustState, parsed, { entries, parts: eligibleKeys(trustState, parsed) })),
+    parsed: withEntries(
+      parsed,
+      mergeSignatures(trustState, parsed, { entries, parts: eligibleKeys(trustState, parsed) })
+    ),
     settled
   }
 }

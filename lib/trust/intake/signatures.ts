@@ -1,6 +1,10 @@
 /** Verifies incoming signatures and merges them with those already held. */
 import { copy, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { decodeEntry, encodeEntry, normaliseEntries } from '../../records/authority/signature-entries.ts'
+import {
+  decodeEntry,
+  encodeEntry,
+  normaliseEntries
+} from '../../records/authority/signature-entries.ts'
 import type { Member, RoleName } from '../../records/authority/roles.ts'
 import {
   STATEMENT,
@@ -43,7 +47,9 @@ export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): K
       const named = namedTrust(trustState, parsed.known.body.head.trustId)
       const trusts = named === trust || named === null ? [trust] : [trust, named]
       const drawers = parsed.tag === 'release' ? parsed.known.body.drawers : []
-      const lists = trusts.map((candidate) => (candidate === null ? [] : roleKeys('release')(candidate)))
+      const lists = trusts.map((candidate) =>
+        candidate === null ? [] : roleKeys('release')(candidate)
+      )
       return drawers.length > 0 ? keySet(...lists, drawers) : keySet(...lists)
     }
     default:
@@ -107,7 +113,11 @@ export interface IncomingSignatures {
  * Merges valid entries with those already held, which are not verified again. Entries with unknown
  * keys or algorithms are dropped without verification (S5, S11).
  */
-export function mergeSignatures(trustState: TrustState, parsed: ParsedStatement, { entries, parts }: IncomingSignatures): MergedSignatures {
+export function mergeSignatures(
+  trustState: TrustState,
+  parsed: ParsedStatement,
+  { entries, parts }: IncomingSignatures
+): MergedSignatures {
   const { statement } = parsed.known
   const valid: Entry[] = [...statement.entries]
   let bad = 0
@@ -145,7 +155,11 @@ export function withEntries(
 }
 
 /** Returns the proof if its signer is a named drawer and it matches the root, otherwise null. */
-function validProof(trustState: TrustState, parsed: ParsedStatement, { key, proof }: Signature): Bytes | null {
+function validProof(
+  trustState: TrustState,
+  parsed: ParsedStatement,
+  { key, proof }: Signature
+): Bytes | null {
   if (proof === null || parsed.tag !== 'release') return null
   const named = namedTrust(trustState, parsed.known.body.head.trustId)
   const claim = named && findDrawClaim(parsed.known.body, key, named.body)

@@ -72,9 +72,13 @@ function verifyStatement(statement: Statement, initial: TrustState | null): Offl
     return { ...undecoded, code: 'TRUST_GAP', message, id, tag }
   }
   const after = admit(trustState, statement, 0)
-  const combined = 'trustState' in after && after.trustState !== null ? after.trustState : trustState
+  const combined =
+    'trustState' in after && after.trustState !== null ? after.trustState : trustState
   const parts = eligibleKeys(combined, parsed)
-  const fileOnly = withEntries(parsed, mergeSignatures(combined, parsed, { entries: statement.entries, parts }))
+  const fileOnly = withEntries(
+    parsed,
+    mergeSignatures(combined, parsed, { entries: statement.entries, parts })
+  )
   const { have, need, signers } = countValidSigners(fileOnly, combined)
   const counted = { have, need, signers: signers.map(({ label }) => label), trustState: combined }
   const details = { id, tag, ...counted }
@@ -85,14 +89,19 @@ function verifyStatement(statement: Statement, initial: TrustState | null): Offl
 type Outcome = Pick<OfflineVerification, 'code' | 'message'>
 
 /** The result `admit` would give if the statement were not already held. */
-function verifyAsNew(parsed: ParsedStatement, statement: Statement, trustState: TrustState): Outcome {
+function verifyAsNew(
+  parsed: ParsedStatement,
+  statement: Statement,
+  trustState: TrustState
+): Outcome {
   const hex = toHex(parsed.known.id)
   const held = trustState.held.get(hex)
   if (parsed.tag === 'trust' && held?.status.tag === 'admitted')
     return verifyChainTrust(parsed.known, trustState)
   const items = new Map(trustState.held)
   items.delete(hex)
-  const before = held === undefined ? trustState : deriveTrustState({ ...toStateInput(trustState), items })
+  const before =
+    held === undefined ? trustState : deriveTrustState({ ...toStateInput(trustState), items })
   const verdict = admit(before, statement, 0)
   if (verdict.tag === 'admitted') return { code: verdict.alarm, message: validMessage }
   return 'code' in verdict ? verdict : { code: null, message: validMessage }
@@ -109,7 +118,8 @@ function verifyChainTrust(known: KnownTrust, { trusts, fork, network }: TrustSta
     return { code: 'BAD_TRUST', message: 'trust 1 lacks the signature of a key that it lists' }
   }
   const below = trusts.filter(({ body }) => body.version < version)
-  const isLinked = isFirst || below.length === 0 || below.some((previous) => isSuccessor(previous, known))
+  const isLinked =
+    isFirst || below.length === 0 || below.some((previous) => isSuccessor(previous, known))
   if (!hasQuorum(own) || !isLinked) {
     const message = `trust ${version} has ${own.have} of ${own.need} of its own root signatures`
     return { code: 'THRESHOLD_NOT_MET', message }

@@ -12,7 +12,8 @@ export function signedDateMs(trustState: TrustState): number {
   if (trust === null) return 0
   let newestMs = trust.body.issuedMs
   const consider = (known: KnownStatement<unknown>, issuedMs: number): void => {
-    if (hasQuorum(countSigners(trust.body, 'release', known))) newestMs = Math.max(newestMs, issuedMs)
+    if (hasQuorum(countSigners(trust.body, 'release', known)))
+      newestMs = Math.max(newestMs, issuedMs)
   }
   for (const known of [...releases, ...controls, ...eras]) consider(known, known.body.head.issuedMs)
   return newestMs

@@ -46,7 +46,9 @@ function newestByChannel({ releases }: TrustState): readonly [string, KnownRelea
 
 /** The release id or, if several share its number, the hash of the two lowest ids (S42). */
 function channelHeadId(trustState: TrustState, release: KnownRelease): Bytes {
-  const ids = [release, ...conflictingReleases(trustState, release)].map(({ id }) => id).toSorted(compare)
+  const ids = [release, ...conflictingReleases(trustState, release)]
+    .map(({ id }) => id)
+    .toSorted(compare)
   const [first, second] = ids
   return first === undefined || second === undefined ? release.id : hash([first, second])
 }
@@ -65,7 +67,9 @@ export function isLiveControl(
   const { channel } = entry.parsed.known.body
   const head = trustState.releases.find((known) => known.body.channel === channel)
   if (head === undefined) return false
-  return [head, ...conflictingReleases(trustState, head)].some((known) => compare(known.id, release) === 0)
+  return [head, ...conflictingReleases(trustState, head)].some(
+    (known) => compare(known.id, release) === 0
+  )
 }
 
 /** Whether no era of the same name has a higher sequence number. */

@@ -104,7 +104,9 @@ function findSuccessor(current: KnownTrust, trusts: readonly KnownTrust[]): Know
   for (const trust of successors) {
     const rivals = successors.filter(({ body }) => body.version === trust.body.version)
     if (rivals.length === 1) return trust
-    const resolver = above.find((candidate) => rivals.every((rival) => isSuccessor(rival, candidate)))
+    const resolver = above.find((candidate) =>
+      rivals.every((rival) => isSuccessor(rival, candidate))
+    )
     if (resolver !== undefined && isSoleResolver(resolver, above, rivals)) return resolver
   }
   return null
@@ -132,7 +134,8 @@ function pathTo(
   const ascending = trusts.toReversed().filter(({ body }) => body.version < current.body.version)
   const reached: KnownTrust[] = ascending.includes(first) ? [first] : []
   for (const trust of ascending) {
-    if (trust !== first && reached.findLast((previous) => isSuccessor(previous, trust))) reached.push(trust)
+    if (trust !== first && reached.findLast((previous) => isSuccessor(previous, trust)))
+      reached.push(trust)
   }
   const leading: KnownTrust[] = [current]
   for (const trust of reached.toReversed()) {
@@ -151,7 +154,10 @@ interface ForkContext {
  * Finds conflicting successors at or above the current version. Older forks are ignored, so that
  * keys retired since then cannot stop the node (S17).
  */
-function findFork(current: KnownTrust, { path, trusts, checkpoint }: ForkContext): readonly KnownTrust[] {
+function findFork(
+  current: KnownTrust,
+  { path, trusts, checkpoint }: ForkContext
+): readonly KnownTrust[] {
   const isCheckpoint = checkpoint !== null && equal(checkpoint.id, current.id)
   const previous = path.findLast((trust) => trust !== current && isSuccessor(trust, current))
   const siblings = trusts.filter(

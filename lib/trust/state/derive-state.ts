@@ -3,7 +3,13 @@ import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { TrustStateInput, TrustState, HeldStatement } from './trust-state.ts'
 import { findTrust, walkChain, type Checkpoint } from './chain.ts'
 import { evaluateStatement } from './evaluate-statement.ts'
-import type { KnownControl, KnownEra, KnownRelease, KnownRevoke, KnownTrust } from './known-statement.ts'
+import type {
+  KnownControl,
+  KnownEra,
+  KnownRelease,
+  KnownRevoke,
+  KnownTrust
+} from './known-statement.ts'
 import { byNumber } from './release-order.ts'
 import { markReusedDraws } from './draw-reuse.ts'
 import type { StatementItem, EvaluationContext } from './statement-status.ts'
@@ -24,7 +30,10 @@ export function deriveTrustState(input: TrustStateInput): TrustState {
     trusts: entries.flatMap(([, { parsed }]) => (parsed.tag === 'trust' ? [parsed.known] : []))
   })
   const context: EvaluationContext = { network, checkpoint, chain, items: input.items }
-  const all = entries.map(([hex, item]): [string, HeldStatement] => [hex, withStatus(item, context)])
+  const all = entries.map(([hex, item]): [string, HeldStatement] => [
+    hex,
+    withStatus(item, context)
+  ])
   const held = new Map(markReusedDraws(all, context))
   const { current } = chain
   return {
@@ -51,7 +60,10 @@ export function advanceChain(trustState: TrustState): TrustState | null {
 }
 
 /** Evaluates one statement, without checking for draw number reuse. */
-export function withStatus({ parsed, settled }: StatementItem, context: EvaluationContext): HeldStatement {
+export function withStatus(
+  { parsed, settled }: StatementItem,
+  context: EvaluationContext
+): HeldStatement {
   const status = evaluateStatement({ parsed, settled }, context)
   const isQuorate = status.tag === 'admitted' || status.tag === 'kept'
   return { parsed, settled: settled || isQuorate, status }

@@ -13,10 +13,7 @@ type Entry = [string, HeldStatement]
  * If two releases use one draw number, marks the one with the higher (epoch, seq, channel, id) as
  * `DRAW_REUSED`, regardless of arrival order. Both are kept as proof (S101).
  */
-export function markReusedDraws(
-  entries: readonly Entry[],
-  context: EvaluationContext
-): Entry[] {
+export function markReusedDraws(entries: readonly Entry[], context: EvaluationContext): Entry[] {
   const first = new Map<number, KnownRelease>()
   for (const [, item] of entries) {
     if (item.parsed.tag !== 'release' || !hasDrawn(item.parsed.known, item, context)) continue
@@ -39,7 +36,11 @@ export function markReusedDraws(
 }
 
 /** A number is spent once a release has all values and a quorum, now or under its own trust. */
-function hasDrawn(known: KnownRelease, { status, settled }: HeldStatement, { chain }: EvaluationContext): boolean {
+function hasDrawn(
+  known: KnownRelease,
+  { status, settled }: HeldStatement,
+  { chain }: EvaluationContext
+): boolean {
   if (status.tag === 'admitted' || settled) return true
   const named = findTrust(chain.path, known.body.head.trustId)
   if (named === null || checkDraws(known, named.body).tag !== 'complete') return false

@@ -7,7 +7,13 @@ import { STATEMENT, type Body } from '../../records/authority/statement.ts'
 import { findTrust } from './chain.ts'
 import { checkDraws } from './release-draw.ts'
 import { evaluateTrust } from './evaluate-trust.ts'
-import type { ParsedStatement, KnownControl, KnownOther, KnownRelease, KnownTrust } from './known-statement.ts'
+import type {
+  ParsedStatement,
+  KnownControl,
+  KnownOther,
+  KnownRelease,
+  KnownTrust
+} from './known-statement.ts'
 import { countSigners, hasQuorum, type QuorumCount } from './quorum.ts'
 import {
   admitted,
@@ -20,7 +26,10 @@ import {
 } from './statement-status.ts'
 
 /** Evaluates one statement under the current chain. Independent of the clock. */
-export function evaluateStatement(item: StatementItem, context: EvaluationContext): StatementStatus {
+export function evaluateStatement(
+  item: StatementItem,
+  context: EvaluationContext
+): StatementStatus {
   const { parsed } = item
   if (parsed.tag === 'trust') return evaluateTrust(parsed.known, item.settled, context)
   const current = context.chain.current
@@ -36,7 +45,10 @@ export function evaluateStatement(item: StatementItem, context: EvaluationContex
     case 'control':
       return evaluateControl(parsed.known, item.settled, context)
     case 'era':
-      return evaluateByQuorum(count, `era "${parsed.known.body.name}"`, { tag: 'era', era: parsed.known.body })
+      return evaluateByQuorum(count, `era "${parsed.known.body.name}"`, {
+        tag: 'era',
+        era: parsed.known.body
+      })
     case 'revoke':
       return evaluateByQuorum(count, 'revoke', { tag: 'revoke', revoke: parsed.known.body })
     default:
@@ -79,7 +91,11 @@ function evaluateUnsupported(known: KnownOther, current: KnownTrust): StatementS
 }
 
 /** A statement that references an unknown trust is never admitted (S96). */
-function checkTrustReference(head: Head, count: QuorumCount, { chain }: EvaluationContext): StatementStatus | null {
+function checkTrustReference(
+  head: Head,
+  count: QuorumCount,
+  { chain }: EvaluationContext
+): StatementStatus | null {
   const named = findTrust(chain.path, head.trustId)
   if (named === null) return trustGap(count, `refers to unknown trust ${head.trustVersion}`)
   if (named.body.version === head.trustVersion) return null
@@ -92,7 +108,11 @@ interface Quorum {
   readonly current: KnownTrust
 }
 
-function evaluateRelease(known: KnownRelease, { count, current }: Quorum, context: EvaluationContext): StatementStatus {
+function evaluateRelease(
+  known: KnownRelease,
+  { count, current }: Quorum,
+  context: EvaluationContext
+): StatementStatus {
   const { body } = known
   const { epoch } = current.body
   // Only the root role raises the epoch, which invalidates all earlier releases (S23, S96).
@@ -115,7 +135,9 @@ function evaluateRelease(known: KnownRelease, { count, current }: Quorum, contex
     const message = `${describe(known)} has ${have} of ${need} draw values`
     return { tag: 'pending', code: 'DRAW_INCOMPLETE', message, have, need }
   }
-  return hasUnknownCritical({ tag: 'release', release: body }) ? unsupported(describe(known)) : admitted
+  return hasUnknownCritical({ tag: 'release', release: body })
+    ? unsupported(describe(known))
+    : admitted
 }
 
 /** Names a release in error messages. */
@@ -123,7 +145,11 @@ function describe({ body }: KnownRelease): string {
   return `release ${body.channel} ${body.epoch}.${body.seq}`
 }
 
-function evaluateControl(known: KnownControl, settled: boolean, context: EvaluationContext): StatementStatus {
+function evaluateControl(
+  known: KnownControl,
+  settled: boolean,
+  context: EvaluationContext
+): StatementStatus {
   const { body } = known
   const subject = `${body.action} of release ${toHex(body.release).slice(0, 8)}`
   // Pause and abort count under the trust they reference, others under the current one (S92).

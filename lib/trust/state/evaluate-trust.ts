@@ -2,10 +2,19 @@ import { equal } from '../../base/bytes.ts'
 import { isSuccessor, isSupportedTrust, countRotationSigners, findTrust } from './chain.ts'
 import type { KnownTrust } from './known-statement.ts'
 import { countSigners, hasQuorum } from './quorum.ts'
-import { admitted, unsupported, type EvaluationContext, type StatementStatus } from './statement-status.ts'
+import {
+  admitted,
+  unsupported,
+  type EvaluationContext,
+  type StatementStatus
+} from './statement-status.ts'
 
 /** Determines the status of a trust statement relative to the current chain. */
-export function evaluateTrust(trust: KnownTrust, settled: boolean, context: EvaluationContext): StatementStatus {
+export function evaluateTrust(
+  trust: KnownTrust,
+  settled: boolean,
+  context: EvaluationContext
+): StatementStatus {
   const { chain, network } = context
   const isForked = findTrust(chain.fork, trust.id) !== null
   if (!isForked && findTrust(chain.path, trust.id) !== null) return admitted
@@ -34,7 +43,10 @@ export function evaluateTrust(trust: KnownTrust, settled: boolean, context: Eval
 }
 
 /** Refuses an off-chain trust at or below the checkpoint, except the checkpoint itself (S93). */
-function checkCheckpoint({ id, body }: KnownTrust, { checkpoint }: EvaluationContext): StatementStatus | null {
+function checkCheckpoint(
+  { id, body }: KnownTrust,
+  { checkpoint }: EvaluationContext
+): StatementStatus | null {
   if (checkpoint === null || body.version > checkpoint.version) return null
   if (equal(id, checkpoint.id)) return null
   const relation = body.version === checkpoint.version ? 'conflicts with' : 'is below'

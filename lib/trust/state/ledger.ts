@@ -159,7 +159,8 @@ export class Ledger implements TrustState {
       this.#unset(hex)
       if (entry.parsed.tag === 'release') this.#updateDependents(entry.parsed.known, true)
     }
-    if (trusts.length > 0) this.#reset(deriveTrustState({ ...toStateInput(this), items: this.#held }))
+    if (trusts.length > 0)
+      this.#reset(deriveTrustState({ ...toStateInput(this), items: this.#held }))
   }
 
   /** Evaluates a statement without storing it. */
@@ -179,7 +180,8 @@ export class Ledger implements TrustState {
     if (!addedOrRemoved) return
     const widens = [...this.#widens].flatMap((hex) => {
       const entry = this.#held.get(hex)
-      const targetsRelease = entry?.parsed.tag === 'control' && equal(entry.parsed.known.body.release, id)
+      const targetsRelease =
+        entry?.parsed.tag === 'control' && equal(entry.parsed.known.body.release, id)
       return targetsRelease ? [[hex, entry] as const] : []
     })
     for (const [hex, entry] of widens) this.#set(hex, withStatus(entry, this.#context()))
@@ -189,7 +191,8 @@ export class Ledger implements TrustState {
     const context = this.#context()
     const group: [string, HeldStatement][] = []
     for (const [hex, entry] of this.#held) {
-      if (entry.parsed.tag !== 'release' || entry.parsed.known.body.drawNumber !== drawNumber) continue
+      if (entry.parsed.tag !== 'release' || entry.parsed.known.body.drawNumber !== drawNumber)
+        continue
       group.push([hex, withStatus(entry, context)])
     }
     for (const [hex, entry] of markReusedDraws(group, context)) this.#set(hex, entry)
@@ -236,7 +239,10 @@ export class Ledger implements TrustState {
   #reset(state: TrustState): void {
     const before = this.#trusts
     this.#copy(state)
-    if (before.length === state.trusts.length && before.every((trust, i) => trust === state.trusts[i])) {
+    if (
+      before.length === state.trusts.length &&
+      before.every((trust, i) => trust === state.trusts[i])
+    ) {
       this.#trusts = before
     }
     this.#snapshot = { ...state, trusts: this.#trusts }

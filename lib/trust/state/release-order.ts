@@ -21,7 +21,10 @@ export function admittedReleases(trustState: TrustState, channel: string): reado
  * Other admitted releases with the same channel and number. There is no tie-break: none of them is
  * installed, nodes already running one keep it, and any higher number ends the conflict (S42).
  */
-export function conflictingReleases(trustState: TrustState, release: KnownRelease): readonly KnownRelease[] {
+export function conflictingReleases(
+  trustState: TrustState,
+  release: KnownRelease
+): readonly KnownRelease[] {
   const { releases } = trustState
   const found: KnownRelease[] = []
   for (let i = lowerBound(releases, release, byNumber); i < releases.length; i++) {

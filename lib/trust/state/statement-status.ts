@@ -38,7 +38,10 @@ export function belowThreshold({ have, need }: QuorumCount, subject: string): St
   return { tag: 'pending', code: 'THRESHOLD_NOT_MET', message, have, need }
 }
 
-export function trustGap({ have, need }: Pick<QuorumCount, 'have' | 'need'>, message: string): StatementStatus {
+export function trustGap(
+  { have, need }: Pick<QuorumCount, 'have' | 'need'>,
+  message: string
+): StatementStatus {
   return { tag: 'pending', code: 'TRUST_GAP', message, have, need }
 }
 

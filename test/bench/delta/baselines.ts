@@ -34,7 +34,8 @@ export async function measureBaselines(
   const have = tools.filter(isInstalled)
   const name = `${pair.name}@${pair.old}..${pair.now} ${have.join(' ')}.json`
   const cacheFile = join(cacheFolder, 'yardsticks', name.replaceAll(/[/:]/g, '+'))
-  if (await pathExists(cacheFile)) return JSON.parse(await readFile(cacheFile, 'utf8')) as BaselineSizes
+  if (await pathExists(cacheFile))
+    return JSON.parse(await readFile(cacheFile, 'utf8')) as BaselineSizes
   await mkdir(join(cacheFolder, 'yardsticks'), { recursive: true })
   const scratch = await mkdtemp(join(cacheFolder, 'run-'))
   try {

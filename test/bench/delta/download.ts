@@ -54,7 +54,9 @@ async function fromNpm(
 ): Promise<void> {
   const downloads = join(scratch, 'got')
   await mkdir(downloads)
-  await run('npm', ['pack', `${name}@${version}`, '--pack-destination', downloads], { cwd: scratch })
+  await run('npm', ['pack', `${name}@${version}`, '--pack-destination', downloads], {
+    cwd: scratch
+  })
   const file = join(downloads, await onlyFile(downloads, '.tgz'))
   await run('tar', ['-xzf', file, '-C', into, '--strip-components=1', '--no-same-owner'])
 }

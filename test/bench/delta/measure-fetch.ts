@@ -1,7 +1,11 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
-import { packPatches, type PatchPack, chunkDownloadBytes } from '../../../lib/artifact/patch/pack-patches.ts'
+import {
+  packPatches,
+  type PatchPack,
+  chunkDownloadBytes
+} from '../../../lib/artifact/patch/pack-patches.ts'
 import type { Facts } from '../../../lib/base/errors.ts'
 import type { Clock } from '../../../lib/base/ports.ts'
 import { ReleaseStore } from '../../../lib/feed/release-store.ts'
@@ -91,7 +95,10 @@ interface Node {
 }
 
 /** Fetches into a fresh store connected only to the publisher. */
-async function fetchFrom(publisher: ReleaseStore, { artifact, bases, scratch }: Node): Promise<Fetched> {
+async function fetchFrom(
+  publisher: ReleaseStore,
+  { artifact, bases, scratch }: Node
+): Promise<Fetched> {
   const folder = join(scratch, 'node')
   const into = join(scratch, 'fetched')
   const node = await openStore(folder)
@@ -112,7 +119,11 @@ async function openStore(folder: string): Promise<{ store: ReleaseStore; route: 
   const log = (event: string, facts?: Facts): void => {
     if (event === 'fetched') route = String(facts?.['route'])
   }
-  const store = new ReleaseStore(clock, realRandom(), log, { disk: realDisk(), folder, cache: true })
+  const store = new ReleaseStore(clock, realRandom(), log, {
+    disk: realDisk(),
+    folder,
+    cache: true
+  })
   await store.ready()
   return { store, route: () => route }
 }

@@ -50,7 +50,8 @@ export async function measureMaking(job: {
     Math.max(source.end - source.start, targetSize)
   )
   const target = new ConcatenatedFiles(disk, job.now, delta.targets)
-  const isLarge = to.manifest.entries.reduce((sum, entry) => sum + sizeOf(entry), 0) >= minTimedBytes
+  const isLarge =
+    to.manifest.entries.reduce((sum, entry) => sum + sizeOf(entry), 0) >= minTimedBytes
   return {
     patchBytes: patch.bytes.byteLength,
     changedBytes,

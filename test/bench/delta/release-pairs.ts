@@ -27,7 +27,11 @@ const npm = (
   rest: { readonly kind: string; readonly anchor?: ReferenceSizes }
 ): Pair => ({ id, from: 'npm', ...parseSpec(spec), ...rest })
 
-const debian = (id: string, spec: string, rest: { kind: string; anchor: ReferenceSizes }): Pair => ({
+const debian = (
+  id: string,
+  spec: string,
+  rest: { kind: string; anchor: ReferenceSizes }
+): Pair => ({
   id,
   from: 'debian',
   ...parseSpec(spec),

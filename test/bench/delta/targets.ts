@@ -24,7 +24,11 @@ export function checkTargets(rows: readonly Row[]): readonly TargetResult[] {
   const listed = rows.filter(({ pair }) => pair.anchor !== undefined)
   const others = rows.filter(({ pair }) => pair.anchor === undefined)
   return [
-    target('T1', 'patch from the previous release, each <= 1.05 x prototype + 64 B', prototype(listed)),
+    target(
+      'T1',
+      'patch from the previous release, each <= 1.05 x prototype + 64 B',
+      prototype(listed)
+    ),
     target('T2', 'geometric mean of native pairs / zstd --patch-from <= 0.65', native(rows)),
     target('T3', 'best other tool: geometric mean <= 0.95, none > 1.10', best(listed)),
     target('T4', 'the same on unlisted pairs', best(others)),

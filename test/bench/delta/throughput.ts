@@ -5,7 +5,11 @@ import { scanTree } from '../../../lib/artifact/scan.ts'
 import { decodeManifest, encodeManifest } from '../../../lib/artifact/manifest.ts'
 import type { ConcatenatedFiles } from '../../../lib/artifact/patch/concatenated-files.ts'
 import { packStream } from '../../../lib/artifact/patch/stream-compression.ts'
-import { chunkTree, buildContentSequence, type ContentSequence } from '../../../lib/artifact/content-sequence.ts'
+import {
+  chunkTree,
+  buildContentSequence,
+  type ContentSequence
+} from '../../../lib/artifact/content-sequence.ts'
 import type { Bytes } from '../../../lib/base/bytes.ts'
 import { MIB } from '../../../lib/base/units.ts'
 import { blockingDisk } from '../../../lib/host/system/blocking-disk.ts'

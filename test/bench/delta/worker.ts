@@ -32,7 +32,9 @@ async function measure(): Promise<unknown> {
   }
 }
 
-async function packIdentity(folder: string): Promise<{ digest: string; key: string; node: string }> {
+async function packIdentity(
+  folder: string
+): Promise<{ digest: string; key: string; node: string }> {
   const pack = await packTree(realDisk(), folder, 'linux-x64')
   const { version } = process
   return { digest: toHex(pack.treeDigest), key: toHex(pack.core.key), node: version }

@@ -186,7 +186,8 @@ export class MannWhitney implements CanaryAnalysis {
     this.#seen.push(batch)
     this.#left--
     if (this.#left > 0) return 'go'
-    const sum = (pick: (item: ReportBatch) => number) => this.#seen.reduce((all, item) => all + pick(item), 0)
+    const sum = (pick: (item: ReportBatch) => number) =>
+      this.#seen.reduce((all, item) => all + pick(item), 0)
     const [x, y, nT, nC] = [sum((l) => l.x), sum((l) => l.y), sum((l) => l.nT), sum((l) => l.nC)]
     return uScore(x, nT, y, nC) > 2.326 ? 'halt' : 'go'
   }

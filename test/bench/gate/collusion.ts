@@ -35,7 +35,9 @@ export function runCollusion(
   scenario: Collusion,
   { runs, base }: { readonly runs: number; readonly base: number }
 ): { readonly halted: number; readonly exposed: number } {
-  const exposed = Array.from({ length: runs }, (_, seed) => exposureAtHalt(scenario, base, seed + 1))
+  const exposed = Array.from({ length: runs }, (_, seed) =>
+    exposureAtHalt(scenario, base, seed + 1)
+  )
     .filter((ppm) => ppm !== null)
     .toSorted((a, b) => a - b)
   const median = exposed[Math.floor((exposed.length - 1) / 2)] ?? 0
@@ -45,7 +47,11 @@ export function runCollusion(
 /**
  * Runs the standard plan, evaluating after each stage. Returns ppm exposed at the halt, or null.
  */
-function exposureAtHalt({ operators, colluding, first }: Collusion, base: number, seed: number): number | null {
+function exposureAtHalt(
+  { operators, colluding, first }: Collusion,
+  base: number,
+  seed: number
+): number | null {
   const policy = compilePlan('standard', { nodes: 20_000 })
   const { gate } = policy
   const random = new SeededRandom(seed)

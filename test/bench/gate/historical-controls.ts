@@ -22,7 +22,11 @@ export const days: readonly Day[] = [
 ]
 
 /** Returns the share of runs halted without and with historical controls. */
-export function runHistoryScenario(day: Day, nodes: number, runs: number): readonly [number, number] {
+export function runHistoryScenario(
+  day: Day,
+  nodes: number,
+  runs: number
+): readonly [number, number] {
   const policy = compilePlan(nodes < 2_000 ? 'short' : 'standard', { nodes })
   const halted = (count: number): number => {
     let all = 0
@@ -46,7 +50,11 @@ function withHistory(
     isSafe: (stepPpm) => analysis.isSafe(stepPpm),
     hear: (batch) => {
       const more = count * (batch.nT + batch.nC)
-      return analysis.hear({ ...batch, nC: batch.nC + more, y: batch.y + failures(more, past, random) })
+      return analysis.hear({
+        ...batch,
+        nC: batch.nC + more,
+        y: batch.y + failures(more, past, random)
+      })
     }
   }
 }

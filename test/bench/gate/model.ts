@@ -48,7 +48,12 @@ const smallSampleNodes = 2_000
  * Simulates one rollout. Each stage draws min(k, arm size) reports in eight batches, with a verdict
  * after each. A held stage is repeated.
  */
-export function simulateRollout(policy: Policy, rates: Rates, judge: CanaryAnalysis, dice: SeededRandom): RolloutResult {
+export function simulateRollout(
+  policy: Policy,
+  rates: Rates,
+  judge: CanaryAnalysis,
+  dice: SeededRandom
+): RolloutResult {
   const { list, nodes } = computeBands(policy)
   let failed = 0
   const counting: CanaryAnalysis = {

@@ -95,7 +95,10 @@ export const cells: readonly GateScenario[] = [
 ]
 
 /** Runs a scenario under each analysis with the same seeds. */
-export function runGateScenario(cell: GateScenario, runs: number): Readonly<Record<string, Outcome>> {
+export function runGateScenario(
+  cell: GateScenario,
+  runs: number
+): Readonly<Record<string, Outcome>> {
   const policy = compilePlan(cell.nodes < 2_000 ? 'short' : 'standard', { nodes: cell.nodes })
   return Object.fromEntries(
     cell.judges.map((name) => {
@@ -108,7 +111,8 @@ export function runGateScenario(cell: GateScenario, runs: number): Readonly<Reco
 }
 
 function outcomeOf(results: readonly RolloutResult[]): Outcome {
-  const count = (ending: RolloutResult['ending']) => results.filter((run) => run.ending === ending).length
+  const count = (ending: RolloutResult['ending']) =>
+    results.filter((run) => run.ending === ending).length
   const exposed = results
     .filter(({ ending }) => ending !== 'completed')
     .map(({ exposedPpm }) => exposedPpm)

@@ -17,7 +17,9 @@ export function verdictMs(): number {
   relative(blocks, margin, 4)
   const times = Array.from({ length: 201 }, (_, i) => {
     // Simulate a new report by changing one block.
-    const updated = blocks.map((block, j) => (i % 136 === j ? { ...block, x: block.x + 1, nT: 30 + i } : block))
+    const updated = blocks.map((block, j) =>
+      i % 136 === j ? { ...block, x: block.x + 1, nT: 30 + i } : block
+    )
     const start = performance.now()
     relative(updated, margin, 4)
     return performance.now() - start

@@ -58,13 +58,18 @@ export class OpenLoop {
 }
 
 /** Sends one request. Returns the error, or null for a complete 200 response. */
-export async function sendRequest(port: number, agent: Agent | false = false): Promise<string | null> {
+export async function sendRequest(
+  port: number,
+  agent: Agent | false = false
+): Promise<string | null> {
   return await new Promise((resolve) => {
     const request = get(
       { port, host: '127.0.0.1', agent, path: '/', timeout: 20_000 },
       (response) => {
         response.resume()
-        response.on('end', () => resolve(response.statusCode === 200 ? null : `${response.statusCode}`))
+        response.on('end', () =>
+          resolve(response.statusCode === 200 ? null : `${response.statusCode}`)
+        )
         response.on('error', () => resolve('cut off'))
       }
     )

@@ -15,7 +15,11 @@ export interface Outcome {
 }
 
 /** Starts a launcher with two versions of a level 2 app installed and the first serving. */
-export async function openRig(folder: string, app: string, change: OtaOverrides = {}): Promise<LauncherRig> {
+export async function openRig(
+  folder: string,
+  app: string,
+  change: OtaOverrides = {}
+): Promise<LauncherRig> {
   const rig = await LauncherRig.open(folder)
   for (const slot of ['a', 'b'] as const) {
     const start = ['node', 'server.mjs', slot]
@@ -27,7 +31,11 @@ export async function openRig(folder: string, app: string, change: OtaOverrides 
 }
 
 /** Runs consecutive handovers under load, fully draining each old version. */
-export async function overlapped(rig: LauncherRig, count: number, perSecond: number): Promise<Outcome> {
+export async function overlapped(
+  rig: LauncherRig,
+  count: number,
+  perSecond: number
+): Promise<Outcome> {
   const load = new OpenLoop(await rig.port(), perSecond)
   for (let round = 0; round < count; round++) {
     const [from, to] = slots(round)
@@ -39,14 +47,21 @@ export async function overlapped(rig: LauncherRig, count: number, perSecond: num
 }
 
 /** The baseline: load without handovers. */
-export async function undisturbed(rig: LauncherRig, ms: number, perSecond: number): Promise<Outcome> {
+export async function undisturbed(
+  rig: LauncherRig,
+  ms: number,
+  perSecond: number
+): Promise<Outcome> {
   const load = new OpenLoop(await rig.port(), perSecond)
   await later(ms)
   return { samples: await load.stop(), rounds: 0 }
 }
 
 /** Measures ms from killing the new version to the first response after the launcher rolls back. */
-export async function measureRollbacks(rig: LauncherRig, count: number): Promise<readonly number[]> {
+export async function measureRollbacks(
+  rig: LauncherRig,
+  count: number
+): Promise<readonly number[]> {
   const times: number[] = []
   const port = await rig.port()
   const from = await serving(rig)
@@ -105,7 +120,10 @@ export function storeChange(hold: boolean, peerPort: number): OtaOverrides {
   return { env, ...(hold ? { handover: { proxy: 'hold' } } : {}) }
 }
 
-export function countResources(rig: LauncherRig): { readonly descriptors: number; readonly children: number } {
+export function countResources(rig: LauncherRig): {
+  readonly descriptors: number
+  readonly children: number
+} {
   const pid = rig.launcher.pid ?? 0
   const descriptors = readdirSync(`/proc/${pid}/fd`).length
   const tasks = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim()

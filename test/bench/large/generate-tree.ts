@@ -57,14 +57,24 @@ function kindAt(index: number, files: number): FileKind {
   return index < programs ? 'program' : index < programs + bundles ? 'bundle' : 'source'
 }
 
-function content(kind: FileKind, random: FuzzRandom, corpus: Corpus, change: FuzzRandom | null): Bytes {
+function content(
+  kind: FileKind,
+  random: FuzzRandom,
+  corpus: Corpus,
+  change: FuzzRandom | null
+): Bytes {
   const [from, to] = kinds[kind].sizes
   const size = from + random.below(to - from)
   if (kinds[kind].text) return text(size, random, corpus, change)
   return program(size, random, corpus, change)
 }
 
-function text(size: number, random: FuzzRandom, { lines }: Corpus, change: FuzzRandom | null): Bytes {
+function text(
+  size: number,
+  random: FuzzRandom,
+  { lines }: Corpus,
+  change: FuzzRandom | null
+): Bytes {
   const parts: Bytes[] = []
   for (let made = 0; made < size;) {
     const line = random.chance(2, 3) ? random.pick(lines) : fromText(`${words(random, 6)};\n`)
@@ -76,7 +86,12 @@ function text(size: number, random: FuzzRandom, { lines }: Corpus, change: FuzzR
 }
 
 /** Generates snippets that refer to each other, so an insertion shifts all later addresses. */
-function program(size: number, random: FuzzRandom, { snippets }: Corpus, change: FuzzRandom | null): Bytes {
+function program(
+  size: number,
+  random: FuzzRandom,
+  { snippets }: Corpus,
+  change: FuzzRandom | null
+): Bytes {
   const out = new Uint8Array(size + 4_096)
   const view = new DataView(out.buffer)
   const packed = random.bytes(size >> 4)

@@ -31,7 +31,11 @@ export interface NetworkFaults {
 export function runGossipModel(
   graph: Graph,
   random: Random,
-  options: { readonly spread: 'eager' | 'lazy'; readonly sizes: Sizes; readonly weather?: NetworkFaults }
+  options: {
+    readonly spread: 'eager' | 'lazy'
+    readonly sizes: Sizes
+    readonly weather?: NetworkFaults
+  }
 ): Outcome {
   const { deadShare, lostShare } = options.weather ?? { deadShare: 0, lostShare: 0 }
   const queue = new EventQueue<Message>()

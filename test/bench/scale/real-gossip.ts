@@ -1,6 +1,11 @@
 import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import type { Clock, Random } from '../../../lib/base/ports.ts'
-import type { EvidencePool, OfferResult, SetRef, SetView } from '../../../lib/evidence/gossip-interface.ts'
+import type {
+  EvidencePool,
+  OfferResult,
+  SetRef,
+  SetView
+} from '../../../lib/evidence/gossip-interface.ts'
 import { dispatchFrame, type FrameHandlers } from '../../../lib/gossip/frame-dispatch.ts'
 import type { Peer } from '../../../lib/gossip/peer.ts'
 import type { GossipContext } from '../../../lib/gossip/context.ts'

@@ -42,10 +42,7 @@ export class NamespaceProcess {
     if (this.#messages.length > 0) return this.#messages.shift()
     if (this.#end !== null) throw new Error(this.#end)
     return await new Promise<unknown>((resolve, reject) => {
-      const timer = setTimeout(
-        () => reject(new Error('benchmark process timed out')),
-        withinMs
-      )
+      const timer = setTimeout(() => reject(new Error('benchmark process timed out')), withinMs)
       const done = (): void => clearTimeout(timer)
       this.#waits.push({
         resolve: (value) => {

@@ -19,7 +19,9 @@ export async function runHttp(setting: Setting, file: string): Promise<Outcome> 
     await procs[0]?.next(startMs)
     for (const [i, host] of hosts.entries()) {
       const url = `http://${seedHost.address}:8080/`
-      procs.push(new NamespaceProcess(host, [process.execPath, plain, 'get', url, join(scratch, `got-${i}`)]))
+      procs.push(
+        new NamespaceProcess(host, [process.execPath, plain, 'get', url, join(scratch, `got-${i}`)])
+      )
     }
     const clients = procs.slice(1)
     for (const client of clients) await client.next(startMs)
@@ -50,11 +52,18 @@ export async function runAria2(setting: Setting, file: string): Promise<Outcome>
   await writeFile(torrent, torrentOf(basename(file), content, tracker))
   const hook = join(scratch, 'done.sh')
   await writeFile(hook, '#!/bin/sh\n: > "$BENCH_DONE"\n', { mode: 0o755 })
-  const tracking = new NamespaceProcess(net.hub, [process.execPath, plain, 'track', `${trackerPort}`])
+  const tracking = new NamespaceProcess(net.hub, [
+    process.execPath,
+    plain,
+    'track',
+    `${trackerPort}`
+  ])
   const procs: NamespaceProcess[] = []
   try {
     await tracking.next(startMs)
-    procs.push(new NamespaceProcess(seedHost, aria2(dirname(file), torrent, ['--check-integrity=true'])))
+    procs.push(
+      new NamespaceProcess(seedHost, aria2(dirname(file), torrent, ['--check-integrity=true']))
+    )
     await new Promise((resolve) => setTimeout(resolve, 3_000))
     const folders = hosts.map((_, i) => join(scratch, `aria-${i}`))
     for (const folder of folders) await mkdir(folder)

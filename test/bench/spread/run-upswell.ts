@@ -40,12 +40,16 @@ export async function runUpswell(
       procs.push(new NamespaceProcess(host, peer(`node-${i}`), env))
     }
     for (const proc of procs.slice(1)) await proc.next(startMs)
-    await Promise.all(procs.map(async (proc) => await waitForPeers(proc, Math.min(minPeers, receivers))))
+    await Promise.all(
+      procs.map(async (proc) => await waitForPeers(proc, Math.min(minPeers, receivers)))
+    )
     const meter = new Meter(net, procs)
     await meter.start()
     for (const proc of procs.slice(1)) proc.send(published.published)
     const ends = await Promise.all(
-      procs.slice(1).map(async (proc) => ({ came: await waitForDownload(proc), doneS: meter.seconds }))
+      procs
+        .slice(1)
+        .map(async (proc) => ({ came: await waitForDownload(proc), doneS: meter.seconds }))
     )
     const name = dataPort === 'any' ? 'upswell' : 'upswell, over the swarm alone'
     const doneS = ends.map((end) => end.doneS)
@@ -70,7 +74,10 @@ async function waitForPeers(proc: NamespaceProcess, min: number): Promise<void> 
 /** Waits for the download and returns the bytes received. */
 async function waitForDownload(proc: NamespaceProcess): Promise<number> {
   for (;;) {
-    const message = (await proc.next(limitMs)) as { readonly came?: number; readonly failed?: string }
+    const message = (await proc.next(limitMs)) as {
+      readonly came?: number
+      readonly failed?: string
+    }
     if (message.failed !== undefined) throw new Error(message.failed)
     if (message.came !== undefined) return message.came
   }

@@ -59,7 +59,10 @@ export class EraScenario {
   }
 
   async run(): Promise<EraOutcome> {
-    const [old, supporting] = [await this.#writeRelease('1.0.0', []), await this.#writeRelease('1.1.0', [era])]
+    const [old, supporting] = [
+      await this.#writeRelease('1.0.0', []),
+      await this.#writeRelease('1.1.0', [era])
+    ]
     this.#report('creating a network: three nodes run 1.1.0, two run 1.0.0 without era support')
     const ceremony = await Ceremony.create(this.#root, this.#bootstrap)
     await ceremony.invite(nodes)
@@ -224,7 +227,10 @@ async function queryApp({ port }: Member): Promise<AppResponse> {
 }
 
 /** Rows of the summary table. */
-export function eraRows(result: EraOutcome, seconds: number): readonly (readonly [string, string])[] {
+export function eraRows(
+  result: EraOutcome,
+  seconds: number
+): readonly (readonly [string, string])[] {
   return [
     ['nodes', `${result.nodes}, two of them first without the era`],
     ['warned', `${result.warned} nodes, from the announcement on`],

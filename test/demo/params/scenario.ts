@@ -89,7 +89,9 @@ export class ParamsScenario {
     const { ceremony, fleet } = this.#world
     const begun = performance.now()
     const release = await ceremony.release(shipped, { plan, seeds: this.#seeds, kind: 'params' })
-    this.#report(`${shipped.label} is published: the same code, another greeting`, { phase: 'good' })
+    this.#report(`${shipped.label} is published: the same code, another greeting`, {
+      phase: 'good'
+    })
     await until(
       fleet,
       `rollout of ${shipped.label}`,

@@ -28,7 +28,10 @@ function start(job: Job): { readonly child: ChildProcess; readonly done: Promise
 }
 
 /** Measures each step's peak memory in a separate process. */
-async function measurePeaks(t: TestContext, files: number): Promise<Readonly<Record<string, number>>> {
+async function measurePeaks(
+  t: TestContext,
+  files: number
+): Promise<Readonly<Record<string, number>>> {
   const root = await t.tmp()
   const [a, b] = [`${root}/a`, `${root}/b`]
   await writeLargeTree(a, { seed: 'test', files, version: 1 })

@@ -14,7 +14,12 @@ import test from 'brittle'
 import { equal, toHex } from '../../../lib/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../lib/base/errors.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { buildSource, openSource, packBuilt, type VerifiedSource } from '../../../lib/builder/build.ts'
+import {
+  buildSource,
+  openSource,
+  packBuilt,
+  type VerifiedSource
+} from '../../../lib/builder/build.ts'
 import { makeBundle, type GitBundleSource } from '../../../lib/builder/git.ts'
 import { removeWorkspace, type BuildWorkspace } from '../../../lib/builder/workspace.ts'
 import { recipeFile } from '../../../lib/records/build-recipe.ts'
@@ -49,7 +54,11 @@ async function bundled(folder: string, from: GitBundleSource): Promise<string> {
   return file
 }
 
-async function opened(workspace: BuildWorkspace, folder: string, files: Files): Promise<VerifiedSource> {
+async function opened(
+  workspace: BuildWorkspace,
+  folder: string,
+  files: Files
+): Promise<VerifiedSource> {
   const source = join(folder, `source-${count++}`)
   writeSourceFiles(source, files)
   return await openSource(workspace, await bundled(folder, { tag: 'folder', folder: source }), null)
@@ -225,33 +234,29 @@ test('a build that fails, hangs, forks, floods or leaves no tree cannot build', 
   t.ok(error.message.includes('"pipe" is a device, fifo or socket'))
 })
 
-test(
-  'a toolchain mismatch is CANNOT_BUILD and runs no step',
-  { skip },
-  async (t) => {
-    const folder = await t.tmp()
-    const marker = 'require("fs").writeFileSync("ran", "")'
-    for (const [toolchain, pattern] of [
-      [{ node: '1.2.3' }, /^node here is "v[\d.]+", the recipe needs 1.2.3$/],
-      [{ 'no-such-tool': '1' }, /^no-such-tool is not installed, need 1$/]
-    ] as const) {
-      const workspace = newWorkspace(folder)
-      const files = { ...sourceFiles, 'build.js': marker, [recipeFile]: recipe({ toolchain }) }
-      const source = await opened(workspace, folder, files)
-      const error = await catchError(() => buildSource(workspace, source))
-      t.is(error.code, 'CANNOT_BUILD')
-      t.ok(pattern.test(error.message), error.message)
-      t.absent(existsSync(join(workspace.folder, 'tree/ran')))
-    }
-    t.ok(hasVersion('go version go1.23.1 linux/amd64', '1.23.1'))
-    t.ok(hasVersion('v20.20.2\n', '20.20.2'))
-    t.ok(hasVersion('cc (Debian 12.2.0-14) 12.2.0.\n', '12.2.0'))
-    for (const text of ['v20.20.20', 'v120.20.2', 'v20.20.2-rc1', '20.20.2.1', 'v20x20y2']) {
-      t.absent(hasVersion(text, '20.20.2'), text)
-    }
-    t.alike((await findTools(process.execPath, '/')).places, [], 'a home is never mounted')
+test('a toolchain mismatch is CANNOT_BUILD and runs no step', { skip }, async (t) => {
+  const folder = await t.tmp()
+  const marker = 'require("fs").writeFileSync("ran", "")'
+  for (const [toolchain, pattern] of [
+    [{ node: '1.2.3' }, /^node here is "v[\d.]+", the recipe needs 1.2.3$/],
+    [{ 'no-such-tool': '1' }, /^no-such-tool is not installed, need 1$/]
+  ] as const) {
+    const workspace = newWorkspace(folder)
+    const files = { ...sourceFiles, 'build.js': marker, [recipeFile]: recipe({ toolchain }) }
+    const source = await opened(workspace, folder, files)
+    const error = await catchError(() => buildSource(workspace, source))
+    t.is(error.code, 'CANNOT_BUILD')
+    t.ok(pattern.test(error.message), error.message)
+    t.absent(existsSync(join(workspace.folder, 'tree/ran')))
   }
-)
+  t.ok(hasVersion('go version go1.23.1 linux/amd64', '1.23.1'))
+  t.ok(hasVersion('v20.20.2\n', '20.20.2'))
+  t.ok(hasVersion('cc (Debian 12.2.0-14) 12.2.0.\n', '12.2.0'))
+  for (const text of ['v20.20.20', 'v120.20.2', 'v20.20.2-rc1', '20.20.2.1', 'v20x20y2']) {
+    t.absent(hasVersion(text, '20.20.2'), text)
+  }
+  t.alike((await findTools(process.execPath, '/')).places, [], 'a home is never mounted')
+})
 
 test('filters, submodules, bad recipes and damaged bundles are rejected', { skip }, async (t) => {
   const folder = await t.tmp()
@@ -277,10 +282,14 @@ test('filters, submodules, bad recipes and damaged bundles are rejected', { skip
   const bytes = readFileSync(await bundled(folder, { tag: 'git', repository, name: 'v1' }))
   bytes[bytes.length - 40]! ^= 1
   writeFileSync(join(folder, 'damaged'), bytes)
-  const damaged = await catchError(() => openSource(newWorkspace(folder), join(folder, 'damaged'), null))
+  const damaged = await catchError(() =>
+    openSource(newWorkspace(folder), join(folder, 'damaged'), null)
+  )
   t.is(damaged.code, 'CANNOT_BUILD')
   writeFileSync(join(folder, 'no bundle'), 'hello')
-  const text = await catchError(() => openSource(newWorkspace(folder), join(folder, 'no bundle'), null))
+  const text = await catchError(() =>
+    openSource(newWorkspace(folder), join(folder, 'no bundle'), null)
+  )
   t.is(text.code, 'CANNOT_BUILD')
   const missing = await catchError(() => bundled(folder, { tag: 'git', repository, name: 'v9' }))
   t.alike([missing.code, missing.message], ['USAGE', `${repository} has no tag "v9" to bundle`])

@@ -1,6 +1,11 @@
 import test from 'brittle'
 import { current } from './builds.ts'
-import { assertContract, missing, Observations, type Contract } from '../../support/compat/contract.ts'
+import {
+  assertContract,
+  missing,
+  Observations,
+  type Contract
+} from '../../support/compat/contract.ts'
 import { emittedNames, exportsOf } from './surface.ts'
 
 test('released exports, methods and exit codes still exist', async (t) => {

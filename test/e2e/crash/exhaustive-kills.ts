@@ -1,7 +1,16 @@
 /** Kills the simulated daemon at every point of a scenario and checks its recovery. */
 import { installed } from '../../support/cutover/upgrades.ts'
-import { Killed, releaseA, releaseB, type SimulatedHost } from '../../support/cutover/simulated-host.ts'
-import { checkFinalState, playScenario, type UpgradeScenario } from '../../support/crash/upgrade-scenarios.ts'
+import {
+  Killed,
+  releaseA,
+  releaseB,
+  type SimulatedHost
+} from '../../support/cutover/simulated-host.ts'
+import {
+  checkFinalState,
+  playScenario,
+  type UpgradeScenario
+} from '../../support/crash/upgrade-scenarios.ts'
 
 export interface CrashTally {
   runs: number
@@ -26,7 +35,11 @@ export function countKillPoints(scenario: UpgradeScenario): number {
 }
 
 /** Kills at every point of a scenario, and again during each recovery. */
-export function killEverywhere(scenario: UpgradeScenario, { alive, again }: KillOptions, tally: CrashTally): void {
+export function killEverywhere(
+  scenario: UpgradeScenario,
+  { alive, again }: KillOptions,
+  tally: CrashTally
+): void {
   const points = countKillPoints(scenario)
   for (const isAlive of alive) {
     for (let first = 1; first <= points; first++) {
@@ -36,13 +49,19 @@ export function killEverywhere(scenario: UpgradeScenario, { alive, again }: Kill
         if (failure === null) continue
         tally.half++
         const victim = isAlive ? 'daemon' : 'machine'
-        tally.faults.push(`${scenario.name}: ${victim} killed at ${first}, then ${second}: ${failure}`)
+        tally.faults.push(
+          `${scenario.name}: ${victim} killed at ${first}, then ${second}: ${failure}`
+        )
       }
     }
   }
 }
 
-function runWithKills(scenario: UpgradeScenario, alive: boolean, kills: readonly number[]): string | null {
+function runWithKills(
+  scenario: UpgradeScenario,
+  alive: boolean,
+  kills: readonly number[]
+): string | null {
   const sim = installed(releaseA, scenario.rules)
   for (const kill of [...kills, Infinity]) {
     sim.killAfter = sim.points + kill

@@ -15,7 +15,9 @@ export interface FileOperation {
 type Fs = typeof promises
 
 /** Reports this process's writes, syncs, renames and new directory entries until `stop`. */
-export function traceFiles(report: (operation: FileOperation) => void): { readonly stop: () => void } {
+export function traceFiles(report: (operation: FileOperation) => void): {
+  readonly stop: () => void
+} {
   const load = createRequire(import.meta.url)
   const fs = load('node:fs/promises') as Fs
   const original = { open: fs.open, rename: fs.rename, mkdir: fs.mkdir, symlink: fs.symlink }

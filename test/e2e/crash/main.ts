@@ -12,7 +12,10 @@ import { readFlags } from '../../support/flags.ts'
  * if any run ends in an inconsistent state.
  */
 readFlags({})
-const [simulated, real] = await Promise.all([runSimulated(), runRealDaemons(availableParallelism() + 1)])
+const [simulated, real] = await Promise.all([
+  runSimulated(),
+  runRealDaemons(availableParallelism() + 1)
+])
 print(`simulated: ${simulated.runs} runs, ${simulated.half} half states`)
 print(`real daemons: ${real.runs} runs, ${real.half} half states`)
 for (const failure of [...simulated.faults, ...real.faults].slice(0, 50)) print(failure)

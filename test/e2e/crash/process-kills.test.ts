@@ -17,7 +17,10 @@ test(
   { timeout: 180_000 },
   async (t) => {
     const kills = [7, 8, 9, 10, 11, 13].map((edge) => `${edge}:1`)
-    t.is(await runCrashCase({ from: 'good', to: 'better', end: 'better', looks: true, kills }), null)
+    t.is(
+      await runCrashCase({ from: 'good', to: 'better', end: 'better', looks: true, kills }),
+      null
+    )
   }
 )
 

@@ -41,7 +41,15 @@ export async function runCrashCase(crashCase: CrashCase): Promise<string | null>
   await mkdir(path, { mode: 0o700 })
   const driver = fileURLToPath(new URL('./crashing-daemon.js', import.meta.url))
   const shadow = crashCase.looks === true ? ['look'] : []
-  const daemon = [process.execPath, driver, path, process.cwd(), crashCase.from, crashCase.to, ...shadow]
+  const daemon = [
+    process.execPath,
+    driver,
+    path,
+    process.cwd(),
+    crashCase.from,
+    crashCase.to,
+    ...shadow
+  ]
   const launch = fileURLToPath(new URL('../../support/host/launch.js', import.meta.url))
   const launcher = spawn(process.execPath, [launch, path, ...daemon], {
     stdio: 'ignore',
@@ -63,7 +71,8 @@ async function waitForEnd(path: string, crashCase: CrashCase): Promise<string | 
     const mismatch = await findMismatch(path, crashCase)
     if (mismatch === null) return null
     // Quarantine is final, so stop waiting.
-    if (mismatch === quarantined || Date.now() > untilMs) return `${mismatch}; ${await diagnostics(path)}`
+    if (mismatch === quarantined || Date.now() > untilMs)
+      return `${mismatch}; ${await diagnostics(path)}`
   }
 }
 
@@ -85,10 +94,15 @@ async function diagnostics(path: string): Promise<string> {
 }
 
 /** Describes how the home differs from the expected final state; null if it matches. */
-async function findMismatch(path: string, { kills, end, to, varies }: CrashCase): Promise<string | null> {
+async function findMismatch(
+  path: string,
+  { kills, end, to, varies }: CrashCase
+): Promise<string | null> {
   const disk = realDisk()
   const lines = await readJournal(path)
-  const isRejected = lines.some((line) => line.tag === 'quarantine' && line.release === releases[to])
+  const isRejected = lines.some(
+    (line) => line.tag === 'quarantine' && line.release === releases[to]
+  )
   if (isRejected && end === to) return quarantined
   const died = (await disk.list(join(path, 'run'))).filter((name) => name.startsWith('crashed-'))
   if (varies !== true && died.length < kills.length)

@@ -34,7 +34,9 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
     if (operation.do !== 'write' || basename(operation.path) !== 'journal') return
     for (const line of edgesIn(operation.bytes)) {
       lines++
-      violations.push(...unsyncedDependencies(path, line, unsynced).map((left) => `${line.edge}: ${left}`))
+      violations.push(
+        ...unsyncedDependencies(path, line, unsynced).map((left) => `${line.edge}: ${left}`)
+      )
     }
   })
   t.teardown(() => trace.stop())
@@ -52,7 +54,9 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
 test('the tracer detects unsynced contents and directory entries', async (t) => {
   const folder = await t.tmp()
   const unsynced = new UnsyncedPaths()
-  const trace = traceFiles((operation) => operation.path.startsWith(folder) && unsynced.record(operation))
+  const trace = traceFiles(
+    (operation) => operation.path.startsWith(folder) && unsynced.record(operation)
+  )
   t.teardown(() => trace.stop())
   const disk = realDisk()
   await disk.makeFolder(join(folder, 'made'))
@@ -67,7 +71,11 @@ test('the tracer detects unsynced contents and directory entries', async (t) => 
   t.alike(unsynced.below(folder, true), [])
   const file = await open(join(folder, 'moved', 'file'), 'w')
   await file.writeFile(new Uint8Array(9))
-  t.alike(unsynced.below(folder, true), [join(folder, 'moved', 'file')], 'bytes that are not synced')
+  t.alike(
+    unsynced.below(folder, true),
+    [join(folder, 'moved', 'file')],
+    'bytes that are not synced'
+  )
   await file.close()
 })
 
@@ -79,7 +87,11 @@ function edgesIn(bytes: Uint8Array | undefined): readonly EdgeLine[] {
 }
 
 /** Paths that a journal line depends on but that are not yet durable. */
-function unsyncedDependencies(path: string, line: EdgeLine, unsynced: UnsyncedPaths): readonly string[] {
+function unsyncedDependencies(
+  path: string,
+  line: EdgeLine,
+  unsynced: UnsyncedPaths
+): readonly string[] {
   const { state, release, next, gen } = line
   const left: string[] = []
   const versions = join(path, 'versions')

@@ -28,47 +28,49 @@ fs.renameSync(state + '/said.tmp', state + '/said')
 setInterval(() => undefined, 60_000)
 `
 
-test(
-  'an app running as its own user can write only its state',
-  { timeout: 180_000 },
-  async (t) => {
-    if (process.getuid?.() !== 0) return skipTest(t, 'needs root')
-    const world = await OfflinePublisher.create(await t.tmp())
-    const folder = world.signers.file('curious')
-    mkdirSync(folder)
-    writeFileSync(join(folder, 'main.cjs'), probeApp)
-    const otaJson = {
-      ota: 1,
-      name: 'curious',
-      start: ['node', 'main.cjs'],
-      health: {
-        probe: { command: ['sh', '-c', 'test -e "$OTA_STATE_DIR/said"'] },
-        interval: 0.2
-      },
-      handover: { warm: 0, observe: 1 },
-      state: { class: 'none' }
-    }
-    writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJson))
-    await world.commit('r1', folder)
-    const app = [`user = "${user.uid}:${user.gid}"`]
-    const machine = await OfflineNode.create(t, world.joinString, { app })
-    await world.signers.must('a', 'export', '-o', world.signers.file('r1.bundle'))
-    const imported = await machine.command('import', world.signers.file('r1.bundle'))
-    t.is(imported.exit, 0, imported.stderr)
-    machine.run(t)
-    const status = await machine.until(({ running, state }) => running !== null && state === 'idle')
-
-    const { gen } = status as unknown as { readonly gen: string }
-    const state = join(machine.home, 'state', gen)
-    const results = JSON.parse(readFileSync(join(state, 'said'), 'utf8')) as Record<string, string>
-    const denied = 'EACCES'
-    const expected = { tree: denied, key: denied, pointer: denied, launcher: denied, statements: denied }
-    t.alike(results, expected)
-    t.is(statSync(join(state, 'said')).uid, user.uid)
-    const procStatus = readFileSync(`/proc/${status.app?.pid}/status`, 'utf8')
-    const row = (name: string) =>
-      new RegExp(`^${name}:[ \\t]+(.*)$`, 'm').exec(procStatus)?.[1]?.trim().split(/\s+/)[0]
-    t.alike([row('Uid'), row('Gid'), row('NoNewPrivs')], [`${user.uid}`, `${user.gid}`, '1'])
-    t.is(Number.parseInt(row('CapEff') ?? '', 16), 0)
+test('an app running as its own user can write only its state', { timeout: 180_000 }, async (t) => {
+  if (process.getuid?.() !== 0) return skipTest(t, 'needs root')
+  const world = await OfflinePublisher.create(await t.tmp())
+  const folder = world.signers.file('curious')
+  mkdirSync(folder)
+  writeFileSync(join(folder, 'main.cjs'), probeApp)
+  const otaJson = {
+    ota: 1,
+    name: 'curious',
+    start: ['node', 'main.cjs'],
+    health: {
+      probe: { command: ['sh', '-c', 'test -e "$OTA_STATE_DIR/said"'] },
+      interval: 0.2
+    },
+    handover: { warm: 0, observe: 1 },
+    state: { class: 'none' }
   }
-)
+  writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJson))
+  await world.commit('r1', folder)
+  const app = [`user = "${user.uid}:${user.gid}"`]
+  const machine = await OfflineNode.create(t, world.joinString, { app })
+  await world.signers.must('a', 'export', '-o', world.signers.file('r1.bundle'))
+  const imported = await machine.command('import', world.signers.file('r1.bundle'))
+  t.is(imported.exit, 0, imported.stderr)
+  machine.run(t)
+  const status = await machine.until(({ running, state }) => running !== null && state === 'idle')
+
+  const { gen } = status as unknown as { readonly gen: string }
+  const state = join(machine.home, 'state', gen)
+  const results = JSON.parse(readFileSync(join(state, 'said'), 'utf8')) as Record<string, string>
+  const denied = 'EACCES'
+  const expected = {
+    tree: denied,
+    key: denied,
+    pointer: denied,
+    launcher: denied,
+    statements: denied
+  }
+  t.alike(results, expected)
+  t.is(statSync(join(state, 'said')).uid, user.uid)
+  const procStatus = readFileSync(`/proc/${status.app?.pid}/status`, 'utf8')
+  const row = (name: string) =>
+    new RegExp(`^${name}:[ \\t]+(.*)$`, 'm').exec(procStatus)?.[1]?.trim().split(/\s+/)[0]
+  t.alike([row('Uid'), row('Gid'), row('NoNewPrivs')], [`${user.uid}`, `${user.gid}`, '1'])
+  t.is(Number.parseInt(row('CapEff') ?? '', 16), 0)
+})

@@ -18,7 +18,14 @@ const apps = 'fixtures/apps/good'
 
 /** Starts `ota-node run` with the publisher as its only peer. Stopped at teardown. */
 function start(t: TestContext, home: string, publisher: LoopbackPublisher): () => Promise<void> {
-  const networkFlags = ['--network', publisher.join, '--peers', publisher.address, '--bootstrap', 'none']
+  const networkFlags = [
+    '--network',
+    publisher.join,
+    '--peers',
+    publisher.address,
+    '--bootstrap',
+    'none'
+  ]
   const args = ['run', '--home', home, ...networkFlags, '--host', '127.0.0.1', '--level', 'auto']
   const child = spawn(process.execPath, [bin, ...args], { stdio: 'ignore' })
   const stop = async (): Promise<void> => {

@@ -36,7 +36,10 @@ class SelfUpdateFixture {
     const publisher = await OfflinePublisher.create(join(folder, 'own'))
     publisher.plan = plan
     const more = ['[self]', `network = "${publisher.joinString}"`]
-    const fixture = new SelfUpdateFixture(await OfflineNode.create(t, app.joinString, { more }), publisher)
+    const fixture = new SelfUpdateFixture(
+      await OfflineNode.create(t, app.joinString, { more }),
+      publisher
+    )
     await app.release('1.0.0')
     await fixture.transfer(app, fixture.machine.home)
     return fixture
@@ -44,7 +47,11 @@ class SelfUpdateFixture {
 
   async transfer({ signers }: OfflinePublisher, home: string): Promise<void> {
     await signers.must('a', 'export', '-o', signers.file('now.bundle'))
-    const { exit, stderr } = await this.machine.commandAt(home, 'import', signers.file('now.bundle'))
+    const { exit, stderr } = await this.machine.commandAt(
+      home,
+      'import',
+      signers.file('now.bundle')
+    )
     if (exit !== 0) throw new Error(`import: ${stderr}`)
   }
 
@@ -98,7 +105,9 @@ test(
     const { machine } = fixture
     let launcher = machine.run(t)
     await machine.until(({ running, state }) => running !== null && state === 'idle')
-    const first = await fixture.until(({ network, running }) => network === null && running === null)
+    const first = await fixture.until(
+      ({ network, running }) => network === null && running === null
+    )
     const isUntouched = (now: NodeStatus): boolean =>
       now.app?.pid === first.app?.pid && now.pids.launcher === first.pids.launcher
 

@@ -9,7 +9,11 @@ import { realDisk } from '../../../lib/host/system/disk.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
 import { applyOwnership } from '../../../lib/deploy/home/ownership.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { createHome, outputAs, withHomeAccess } from '../../../lib/host/sandbox/privileges/home-access.ts'
+import {
+  createHome,
+  outputAs,
+  withHomeAccess
+} from '../../../lib/host/sandbox/privileges/home-access.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { requestApp, local, tryUpgrade } from '../../support/host/live-app.ts'

@@ -32,39 +32,35 @@ async function migrateDown({ lab, from, to }: OnTrial): Promise<Event> {
   return await lab.state.perform({ tag: 'down', op: 2, release: release2, from: to, to: from })
 }
 
-test(
-  'a down migration keeps data written since the handover',
-  { skip },
-  async (t) => {
-    const trial = await onTrial(t, { downTo: [1] })
-    const { lab, from, to } = trial
-    t.alike(await migrateDown(trial), { tag: 'sealed', op: 2, gen: '1-3' })
-    const store = lab.store(release1, '1-3')
-    t.alike([store.ids(), store.get('eve')], [['ada', 'bob', 'eve'], 'Eve'])
-    t.is((await lab.home.gens.metaOf('1-3'))?.from, to.gen, 'a third generation')
-    await lab.flip({ op: 2, release: release1, gen: '1-3', phase: 'committed', prev: null })
-    await lab.files.perform({ tag: 'gc', keep: [release1] })
-    t.alike(await lab.home.gens.rejected(), [to.gen], 'the abandoned generation is kept')
-    t.ok(existsSync(lab.home.gens.path(to.gen)))
-    t.absent(existsSync(lab.home.gens.path(from.gen)))
-  }
-)
+test('a down migration keeps data written since the handover', { skip }, async (t) => {
+  const trial = await onTrial(t, { downTo: [1] })
+  const { lab, from, to } = trial
+  t.alike(await migrateDown(trial), { tag: 'sealed', op: 2, gen: '1-3' })
+  const store = lab.store(release1, '1-3')
+  t.alike([store.ids(), store.get('eve')], [['ada', 'bob', 'eve'], 'Eve'])
+  t.is((await lab.home.gens.metaOf('1-3'))?.from, to.gen, 'a third generation')
+  await lab.flip({ op: 2, release: release1, gen: '1-3', phase: 'committed', prev: null })
+  await lab.files.perform({ tag: 'gc', keep: [release1] })
+  t.alike(await lab.home.gens.rejected(), [to.gen], 'the abandoned generation is kept')
+  t.ok(existsSync(lab.home.gens.path(to.gen)))
+  t.absent(existsSync(lab.home.gens.path(from.gen)))
+})
 
-test(
-  'without a down migration, rollback needs lossOk',
-  { skip },
-  async (t) => {
-    const closed = await onTrial(t, {})
-    t.alike(await migrateDown(closed), { tag: 'failed', op: 2, reason: 'migrate' })
-    t.alike(closed.lab.store(release2, closed.to.gen).ids(), ['ada', 'bob', 'eve'], 'it is still there')
-    const open = await onTrial(t, { lossOk: true })
-    t.alike(await migrateDown(open), { tag: 'sealed', op: 2, gen: open.from.gen })
-    const before = open.lab.store(release1, open.from.gen)
-    t.alike(before.ids(), ['ada', 'bob'], 'it was never touched')
-    await open.lab.flip({ op: 2, ...open.from, phase: 'committed', prev: null })
-    t.alike(await open.lab.home.gens.rejected(), [open.to.gen], 'the abandoned generation is kept')
-  }
-)
+test('without a down migration, rollback needs lossOk', { skip }, async (t) => {
+  const closed = await onTrial(t, {})
+  t.alike(await migrateDown(closed), { tag: 'failed', op: 2, reason: 'migrate' })
+  t.alike(
+    closed.lab.store(release2, closed.to.gen).ids(),
+    ['ada', 'bob', 'eve'],
+    'it is still there'
+  )
+  const open = await onTrial(t, { lossOk: true })
+  t.alike(await migrateDown(open), { tag: 'sealed', op: 2, gen: open.from.gen })
+  const before = open.lab.store(release1, open.from.gen)
+  t.alike(before.ids(), ['ada', 'bob'], 'it was never touched')
+  await open.lab.flip({ op: 2, ...open.from, phase: 'committed', prev: null })
+  t.alike(await open.lab.home.gens.rejected(), [open.to.gen], 'the abandoned generation is kept')
+})
 
 test('a failed down migration is cleaned up and counts as missing', { skip }, async (t) => {
   const trial = await onTrial(t, { downTo: [1] }, 'tools/no-such.js')
@@ -81,7 +77,13 @@ test('with an unchanged generation only the code is rolled back', async (t) => {
   await lab.place(release2, 'stateful-1')
   await lab.prepare(2, release2, from)
   const to = { release: release2, gen: from.gen }
-  const event = await lab.state.perform({ tag: 'down', op: 2, release: release2, from: to, to: from })
+  const event = await lab.state.perform({
+    tag: 'down',
+    op: 2,
+    release: release2,
+    from: to,
+    to: from
+  })
   t.alike(event, { tag: 'sealed', op: 2, gen: from.gen })
   const prev = { ...from, back: 'code' as const }
   await lab.flip({ op: 2, ...to, phase: 'trial', prev })

@@ -52,7 +52,8 @@ async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> 
   t.teardown(async () => await conductor.close(), { order: 1 })
   t.is(await tryUpgrade(conductor, after), after)
   // Add data that the migration can lose.
-  if (after === 'stateful1') for (const id of ['ada', 'bob']) await requestApp(conductor, `/${id}`, id)
+  if (after === 'stateful1')
+    for (const id of ['ada', 'bob']) await requestApp(conductor, `/${id}`, id)
   const before = await requestApp(conductor, '/healthz')
   t.is(await tryUpgrade(conductor, app), after, 'the previous version is active')
   t.is(await requestApp(conductor, '/healthz'), before, 'and serves')
@@ -62,7 +63,9 @@ async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> 
   t.is(report?.why, 'own', 'it counts against the release')
   const { quarantine } = await conductor.until(() => true)
   t.ok(
-    quarantine.some((entry) => entry.active && entry.release === releases[app] && entry.code === reason),
+    quarantine.some(
+      (entry) => entry.active && entry.release === releases[app] && entry.code === reason
+    ),
     'it is quarantined'
   )
 }
@@ -84,18 +87,14 @@ for (const faulty of jailed) {
   )
 }
 
-test(
-  'a version that refuses to stop is killed and replaced',
-  { timeout: 240_000 },
-  async (t) => {
-    const conductor = await TestDaemon.open(await home(t), { local: noShadow })
-    t.teardown(async () => await conductor.close(), { order: 1 })
-    t.is(await tryUpgrade(conductor, 'stubborn'), 'stubborn')
-    t.is(await requestApp(conductor, '/'), 'stubborn')
-    t.is(await tryUpgrade(conductor, 'good'), 'good')
-    t.is(await requestApp(conductor, '/'), 'good')
-    const { slots } = await conductor.deployer.view()
-    const left = [slots.a, slots.b].filter((slot) => slot?.release === releases.stubborn)
-    t.is(left.length, 0, 'nothing of it is left')
-  }
-)
+test('a version that refuses to stop is killed and replaced', { timeout: 240_000 }, async (t) => {
+  const conductor = await TestDaemon.open(await home(t), { local: noShadow })
+  t.teardown(async () => await conductor.close(), { order: 1 })
+  t.is(await tryUpgrade(conductor, 'stubborn'), 'stubborn')
+  t.is(await requestApp(conductor, '/'), 'stubborn')
+  t.is(await tryUpgrade(conductor, 'good'), 'good')
+  t.is(await requestApp(conductor, '/'), 'good')
+  const { slots } = await conductor.deployer.view()
+  const left = [slots.a, slots.b].filter((slot) => slot?.release === releases.stubborn)
+  t.is(left.length, 0, 'nothing of it is left')
+})

@@ -97,5 +97,9 @@ test('S75 a full disk ends neither launcher nor app', { timeout: 180_000 }, asyn
   await second.until((state) => state.slots[state.live]?.status === 'healthy')
   await second.deployer.idle()
   const after = await second.deployer.view()
-  t.is(await httpGet(Number(after.listens['http']?.split(':').at(-1))), 'good', 'after a restart too')
+  t.is(
+    await httpGet(Number(after.listens['http']?.split(':').at(-1))),
+    'good',
+    'after a restart too'
+  )
 })

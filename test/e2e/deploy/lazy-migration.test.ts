@@ -13,7 +13,11 @@ test('a new version serves while its state migrates lazily', options, async (t) 
   await tryUpgrade(first, 'stateful1')
   for (const [id, name] of Object.entries(users)) await requestApp(first, `/${id}`, name)
   t.is(await tryUpgrade(first, 'lazy'), 'lazy')
-  t.alike([await requestApp(first, '/schema'), await requestApp(first, '/left')], ['2', '4'], 'nothing is moved')
+  t.alike(
+    [await requestApp(first, '/schema'), await requestApp(first, '/left')],
+    ['2', '4'],
+    'nothing is moved'
+  )
   t.is(await requestApp(first, '/ids'), 'ada bob eve joe', 'and all is served')
   t.is(await requestApp(first, '/eve'), 'Eve')
   await requestApp(first, '/max', 'Max')

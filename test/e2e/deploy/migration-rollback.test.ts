@@ -5,16 +5,20 @@ import { releases } from '../../support/host/test-daemon.ts'
 import { skip } from '../../support/host/state-fixture.ts'
 import { requestApp, daemon, home, tryUpgrade } from '../../support/host/live-app.ts'
 
-test('a version that loses data is rejected, and the old one keeps serving', { skip }, async (t) => {
-  const conductor = await daemon(t, await home(t))
-  await tryUpgrade(conductor, 'stateful1')
-  for (const id of ['ada', 'bob', 'eve']) await requestApp(conductor, `/${id}`, `I am ${id}`)
-  t.is(await tryUpgrade(conductor, 'lossy'), 'stateful1')
-  t.is(conductor.reports.at(-1)?.reason, 'kind-lost')
-  t.ok(conductor.state !== null && isQuarantined(conductor.state, releases.lossy))
-  t.is(await requestApp(conductor, '/ids'), 'ada bob eve')
-  t.is(await tryUpgrade(conductor, 'stateful2'), 'stateful2', 'a later release works')
-})
+test(
+  'a version that loses data is rejected, and the old one keeps serving',
+  { skip },
+  async (t) => {
+    const conductor = await daemon(t, await home(t))
+    await tryUpgrade(conductor, 'stateful1')
+    for (const id of ['ada', 'bob', 'eve']) await requestApp(conductor, `/${id}`, `I am ${id}`)
+    t.is(await tryUpgrade(conductor, 'lossy'), 'stateful1')
+    t.is(conductor.reports.at(-1)?.reason, 'kind-lost')
+    t.ok(conductor.state !== null && isQuarantined(conductor.state, releases.lossy))
+    t.is(await requestApp(conductor, '/ids'), 'ada bob eve')
+    t.is(await tryUpgrade(conductor, 'stateful2'), 'stateful2', 'a later release works')
+  }
+)
 
 test('a rollback keeps data written by the new version', { skip }, async (t) => {
   const conductor = await daemon(t, await home(t))

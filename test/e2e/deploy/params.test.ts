@@ -27,7 +27,11 @@ class Fixture {
   readonly #laid: ReadonlyMap<string, CustomRelease>
   conductor: TestDaemon
 
-  private constructor(path: string, laid: ReadonlyMap<string, CustomRelease>, conductor: TestDaemon) {
+  private constructor(
+    path: string,
+    laid: ReadonlyMap<string, CustomRelease>,
+    conductor: TestDaemon
+  ) {
     this.#path = path
     this.#laid = laid
     this.conductor = conductor

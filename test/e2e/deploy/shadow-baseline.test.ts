@@ -47,7 +47,9 @@ test('a failure that the jail may have caused is inconclusive', slow, async (t) 
 test('a broken release fails, even if it damages its copy of the state', slow, async (t) => {
   const old = `require('fs').readFileSync(${statePath}); ${serve}`
   const next = `require('fs').rmSync(${statePath}); process.exit(3)`
-  const { room: fixture, from } = await install(await t.tmp(), old, next, { state: { class: 'external' } })
+  const { room: fixture, from } = await install(await t.tmp(), old, next, {
+    state: { class: 'external' }
+  })
   const { event } = await fixture.shadow('next', { from })
   t.alike(event, { tag: 'failed', op: 1, reason: 'exit' })
   t.alike(fixture.events, [], 'the baseline is not announced as ready')

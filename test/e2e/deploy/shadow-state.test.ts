@@ -3,7 +3,13 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { inlineOtaJson, serve, ShadowFixture, skip, stateful } from '../../support/host/shadow-fixture.ts'
+import {
+  inlineOtaJson,
+  serve,
+  ShadowFixture,
+  skip,
+  stateful
+} from '../../support/host/shadow-fixture.ts'
 
 const slow = { skip, timeout: 180_000 }
 
@@ -17,7 +23,9 @@ test('the shadow runs on the result of the rehearsed migration', slow, async (t)
   const fixture = await ShadowFixture.open(await t.tmp())
   const listsState = `${serve} console.log(require('fs').readdirSync(process.env.OTA_STATE_DIR).join())`
   await fixture.install('old', { from: { 'app.js': serve, 'ota.json': inlineOtaJson(stateful) } })
-  await fixture.install('app', { from: { 'app.js': listsState, 'ota.json': inlineOtaJson(stateful) } })
+  await fixture.install('app', {
+    from: { 'app.js': listsState, 'ota.json': inlineOtaJson(stateful) }
+  })
   const from = await fixture.live('old', { users: 'alice' })
   const plain = await fixture.shadow('app', { from, phoneHome: 'off' })
   t.is(plain.report?.output, 'users\n')
@@ -85,7 +93,11 @@ test('a cancelled snapshot is removed once it completes', async (t) => {
   ])
   const snapped = { tag: 'snapped', op: 2 }
   t.alike(answers, [{ tag: 'snapped', op: 1 }, null, snapped, snapped], 'repeats run once')
-  t.alike(readdirSync(join(fixture.home.path, 'snapshots')), ['2'], 'each op has a folder of its own')
+  t.alike(
+    readdirSync(join(fixture.home.path, 'snapshots')),
+    ['2'],
+    'each op has a folder of its own'
+  )
   t.is(fixture.logged.filter(({ event }) => event === 'snapshot').length, 2)
   const late = { tag: 'shadow', op: 1, ...request, shadow: 'require', phoneHome: 'off' } as const
   const event = await rehearsal.perform(late)

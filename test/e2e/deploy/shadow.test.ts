@@ -9,7 +9,13 @@ import { shadowCapabilities } from '../../../lib/deploy/shadow/capabilities.ts'
 import { formatShadowReport } from '../../../lib/deploy/shadow/report.ts'
 import { changedPaths } from '../../../lib/deploy/shadow/decoy-state.ts'
 import { overLimit } from '../../../lib/deploy/shadow/resource-meter.ts'
-import { inlineOtaJson, serve, ShadowFixture, skip, stateful } from '../../support/host/shadow-fixture.ts'
+import {
+  inlineOtaJson,
+  serve,
+  ShadowFixture,
+  skip,
+  stateful
+} from '../../support/host/shadow-fixture.ts'
 
 const slow = { skip, timeout: 180_000 }
 
@@ -89,7 +95,13 @@ test('each kind of shadow failure has its own reason', slow, async (t) => {
   const leaks = `${serve} const kept = []; setInterval(() => kept.push(Buffer.alloc(2e7, 1)), 50)`
   const cases: readonly [string, string, object, string, string][] = [
     ['exits', 'process.exit(3)', {}, 'exit', 'the app exited with code 3 before it was ready'],
-    ['zero', exitsLater, { shadow: { window: 30 } }, 'exit', 'the app exited with code 0 during observation'],
+    [
+      'zero',
+      exitsLater,
+      { shadow: { window: 30 } },
+      'exit',
+      'the app exited with code 0 during observation'
+    ],
     ['hangs', hang, { startTimeout: 1 }, 'start-timeout', 'the app was not ready after 1000 ms'],
     ['sick', unhealthy, { shadow: { window: 40 } }, 'health', 'health probes failed for 1000 ms'],
     [
@@ -236,7 +248,12 @@ test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => 
   const rehearsal = fixture.rehearsal({ onEvent: () => waiting.forEach((wake) => wake()) })
   const request = { op: 7, release: 'app', from: null }
   await rehearsal.perform({ tag: 'snapshot', ...request })
-  const answer = rehearsal.perform({ tag: 'shadow', ...request, shadow: 'prefer', phoneHome: 'off' })
+  const answer = rehearsal.perform({
+    tag: 'shadow',
+    ...request,
+    shadow: 'prefer',
+    phoneHome: 'off'
+  })
   await ready
   t.ok(isRunning(mark), 'it runs')
   t.is(await rehearsal.perform({ tag: 'end-shadow', op: 7 }), null)

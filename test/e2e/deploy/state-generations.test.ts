@@ -3,7 +3,13 @@ import { existsSync, lstatSync, readdirSync, readlinkSync, symlinkSync } from 'n
 import { chmod, mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { StateFixture, release1, skip, release3, release2 } from '../../support/host/state-fixture.ts'
+import {
+  StateFixture,
+  release1,
+  skip,
+  release3,
+  release2
+} from '../../support/host/state-fixture.ts'
 
 test('state migrates from schema 1 to 2 to 3 without loss', { skip }, async (t) => {
   const fixture = await StateFixture.open(t)
@@ -38,7 +44,11 @@ test('state migrates from schema 1 to 2 to 3 without loss', { skip }, async (t) 
   store.add('eve', 'Eve')
   await fixture.place(release3, 'stateful-3')
   const second = { release: release2, gen: '2-2' }
-  t.is((await fixture.prepare(3, release3, second)).tag, 'prepared', 'profiles are named as retired')
+  t.is(
+    (await fixture.prepare(3, release3, second)).tag,
+    'prepared',
+    'profiles are named as retired'
+  )
   t.alike(await fixture.state.perform({ tag: 'migrate', op: 3, release: release3, from: second }), {
     tag: 'sealed',
     op: 3,
@@ -52,11 +62,19 @@ test('a release that cannot migrate the current schema is ineligible (S50)', asy
   const fixture = await StateFixture.open(t)
   const from = await fixture.installFirst({ ada: 'Ada' })
   await fixture.place(release3, 'stateful-3')
-  t.alike(await fixture.prepare(2, release3, from), { tag: 'failed', op: 2, reason: 'not-eligible' })
+  t.alike(await fixture.prepare(2, release3, from), {
+    tag: 'failed',
+    op: 2,
+    reason: 'not-eligible'
+  })
   await fixture.place(release2, 'stateful-2', {
     change: { state: { class: 'snapshot', schema: 2, from: [1] }, migrate: { run: ['node', 'x'] } }
   })
-  t.alike(await fixture.prepare(2, release2, from), { tag: 'failed', op: 2, reason: 'not-eligible' })
+  t.alike(await fixture.prepare(2, release2, from), {
+    tag: 'failed',
+    op: 2,
+    reason: 'not-eligible'
+  })
 })
 
 test('a release with the same schema reuses the generation', async (t) => {
@@ -186,7 +204,9 @@ test('two upgrades in one second share no folder (S90)', async (t) => {
 test('a failing check of the old version does not block an upgrade', { skip }, async (t) => {
   const fixture = await StateFixture.open(t)
   const from = await fixture.installFirst({ ada: 'Ada' })
-  await fixture.place(release2, 'stateful-1', { change: { check: { run: ['node', 'tools/check.js'] } } })
+  await fixture.place(release2, 'stateful-1', {
+    change: { check: { run: ['node', 'tools/check.js'] } }
+  })
   await writeFile(join(fixture.home.tree(release1), 'tools/check.js'), 'process.exit(3)')
   await fixture.prepare(2, release2, from)
   const event = await fixture.state.rehearse(2, release2, from, await fixture.copy(2, from.gen))

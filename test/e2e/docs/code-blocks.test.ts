@@ -31,7 +31,9 @@ function checkCommandLine(program: Program, line: string): string | null {
   const flags = program.commands.find((command) => command.name === name)?.flags
   if (flags === undefined) return null
   const known = new Set([...Object.keys(flags), ...Object.keys(COMMON_FLAGS)])
-  const unknownFlag = [...line.matchAll(/ --([a-z][a-z-]*)/g)].find(([, flag = '']) => !known.has(flag))
+  const unknownFlag = [...line.matchAll(/ --([a-z][a-z-]*)/g)].find(
+    ([, flag = '']) => !known.has(flag)
+  )
   return unknownFlag === undefined ? null : `${name} has no flag --${unknownFlag[1]}`
 }
 

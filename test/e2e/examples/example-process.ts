@@ -15,7 +15,11 @@ export interface ExampleProcess {
 }
 
 /** Puts `fixtures/examples/NAME` into `folder`, with the compiled library and these packages. */
-export function installExample(folder: string, name: string, packages: readonly string[] = []): void {
+export function installExample(
+  folder: string,
+  name: string,
+  packages: readonly string[] = []
+): void {
   const library = join(folder, 'node_modules', 'upswell')
   mkdirSync(library, { recursive: true })
   const built = distPath('lib/index.js')

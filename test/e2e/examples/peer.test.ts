@@ -19,9 +19,16 @@ test(
     installExample(folder, 'peer', ['corestore', 'hyperswarm'])
     await world.release(1, { 'rules.mjs': rules('one') }, { policy: immediatePolicy })
     const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
-    const { prints } = startExample(t, folder, { args: [world.join], env: { BOOTSTRAP: bootstrap } })
+    const { prints } = startExample(t, folder, {
+      args: [world.join],
+      env: { BOOTSTRAP: bootstrap }
+    })
     await prints('entry 1 by one')
-    await world.release(2, { 'rules.mjs': 'throw new Error("no rules")' }, { policy: immediatePolicy })
+    await world.release(
+      2,
+      { 'rules.mjs': 'throw new Error("no rules")' },
+      { policy: immediatePolicy }
+    )
     await prints('stays with one: no rules')
     await world.release(3, { 'rules.mjs': rules('three') }, { policy: immediatePolicy })
     await prints('entry 2 by three')

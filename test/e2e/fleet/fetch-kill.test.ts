@@ -138,7 +138,8 @@ class CrashRunner {
     if (result.signal !== null) {
       this.phases.set(result.phase, (this.phases.get(result.phase) ?? 0) + 1)
     }
-    for (const message of result.messages) if (message.tag === 'done') [this.isDone, this.last] = [true, message]
+    for (const message of result.messages)
+      if (message.tag === 'done') [this.isDone, this.last] = [true, message]
     const { artifact, home, release: name } = this.#task
     const refetched = result.messages.flatMap((message) => {
       if (message.tag !== 'held') return []
@@ -149,7 +150,8 @@ class CrashRunner {
       ]
       return blocks.filter((block) => sent.has(block))
     })
-    if (refetched.length > 0) this.#t.fail(`stored blocks were downloaded again: ${refetched.join(', ')}`)
+    if (refetched.length > 0)
+      this.#t.fail(`stored blocks were downloaded again: ${refetched.join(', ')}`)
     const version = `${home}/versions/${name}`
     if ((await disk.stat(version)) !== null) await verifyTree(disk, version, artifact)
     else if (this.isDone) this.#t.fail('finished without installing the version')

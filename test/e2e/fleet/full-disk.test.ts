@@ -60,7 +60,10 @@ test(
   async (t) => {
     const world = await createTestFleet(t, 3)
     const { ceremony, fleet } = world
-    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
+    const [first, second] = [
+      await writeAppRelease(world, '1.0.0'),
+      await writeAppRelease(world, '2.0.0')
+    ]
     const fullNode = fleet.members[0]!
     const rest = fleet.members.slice(1)
     if (!(await mountTmpfs(t, world, fullNode))) {
@@ -79,7 +82,8 @@ test(
     const filler = await fill(fullNode, 20 * MIB)
     await ceremony.release(second, { plan, seeds: 2 })
     seed(world)
-    const isQuarantined = (): boolean => fullNode.status?.quarantine.some(({ why }) => why === 'host') === true
+    const isQuarantined = (): boolean =>
+      fullNode.status?.quarantine.some(({ why }) => why === 'host') === true
     await until(fleet, 'the full-disk report', isQuarantined, 120_000)
     await until(fleet, 'the upgrade of the other nodes', () => rest.every(runs(second)), 120_000)
     t.ok(isSettled(first)(fullNode), 'the old version still runs')

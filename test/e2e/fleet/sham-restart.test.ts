@@ -1,7 +1,14 @@
 // A control node restarts its current version under load when the plan asks for a sham restart.
 import test from 'brittle'
 import { Load } from '../../demo/load.ts'
-import { installFirst, writeAppRelease, createTestFleet, runs, seed, until } from '../../support/fleet/test-fleet.ts'
+import {
+  installFirst,
+  writeAppRelease,
+  createTestFleet,
+  runs,
+  seed,
+  until
+} from '../../support/fleet/test-fleet.ts'
 
 /** The first stage is tiny, so the node lands in the control group. */
 const plan = {

@@ -38,7 +38,11 @@ function program(version: number): Bytes {
 }
 
 /** Builds a release whose patch core holds only a patch from the previous release. */
-async function buildRelease(root: string, version: number, previous: Release | null): Promise<Release> {
+async function buildRelease(
+  root: string,
+  version: number,
+  previous: Release | null
+): Promise<Release> {
   const files = { app: { exec: program(version) }, 'lib/same.js': prose(40_000, 3) }
   const folder = await writeTree(`${root}/from-${version}`, { ...files, version: `${version}` })
   const pack = await packTree(disk, folder, 'linux-x64')
@@ -102,72 +106,70 @@ function coresOf({ artifact }: Release): readonly CoreRef[] {
 
 const mb = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 
-test(
-  'disk and memory use stay bounded over fifty releases',
-  { timeout: 400_000 },
-  async (t) => {
-    const root = await t.tmp()
-    const publisher = await openStore(t, `${root}/p`)
-    const node = await openStore(t, `${root}/n`)
-    link(t, publisher, node)
-    const versions: { readonly release: Release; readonly folder: string }[] = []
-    const published: Release[] = []
-    const sizes: number[] = []
-    let warmBytes = 0
-    for (let version = 1; version <= releases; version += 1) {
-      const release = await buildRelease(root, version, published.at(-1) ?? null)
-      await publish(publisher, release)
-      published.push(release)
-      if (published.length > 3) {
-        const [oldest] = published.splice(0, 1)
-        await dropCores(publisher, oldest!, published)
-        await disk.remove(oldest!.folder)
-      }
-      const running = versions.at(-1)
-      const into = `${root}/op/tree`
-      const bases =
-        running === undefined
-          ? []
-          : [{ folder: running.folder, treeDigest: running.release.artifact.treeDigest }]
-      await node.store.fetchTree(release.artifact, { into, bases })
-      const folder = `${root}/version-${version}`
-      await rename(into, folder)
-      await node.store.rebuild(release.artifact, folder)
-      versions.push({ release, folder })
-      // Keep the current and previous versions, as a node does.
-      if (versions.length > 2) {
-        const [oldest] = versions.splice(0, 1)
-        await dropCores(
-          node,
-          oldest!.release,
-          versions.map((kept) => kept.release)
-        )
-        await disk.remove(oldest!.folder)
-      }
-      sizes.push(await diskUsage(`${root}/n`))
-      if (version === warmupReleases) warmBytes = residentBytes()
+test('disk and memory use stay bounded over fifty releases', { timeout: 400_000 }, async (t) => {
+  const root = await t.tmp()
+  const publisher = await openStore(t, `${root}/p`)
+  const node = await openStore(t, `${root}/n`)
+  link(t, publisher, node)
+  const versions: { readonly release: Release; readonly folder: string }[] = []
+  const published: Release[] = []
+  const sizes: number[] = []
+  let warmBytes = 0
+  for (let version = 1; version <= releases; version += 1) {
+    const release = await buildRelease(root, version, published.at(-1) ?? null)
+    await publish(publisher, release)
+    published.push(release)
+    if (published.length > 3) {
+      const [oldest] = published.splice(0, 1)
+      await dropCores(publisher, oldest!, published)
+      await disk.remove(oldest!.folder)
     }
-    const endBytes = residentBytes()
-    const last = versions.at(-1)!
-    await verifyTree(disk, last.folder, last.release.artifact)
-    const routes = node.log.filter(({ event }) => event === 'fetched')
-    t.is(routes.filter(({ facts }) => facts?.['route'] === 'patch').length, releases - 1)
-
-    const stored = coresOf(last.release).reduce((sum, { bytes }) => sum + bytes, 0)
-    const peak = Math.max(...sizes)
-    const late = Math.max(...sizes.slice(warmupReleases))
-    t.comment(`a release stores ${mb(stored)}, all of them ${mb(stored * releases)}`)
-    t.comment(`node store: peak ${mb(peak)}, final ${mb(sizes.at(-1)!)}`)
-    const tens = sizes.filter((_, i) => i % 10 === 9).map(mb)
-    t.comment(`every ten releases: ${tens.join(', ')}`)
-    t.comment(`resident, both stores: ${mb(warmBytes)} after ${warmupReleases}, ${mb(endBytes)} at the end`)
-    // Current, previous and candidate, doubled because space is reclaimed one release late.
-    t.ok(
-      late <= 2 * 3 * stored + overheadBytes,
-      `${mb(late)} of at most ${mb(6 * stored + overheadBytes)}`
-    )
-    const early = Math.max(...sizes.slice(warmupReleases, releases / 2))
-    t.ok(Math.max(...sizes.slice(releases / 2)) <= early + 2 * stored, 'disk use is flat')
-    t.ok(endBytes - warmBytes < 60 * MIB, `memory grew by ${mb(endBytes - warmBytes)}`)
+    const running = versions.at(-1)
+    const into = `${root}/op/tree`
+    const bases =
+      running === undefined
+        ? []
+        : [{ folder: running.folder, treeDigest: running.release.artifact.treeDigest }]
+    await node.store.fetchTree(release.artifact, { into, bases })
+    const folder = `${root}/version-${version}`
+    await rename(into, folder)
+    await node.store.rebuild(release.artifact, folder)
+    versions.push({ release, folder })
+    // Keep the current and previous versions, as a node does.
+    if (versions.length > 2) {
+      const [oldest] = versions.splice(0, 1)
+      await dropCores(
+        node,
+        oldest!.release,
+        versions.map((kept) => kept.release)
+      )
+      await disk.remove(oldest!.folder)
+    }
+    sizes.push(await diskUsage(`${root}/n`))
+    if (version === warmupReleases) warmBytes = residentBytes()
   }
-)
+  const endBytes = residentBytes()
+  const last = versions.at(-1)!
+  await verifyTree(disk, last.folder, last.release.artifact)
+  const routes = node.log.filter(({ event }) => event === 'fetched')
+  t.is(routes.filter(({ facts }) => facts?.['route'] === 'patch').length, releases - 1)
+
+  const stored = coresOf(last.release).reduce((sum, { bytes }) => sum + bytes, 0)
+  const peak = Math.max(...sizes)
+  const late = Math.max(...sizes.slice(warmupReleases))
+  t.comment(`a release stores ${mb(stored)}, all of them ${mb(stored * releases)}`)
+  t.comment(`node store: peak ${mb(peak)}, final ${mb(sizes.at(-1)!)}`)
+  const tens = sizes.filter((_, i) => i % 10 === 9).map(mb)
+  t.comment(`every ten releases: ${tens.join(', ')}`)
+  t.comment(
+    `resident, both stores: ${mb(warmBytes)} after ${warmupReleases}, ${mb(endBytes)} at the end`
+  )
+  // Current, previous and candidate, doubled because space is reclaimed one release late.
+  t.ok(
+    late <= 2 * 3 * stored + overheadBytes,
+    `${mb(late)} of at most ${mb(6 * stored + overheadBytes)}`
+  )
+  const early = Math.max(...sizes.slice(warmupReleases, releases / 2))
+  t.ok(Math.max(...sizes.slice(releases / 2)) <= early + 2 * stored, 'disk use is flat')
+  t.ok(endBytes - warmBytes < 60 * MIB, `memory grew by ${mb(endBytes - warmBytes)}`)
+})

@@ -6,7 +6,16 @@ import type { StatusView } from '../../../lib/node/status/views.ts'
 import { keyPairFromSeed } from '../../../lib/trust/keys.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
 import { publish, tryPublish } from '../../demo/processes.ts'
-import { installFirst, isSettled, writeAppRelease, createTestFleet, plan, runs, runNodeCommand, until } from '../../support/fleet/test-fleet.ts'
+import {
+  installFirst,
+  isSettled,
+  writeAppRelease,
+  createTestFleet,
+  plan,
+  runs,
+  runNodeCommand,
+  until
+} from '../../support/fleet/test-fleet.ts'
 
 /** An external signing program whose key is not in the trust. */
 const signer = `#!/usr/bin/env node
@@ -24,7 +33,9 @@ test(
     const world = await createTestFleet(t, 2, ['--vote'])
     const { ceremony, fleet } = world
     await installFirst(world, await writeAppRelease(world, '1.0.0'))
-    const second = await writeAppRelease(world, '2.0.0', { shadow: { policy: 'prefer', window: 1 } })
+    const second = await writeAppRelease(world, '2.0.0', {
+      shadow: { policy: 'prefer', window: 1 }
+    })
     const key = toZ32(keyPairFromSeed(new Uint8Array(32).fill(9)).key)
     const gatedPlan = {
       ...plan,
@@ -36,7 +47,8 @@ test(
     }
     const release = (await ceremony.release(second, { plan: gatedPlan, seeds: 1 })).slice(0, 8)
     const [node, other] = fleet.members
-    const firstBlocker = async () => (await runNodeCommand(node!, 'why', release)).final?.data['first']
+    const firstBlocker = async () =>
+      (await runNodeCommand(node!, 'why', release)).final?.data['first']
     await until(fleet, 'the vote to open', async () => (await firstBlocker()) === 'votes')
     for (const member of [node!, other!]) {
       const voted = await runNodeCommand(member, 'vote', release, 'yes', '--reason', 'read it')

@@ -22,7 +22,10 @@ test(
   async (t) => {
     const world = await createTestFleet(t, 4)
     const { ceremony, fleet } = world
-    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
+    const [first, second] = [
+      await writeAppRelease(world, '1.0.0'),
+      await writeAppRelease(world, '2.0.0')
+    ]
     const [offline, late, ...rest] = fleet.members
     // This node installs and goes offline before the others join.
     await installFirst(world, first, [offline!])

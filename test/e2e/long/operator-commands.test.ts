@@ -23,7 +23,10 @@ test(
   async (t) => {
     const world = await createTestFleet(t, 3)
     const { ceremony, fleet } = world
-    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
+    const [first, second] = [
+      await writeAppRelease(world, '1.0.0'),
+      await writeAppRelease(world, '2.0.0')
+    ]
     await installFirst(world, first)
     const node = fleet.members[0]!
     t.is((await say(node, 'hold')).exit, 0)

@@ -22,7 +22,10 @@ test(
   async (t) => {
     const world = await createTestFleet(t, 4)
     const { ceremony, fleet } = world
-    const [first, second] = [await writeAppRelease(world, '1.0.0'), await writeAppRelease(world, '2.0.0')]
+    const [first, second] = [
+      await writeAppRelease(world, '1.0.0'),
+      await writeAppRelease(world, '2.0.0')
+    ]
     await installFirst(world, first)
     const d = await newSigner(world)
     const [a, c] = [ceremony.person(0), ceremony.person(2)]

@@ -45,11 +45,7 @@ test('an offline node installs from a bundle', { timeout: 400_000 }, async (t) =
   const third = await OfflineNode.create(t, world.joinString)
   t.is((await third.command('import', copy)).exit, 0)
   const twice = await third.command('import', copy)
-  t.alike(
-    twice.final?.data['cores'],
-    { new: 0, known: 2, left: 0 },
-    'importing is idempotent'
-  )
+  t.alike(twice.final?.data['cores'], { new: 0, known: 2, left: 0 }, 'importing is idempotent')
 })
 
 test('a node that reaches only a mirror installs from it', { timeout: 400_000 }, async (t) => {
@@ -205,7 +201,10 @@ test(
     t.alike([status.quarantine[0]?.why, status.quarantine[0]?.code], ['own', 'BUILD_MISMATCH'])
     t.is(status.running, null, 'nothing of it runs')
     const builderLog = readFileSync(join(builder.home, 'node.log'), 'utf8')
-    t.ok(/the build produced tree [0-9a-f]{64}, but [0-9a-f]{64} was signed/.test(builderLog), 'both digests')
+    t.ok(
+      /the build produced tree [0-9a-f]{64}, but [0-9a-f]{64} was signed/.test(builderLog),
+      'both digests'
+    )
   }
 )
 

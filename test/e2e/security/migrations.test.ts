@@ -6,19 +6,19 @@ import { reasonCode, quarantineKind } from '../../../lib/cutover/failure-reasons
 import { skip, release2 } from '../../support/host/state-fixture.ts'
 import { failed, runMigration, prepareMigration } from '../../support/host/migration-setup.ts'
 
-test(
-  'S73 a throwing, hanging or silent migration leaves state unchanged',
-  { skip },
-  async (t) => {
-    for (const hook of ['throws', 'silent', 'other-schema']) {
-      t.alike(await runMigration(t, await prepareMigration(t, 'stateful-2', { hook })), failed('migrate'), hook)
-    }
-    const migrate = { run: ['node', 'tools/migrate.js'], down: ['node', 'x'], timeout: 1 }
-    const hangs = await prepareMigration(t, 'stateful-2', { hook: 'hangs', change: { migrate } })
-    t.alike(await runMigration(t, hangs), failed('migrate'))
-    t.ok(hangs.lab.logged.some(({ facts }) => /timed out/.test(String(facts['text']))))
+test('S73 a throwing, hanging or silent migration leaves state unchanged', { skip }, async (t) => {
+  for (const hook of ['throws', 'silent', 'other-schema']) {
+    t.alike(
+      await runMigration(t, await prepareMigration(t, 'stateful-2', { hook })),
+      failed('migrate'),
+      hook
+    )
   }
-)
+  const migrate = { run: ['node', 'tools/migrate.js'], down: ['node', 'x'], timeout: 1 }
+  const hangs = await prepareMigration(t, 'stateful-2', { hook: 'hangs', change: { migrate } })
+  t.alike(await runMigration(t, hangs), failed('migrate'))
+  t.ok(hangs.lab.logged.some(({ facts }) => /timed out/.test(String(facts['text']))))
+})
 
 test('S73 a version whose migration loses users is not taken', { skip }, async (t) => {
   const lossy = await prepareMigration(t, 'lossy')
@@ -44,30 +44,26 @@ test('S73 the rehearsal detects a non-deterministic migration', { skip }, async 
   t.is(await lab.digest(lab.home.gens.path(from.gen)), before)
 })
 
-test(
-  'S73 a rehearsal is repeatable and can request a retry',
-  { skip },
-  async (t) => {
-    const good = await prepareMigration(t, 'stateful-2')
-    const copy = await good.lab.copy(2, good.from.gen)
-    for (let run = 0; run < 2; run++) {
-      const event = await good.lab.state.rehearse(2, release2, good.from, copy)
-      t.is(event.tag, 'rehearsed')
-      t.ok(event.tag === 'rehearsed' && (event.pauseMs ?? 0) > 0, 'estimates the write pause')
-    }
-    t.ok(existsSync(join(good.lab.home.rehearsed(2), 'users/ada.json')))
-    t.alike(readdirSync(good.lab.home.snapshots(2)).toSorted(), ['made', 'state'])
-    const later = await prepareMigration(t, 'stateful-2', { hook: 'exits', last: 'exit 75' })
-    const event = await later.lab.state.rehearse(
-      2,
-      release2,
-      later.from,
-      await later.lab.copy(2, later.from.gen)
-    )
-    t.alike(event, { tag: 'retry-later', op: 2 })
-    t.alike(await runMigration(t, later), failed('migrate'), 'no retry during handover')
+test('S73 a rehearsal is repeatable and can request a retry', { skip }, async (t) => {
+  const good = await prepareMigration(t, 'stateful-2')
+  const copy = await good.lab.copy(2, good.from.gen)
+  for (let run = 0; run < 2; run++) {
+    const event = await good.lab.state.rehearse(2, release2, good.from, copy)
+    t.is(event.tag, 'rehearsed')
+    t.ok(event.tag === 'rehearsed' && (event.pauseMs ?? 0) > 0, 'estimates the write pause')
   }
-)
+  t.ok(existsSync(join(good.lab.home.rehearsed(2), 'users/ada.json')))
+  t.alike(readdirSync(good.lab.home.snapshots(2)).toSorted(), ['made', 'state'])
+  const later = await prepareMigration(t, 'stateful-2', { hook: 'exits', last: 'exit 75' })
+  const event = await later.lab.state.rehearse(
+    2,
+    release2,
+    later.from,
+    await later.lab.copy(2, later.from.gen)
+  )
+  t.alike(event, { tag: 'retry-later', op: 2 })
+  t.alike(await runMigration(t, later), failed('migrate'), 'no retry during handover')
+})
 
 test('S73 a migration reaches nothing but its own new folder', { skip }, async (t) => {
   const setup = await prepareMigration(t, 'stateful-2', { hook: 'reaches-out' })
@@ -81,13 +77,9 @@ test('S73 a migration reaches nothing but its own new folder', { skip }, async (
   t.alike(await runMigration(t, setId), failed('migrate'))
 })
 
-test(
-  'S76 already invalid state is not blamed on the new version',
-  { skip },
-  async (t) => {
-    const { lab, from } = await prepareMigration(t, 'stateful-2')
-    writeFileSync(join(lab.home.gens.path(from.gen), 'schema'), '4\n')
-    const event = await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
-    t.alike(event, failed('baseline-bad'))
-  }
-)
+test('S76 already invalid state is not blamed on the new version', { skip }, async (t) => {
+  const { lab, from } = await prepareMigration(t, 'stateful-2')
+  writeFileSync(join(lab.home.gens.path(from.gen), 'schema'), '4\n')
+  const event = await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
+  t.alike(event, failed('baseline-bad'))
+})

@@ -70,7 +70,11 @@ async function createSignedSource(folder: string, files: Files = sourceFiles): P
   const workspace = createWorkspace(folder)
   // `packSource` uses only the context's disk.
   const desk = { disk } as Parameters<typeof packSource>[0]
-  const { source } = await packSource(desk, { bundle, folder: workspace.folder, jail: workspace.jail })
+  const { source } = await packSource(desk, {
+    bundle,
+    folder: workspace.folder,
+    jail: workspace.jail
+  })
   const seconds = Number(git(repository, 'show', '--no-patch', '--format=%ct', source.commit))
   const released = join(folder, 'released')
   writeSourceFiles(released, {
@@ -99,22 +103,19 @@ async function outcome(
     return 'built'
   } catch (error) {
     if (!isOtaError(error)) throw error
-    if (existsSync(into) || existsSync(workspace.folder)) return `${error.code}, and something is left`
+    if (existsSync(into) || existsSync(workspace.folder))
+      return `${error.code}, and something is left`
     return error.code
   }
 }
 
-test(
-  'S52 a source build reproduces the signed tree in any folder',
-  slow,
-  async (t) => {
-    const folder = await t.tmp()
-    const signed = await createSignedSource(folder)
-    t.is(await outcome(folder, signed), 'built')
-    mkdirSync(join(folder, 'a/deep er/place'), { recursive: true })
-    t.is(await outcome(join(folder, 'a/deep er/place'), signed), 'built')
-  }
-)
+test('S52 a source build reproduces the signed tree in any folder', slow, async (t) => {
+  const folder = await t.tmp()
+  const signed = await createSignedSource(folder)
+  t.is(await outcome(folder, signed), 'built')
+  mkdirSync(join(folder, 'a/deep er/place'), { recursive: true })
+  t.is(await outcome(join(folder, 'a/deep er/place'), signed), 'built')
+})
 
 test(
   'S52 a moved tag, or other bytes for the same commit, are refused before git sees them',
@@ -139,31 +140,38 @@ test(
   }
 )
 
-test('S52 a failed step, wrong toolchain or missing git or sandbox fails the build', slow, async (t) => {
-  const folder = await t.tmp()
-  const failing = await createSignedSource(join(folder, 'a'), {
-    ...sourceFiles,
-    'build.js': 'process.exit(1)'
-  })
-  t.is(await outcome(folder, failing), 'CANNOT_BUILD')
-  const tools = recipe({ toolchain: { node: '1.0.0' } })
-  const other = await createSignedSource(join(folder, 'b'), { ...sourceFiles, [recipeFile]: tools })
-  t.is(await outcome(folder, other), 'CANNOT_BUILD')
-  t.is(await outcome(folder, other, { git: 'no-git-here' }), 'CANNOT_BUILD')
-  const path = process.env['PATH']
-  const workspace = {
-    ...createWorkspace(folder),
-    jail: { kind: 'unshare' as const, path: '/nonexistent', system: { readOnly: [], links: [] } }
+test(
+  'S52 a failed step, wrong toolchain or missing git or sandbox fails the build',
+  slow,
+  async (t) => {
+    const folder = await t.tmp()
+    const failing = await createSignedSource(join(folder, 'a'), {
+      ...sourceFiles,
+      'build.js': 'process.exit(1)'
+    })
+    t.is(await outcome(folder, failing), 'CANNOT_BUILD')
+    const tools = recipe({ toolchain: { node: '1.0.0' } })
+    const other = await createSignedSource(join(folder, 'b'), {
+      ...sourceFiles,
+      [recipeFile]: tools
+    })
+    t.is(await outcome(folder, other), 'CANNOT_BUILD')
+    t.is(await outcome(folder, other, { git: 'no-git-here' }), 'CANNOT_BUILD')
+    const path = process.env['PATH']
+    const workspace = {
+      ...createWorkspace(folder),
+      jail: { kind: 'unshare' as const, path: '/nonexistent', system: { readOnly: [], links: [] } }
+    }
+    try {
+      await buildRelease(workspace, { ...failing, into: join(folder, 'into') })
+      t.fail('built without a jail')
+    } catch (error) {
+      t.ok(isOtaError(error, 'CANNOT_BUILD'))
+    }
+    t.is(process.env['PATH'], path)
+    t.absent(existsSync(join(folder, 'into')))
   }
-  try {
-    await buildRelease(workspace, { ...failing, into: join(folder, 'into') })
-    t.fail('built without a jail')
-  } catch (error) {
-    t.ok(isOtaError(error, 'CANNOT_BUILD'))
-  }
-  t.is(process.env['PATH'], path)
-  t.absent(existsSync(join(folder, 'into')))
-})
+)
 
 test(
   'S52 another tree than the signed one is reported with both digests and never run',
@@ -209,7 +217,10 @@ test('S52 a node that builds gets the signed tree from the blocks of a source', 
   t.is(await resultCode(away.check()), 'CANNOT_BUILD')
   const bare = new SourceBuilder(disk, { git: 'no-git-here' })
   t.is(await resultCode(bare.check()), 'CANNOT_BUILD', 'before anything is fetched for it')
-  t.is(await resultCode(away.build({ ...again, blocks: readBlocks(signed.bundle) })), 'CANNOT_BUILD')
+  t.is(
+    await resultCode(away.build({ ...again, blocks: readBlocks(signed.bundle) })),
+    'CANNOT_BUILD'
+  )
   t.absent(existsSync(again.into))
 })
 

@@ -7,7 +7,13 @@ import type { Aggregate } from '../../../lib/evidence/reports/aggregator.ts'
 import type { Evidence } from '../../../lib/records/evidence/types.ts'
 import { SeededRandom } from '../../../lib/sim/random.ts'
 import { simEpochMs } from '../../../lib/sim/network.ts'
-import { crash, longTimeout, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+import {
+  crash,
+  longTimeout,
+  replay,
+  seedFor,
+  createSimulation
+} from '../../support/sim/simulation.ts'
 
 const viewers = 20
 
@@ -23,7 +29,16 @@ function shuffled(items: readonly Evidence[], random: SeededRandom): Evidence[] 
 }
 
 /** Serializes the inputs of a verdict, excluding arrival times. */
-function serialize({ blocks, x, n, failed, done, controlsEnrolled, stages, ...rest }: Aggregate): string {
+function serialize({
+  blocks,
+  x,
+  n,
+  failed,
+  done,
+  controlsEnrolled,
+  stages,
+  ...rest
+}: Aggregate): string {
   const controls = rest.distinctControls()
   const sorted = stages.filter(Boolean).toSorted((a, b) => a.stage - b.stage)
   return JSON.stringify([blocks, x, n, failed, done, controlsEnrolled, sorted, controls])

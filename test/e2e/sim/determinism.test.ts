@@ -5,7 +5,14 @@ import type { Policy } from '../../../lib/records/authority/policy.ts'
 import { SimClock } from '../../../lib/sim/clock.ts'
 import { randomFor, SeededRandom } from '../../../lib/sim/random.ts'
 import { summariseRuns } from '../../../lib/sim/summary.ts'
-import { crash, longTimeout, quickStandard, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+import {
+  crash,
+  longTimeout,
+  quickStandard,
+  replay,
+  seedFor,
+  createSimulation
+} from '../../support/sim/simulation.ts'
 
 function simulate(seed: number) {
   const evidence: string[] = []
@@ -24,28 +31,24 @@ test('the seed determines the result and all evidence', longTimeout, (t) => {
   t.ok(first.said.length > 50, `${first.said.length} statements were compared`)
 })
 
-test(
-  'skipping idle nodes gives the same result as evaluating every node',
-  longTimeout,
-  (t) => {
-    const policy = quickStandard(1_200)
-    const restarting: Policy = { ...policy, how: { ...policy.how, control: 'sham-restart' } }
-    const cases = [
-      [3, crash(1), policy],
-      [4, crash(8), policy],
-      [5, { tag: 'restart', addPpm: 20_000 }, restarting]
-    ] as const
-    for (const [defaultSeed, effect, plan] of cases) {
-      const seed = seedFor(defaultSeed)
-      const options = { seed, nodes: 1_200, effect, policy: plan }
-      const limitMs = 11 * 3_600_000
-      const quick = createSimulation({ ...options, limitMs }).run()
-      const whole = createSimulation({ ...options, limitMs, asksAll: true }).run()
-      // The curve is sampled at each evaluation, so it is expected to differ.
-      t.alike({ ...quick, curve: [] }, { ...whole, curve: [] }, replay(seed))
-    }
+test('skipping idle nodes gives the same result as evaluating every node', longTimeout, (t) => {
+  const policy = quickStandard(1_200)
+  const restarting: Policy = { ...policy, how: { ...policy.how, control: 'sham-restart' } }
+  const cases = [
+    [3, crash(1), policy],
+    [4, crash(8), policy],
+    [5, { tag: 'restart', addPpm: 20_000 }, restarting]
+  ] as const
+  for (const [defaultSeed, effect, plan] of cases) {
+    const seed = seedFor(defaultSeed)
+    const options = { seed, nodes: 1_200, effect, policy: plan }
+    const limitMs = 11 * 3_600_000
+    const quick = createSimulation({ ...options, limitMs }).run()
+    const whole = createSimulation({ ...options, limitMs, asksAll: true }).run()
+    // The curve is sampled at each evaluation, so it is expected to differ.
+    t.alike({ ...quick, curve: [] }, { ...whole, curve: [] }, replay(seed))
   }
-)
+})
 
 test('the simulated clock fires timers in order', (t) => {
   const clock = new SimClock(1_000)

@@ -1,6 +1,12 @@
 // Simulates a good release rolling out to a whole fleet.
 import test from 'brittle'
-import { longTimeout, quickStandard, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+import {
+  longTimeout,
+  quickStandard,
+  replay,
+  seedFor,
+  createSimulation
+} from '../../support/sim/simulation.ts'
 
 test('a good release completes on every node that did not fail', longTimeout, (t) => {
   const seed = seedFor(1)
@@ -9,7 +15,10 @@ test('a good release completes on every node that did not fail', longTimeout, (t
   t.is(result.ending, 'completed', replay(seed))
   const { upgraded, failed } = simulation.headcount()
   t.is(upgraded + failed, result.nodes, replay(seed))
-  t.ok(result.failed < 40, `${result.failed} of 1,200 failed at a base rate of 1 %; ${replay(seed)}`)
+  t.ok(
+    result.failed < 40,
+    `${result.failed} of 1,200 failed at a base rate of 1 %; ${replay(seed)}`
+  )
   const hours = result.endedMs / 3_600_000
   t.ok(hours >= 23 && hours < 30, `${hours} h for a plan of at least 23; ${replay(seed)}`)
   const opened = result.moments.filter(({ phase }) => phase === 'filling')

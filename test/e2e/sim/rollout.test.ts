@@ -1,6 +1,13 @@
 // Simulates how plans contain bad releases in fleets of different sizes.
 import test from 'brittle'
-import { crash, longTimeout, planFor, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+import {
+  crash,
+  longTimeout,
+  planFor,
+  replay,
+  seedFor,
+  createSimulation
+} from '../../support/sim/simulation.ts'
 
 test('S68 a fivefold failure rate reaches at most 10 % of 10,000 nodes', longTimeout, (t) => {
   const seed = seedFor(1)
@@ -12,19 +19,23 @@ test('S68 a fivefold failure rate reaches at most 10 % of 10,000 nodes', longTim
   t.ok(halt !== undefined && halt.e >= 100, `evidence ${halt?.e}; ${replay(seed)}`)
 })
 
-test('S68 a crash on every node is halted in the first stage, whatever the size', longTimeout, (t) => {
-  for (const nodes of [100, 500, 2_000]) {
-    const seed = seedFor(nodes)
-    const result = createSimulation({ seed, nodes, effect: crash(100) }).run()
-    const where = `${nodes} nodes; ${replay(seed)}`
-    t.is(result.ending, 'halted', where)
-    t.is(result.stage, 1, where)
-    // The size of the 5 % first stage is random.
-    const drawn = nodes * 0.05
-    t.ok(result.exposed <= drawn + 3.5 * Math.sqrt(drawn), `${result.exposed} of ${where}`)
-    t.is(result.upgraded, 0, where)
+test(
+  'S68 a crash on every node is halted in the first stage, whatever the size',
+  longTimeout,
+  (t) => {
+    for (const nodes of [100, 500, 2_000]) {
+      const seed = seedFor(nodes)
+      const result = createSimulation({ seed, nodes, effect: crash(100) }).run()
+      const where = `${nodes} nodes; ${replay(seed)}`
+      t.is(result.ending, 'halted', where)
+      t.is(result.stage, 1, where)
+      // The size of the 5 % first stage is random.
+      const drawn = nodes * 0.05
+      t.ok(result.exposed <= drawn + 3.5 * Math.sqrt(drawn), `${result.exposed} of ${where}`)
+      t.is(result.upgraded, 0, where)
+    }
   }
-})
+)
 
 test('S68 a fleet of twenty loses at most two nodes to a crash', (t) => {
   for (let i = 1; i <= 20; i++) {
@@ -51,19 +62,20 @@ test('a single node completes its own rollout', (t) => {
 
 test('a rollout still running at the time limit is unfinished', (t) => {
   const seed = seedFor(1)
-  const result = createSimulation({ seed, nodes: 300, policy: planFor(300), limitMs: 3_600_000 }).run()
+  const result = createSimulation({
+    seed,
+    nodes: 300,
+    policy: planFor(300),
+    limitMs: 3_600_000
+  }).run()
   t.is(result.ending, 'unfinished', replay(seed))
 })
 
-test(
-  'S63 a partitioned fleet halts a crashing release in the first stage',
-  longTimeout,
-  (t) => {
-    const seed = seedFor(5)
-    const partition = { sharePpm: 500_000, fromMs: 0, forMs: 3 * 3_600_000 }
-    const result = createSimulation({ seed, nodes: 200, effect: crash(100), partition }).run()
-    t.is(result.ending, 'halted', replay(seed))
-    t.is(result.stage, 1, replay(seed))
-    t.ok(result.exposed <= 20, `${result.exposed} of 200 started it; ${replay(seed)}`)
-  }
-)
+test('S63 a partitioned fleet halts a crashing release in the first stage', longTimeout, (t) => {
+  const seed = seedFor(5)
+  const partition = { sharePpm: 500_000, fromMs: 0, forMs: 3 * 3_600_000 }
+  const result = createSimulation({ seed, nodes: 200, effect: crash(100), partition }).run()
+  t.is(result.ending, 'halted', replay(seed))
+  t.is(result.stage, 1, replay(seed))
+  t.ok(result.exposed <= 20, `${result.exposed} of 200 started it; ${replay(seed)}`)
+})

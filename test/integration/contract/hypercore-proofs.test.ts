@@ -59,5 +59,8 @@ test('invalid proofs are rejected and leave the core unchanged', async (t) => {
   const wrong = noise(60, 9)
   await t.exception(async () => await core.core.verify(tree.proof(0, wrong)), 'another block')
   t.absent(await core.has(0))
-  t.ok(await core.core.verify(tree.proof(0, blocks[0] ?? wrong)), 'the valid block is still accepted')
+  t.ok(
+    await core.core.verify(tree.proof(0, blocks[0] ?? wrong)),
+    'the valid block is still accepted'
+  )
 })

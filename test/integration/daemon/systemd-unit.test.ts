@@ -7,7 +7,12 @@ import { promisify } from 'node:util'
 import test from 'brittle'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { numericAddress } from '../../../lib/daemon/systemd/socket-address.ts'
-import { isOutdatedUnit, isUnitOf, unitFiles, type UnitOptions } from '../../../lib/daemon/systemd/unit-files.ts'
+import {
+  isOutdatedUnit,
+  isUnitOf,
+  unitFiles,
+  type UnitOptions
+} from '../../../lib/daemon/systemd/unit-files.ts'
 import { skipTest } from '../../support/skip.ts'
 
 const demo: UnitOptions = {

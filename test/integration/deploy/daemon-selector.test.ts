@@ -38,12 +38,24 @@ interface Fixture {
   readonly own: DaemonSelector
 }
 
-async function open(t: TestContext, pointer: Partial<Pointer> | null, verdict = 0): Promise<Fixture> {
+async function open(
+  t: TestContext,
+  pointer: Partial<Pointer> | null,
+  verdict = 0
+): Promise<Fixture> {
   const root = await t.tmp()
   const [script, home] = [writePackage(root, verdict), join(root, 'self')]
   mkdirSync(home)
   resetToPackaged(home, await packagedName(script, '1.0.0'))
-  const whole = { v: 1, seq: 2, op: 1, release: releaseA, gen: '0-1', phase: 'committed', prev: null }
+  const whole = {
+    v: 1,
+    seq: 2,
+    op: 1,
+    release: releaseA,
+    gen: '0-1',
+    phase: 'committed',
+    prev: null
+  }
   if (pointer !== null) {
     writeFileSync(join(home, 'current'), encodePointer({ ...whole, ...pointer } as Pointer))
   }
@@ -76,7 +88,10 @@ test('the packaged daemon is identified by content and version, not mtime', asyn
 
 test('a newly installed package overrides earlier self-updates', async (t) => {
   const { home } = await open(t, {})
-  t.absent(resetToPackaged(home, readFileSync(join(home, 'packaged'), 'utf8').trim()), 'the same one')
+  t.absent(
+    resetToPackaged(home, readFileSync(join(home, 'packaged'), 'utf8').trim()),
+    'the same one'
+  )
   t.is(readPointer(home)?.release, releaseA)
   t.ok(resetToPackaged(home, releaseB), 'another one')
   t.is(readPointer(home), null, 'the pointer is reset')

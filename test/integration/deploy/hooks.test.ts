@@ -84,14 +84,18 @@ const hooks = (script: string, more: Partial<LocalApp['hooks']> = {}): LocalApp[
 
 test('an operator hook has time and output limits, and its children are killed', async (t) => {
   const folder = await t.tmp()
-  const run = async (config: LocalApp['hooks']) => await runLocalHook(config, 'before', { AT: folder })
+  const run = async (config: LocalApp['hooks']) =>
+    await runLocalHook(config, 'before', { AT: folder })
   t.is(await run(hooks('test -n "$AT" && test -z "$OTA_SECRET"')), null)
   t.is((await run(hooks('exit 75')))?.tag, 'retry')
   t.is((await run(hooks('exit 21', { dialect: 'mender' })))?.tag, 'retry')
   t.is(await run(hooks('exit 1', { dialect: 'cosmovisor' })), null, 'there is no such hook')
   for (const code of [1, 2, 30, 31, 126, 127]) {
     const failure = await run(hooks(`echo why; exit ${code}`))
-    t.alike([failure?.tag, failure?.text, failure?.said], ['failed', `exited with code ${code}`, 'why\n'])
+    t.alike(
+      [failure?.tag, failure?.text, failure?.said],
+      ['failed', `exited with code ${code}`, 'why\n']
+    )
   }
   t.is((await run(hooks('kill -9 $$')))?.text, 'killed by SIGKILL')
   t.is((await run({ ...hooks(''), before: ['/no/such/program'] }))?.text, 'exited with code 127')

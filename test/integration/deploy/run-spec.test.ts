@@ -95,7 +95,12 @@ const operator: fc.Arbitrary<LocalApp> = fc
 const ranks = ['off', 'prefer', 'require']
 
 /** Returns the name of the first merge rule that `spec` violates, or null. */
-function violatedRule(spec: RunSpec, ota: OtaJson, local: LocalApp, trialMs: number): string | null {
+function violatedRule(
+  spec: RunSpec,
+  ota: OtaJson,
+  local: LocalApp,
+  trialMs: number
+): string | null {
   const { handover, health, limits, shadow, network } = ota
   const rows: readonly (readonly [string, boolean])[] = [
     ['argv', isSame(spec.argv, local.command ?? ota.start)],
@@ -147,7 +152,9 @@ function violatedRule(spec: RunSpec, ota: OtaJson, local: LocalApp, trialMs: num
     ['phoneHome', rank(spec.phoneHome) === Math.max(rank(network.policy), rank(local.phoneHome))],
     [
       'expect',
-      spec.expect.every((target) => network.expect.includes(target) && !local.strike.includes(target))
+      spec.expect.every(
+        (target) => network.expect.includes(target) && !local.strike.includes(target)
+      )
     ]
   ]
   return rows.find(([, holds]) => !holds)?.[0] ?? null
@@ -275,13 +282,21 @@ test('a schema change is exclusive; a first install is shadowed only if required
   t.is(planFrom(1).handover, 'exclusive')
   const first = planHandover({ spec, rules: ota.state, before: null, gen: '2-1' })
   t.alike([first.shadow, first.phoneHome, first.handover], ['off', 'off', 'overlap'])
-  const strict = makeRunSpec({ release: release1, ota }, { ...noLocalApp, shadow: 'require' }, facts)
+  const strict = makeRunSpec(
+    { release: release1, ota },
+    { ...noLocalApp, shadow: 'require' },
+    facts
+  )
   t.is(planHandover({ spec: strict, rules: ota.state, before: null, gen: '2-1' }).shadow, 'require')
 })
 
 test('a node that refuses migrations is ineligible for a migrating release', (t) => {
   try {
-    makeRunSpec({ release: release1, ota: rules({}) }, { ...noLocalApp, migrations: 'refuse' }, facts)
+    makeRunSpec(
+      { release: release1, ota: rules({}) },
+      { ...noLocalApp, migrations: 'refuse' },
+      facts
+    )
     t.fail('expected an error')
   } catch (error) {
     t.ok(isOtaError(error, 'NOT_ELIGIBLE'))

@@ -101,29 +101,25 @@ test('when no method works, the reason for each is reported', async (t) => {
 
 const isRoot = process.getuid?.() === 0
 
-test(
-  'a copy needs 1.2 times its size in free space',
-  { skip: !isRoot },
-  async (t) => {
-    const folder = await t.tmp()
-    const from = writeState(folder)
-    writeFileSync(join(from, 'large'), Buffer.alloc(900 * 1_024))
-    const disk = join(folder, 'disk')
-    mkdirSync(disk)
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', disk])
-    try {
-      const into = join(disk, 'into')
-      const result = await copyState(from, into, { still: false, ways: ['copy'] })
-      t.ok(
-        reasonOf(result).startsWith('the state cannot be copied: copy: it needs 1.1 MB of free disk'),
-        reasonOf(result)
-      )
-      t.alike(readdirSync(disk), [])
-    } finally {
-      execFileSync('umount', [disk])
-    }
+test('a copy needs 1.2 times its size in free space', { skip: !isRoot }, async (t) => {
+  const folder = await t.tmp()
+  const from = writeState(folder)
+  writeFileSync(join(from, 'large'), Buffer.alloc(900 * 1_024))
+  const disk = join(folder, 'disk')
+  mkdirSync(disk)
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', disk])
+  try {
+    const into = join(disk, 'into')
+    const result = await copyState(from, into, { still: false, ways: ['copy'] })
+    t.ok(
+      reasonOf(result).startsWith('the state cannot be copied: copy: it needs 1.1 MB of free disk'),
+      reasonOf(result)
+    )
+    t.alike(readdirSync(disk), [])
+  } finally {
+    execFileSync('umount', [disk])
   }
-)
+})
 
 test('an overlay on stopped state captures all writes of a jail', { skip }, async (t) => {
   const folder = await t.tmp()

@@ -5,7 +5,12 @@ import { createServer, type AddressInfo, type Socket } from 'node:net'
 import { join } from 'node:path'
 import test from 'brittle'
 import type { Event } from '../../../lib/cutover/events.ts'
-import { noLocalApp, makeRunSpec, readOtaJson, writeRunSpec } from '../../../lib/deploy/app/runspec.ts'
+import {
+  noLocalApp,
+  makeRunSpec,
+  readOtaJson,
+  writeRunSpec
+} from '../../../lib/deploy/app/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { socketPath } from '../../../lib/host/launcher/socket-path.ts'

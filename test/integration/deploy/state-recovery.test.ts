@@ -134,7 +134,11 @@ test('with every record lost, data is reused and another schema is refused', asy
   for (const name of ['current', 'state/live', 'state/2-2.meta']) replace(fixture, name, null)
   await restart(fixture)
   t.is(await fixture.home.gens.forFirstInstall(draft), '2-2')
-  t.alike(await fixture.prepare(3, release1, null), { tag: 'failed', op: 3, reason: 'not-eligible' })
+  t.alike(await fixture.prepare(3, release1, null), {
+    tag: 'failed',
+    op: 3,
+    reason: 'not-eligible'
+  })
 })
 
 test('gc keeps a generation unless its recorded replacement exists', async (t) => {

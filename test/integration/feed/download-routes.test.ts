@@ -94,9 +94,13 @@ test('a node without a base uses the solid stream and can resume it', async (t) 
 })
 
 /** A copy of the release with a corrupted patch core and an artifact that matches it. */
-async function corrupted(one: Release, corrupt: (block: Bytes, i: number) => Bytes): Promise<Release> {
+async function corrupted(
+  one: Release,
+  corrupt: (block: Bytes, i: number) => Bytes
+): Promise<Release> {
   const blocks: Bytes[] = []
-  for await (const block of one.patches!.blocks()) blocks.push(corrupt(block.slice(), blocks.length))
+  for await (const block of one.patches!.blocks())
+    blocks.push(corrupt(block.slice(), blocks.length))
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
   const core = hasher.core()

@@ -71,7 +71,11 @@ async function artifactNumber(publisher: ReleaseStore, n: number) {
 const log = (event: string): void => {
   if (event === 'HASH_MISMATCH' || event === 'store-opened-anew') print(event)
 }
-const node = new ReleaseStore(clock, realRandom(), log, { disk: nodeDisk, folder: `${small}/node`, cache: true })
+const node = new ReleaseStore(clock, realRandom(), log, {
+  disk: nodeDisk,
+  folder: `${small}/node`,
+  cache: true
+})
 const publisher = new ReleaseStore(clock, realRandom(), log, { disk, folder: `${large}/publisher` })
 await Promise.all([node.ready(), publisher.ready()])
 const [one, two] = pair()

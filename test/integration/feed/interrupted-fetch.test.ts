@@ -102,7 +102,10 @@ test('a disk that fills up under a fetch ends it before the store is harmed', as
   const node = await openStore(t, `${root}/n`, { disk: small, clock, stallMs: 600 * SECOND })
   const cappedLink = link(t, publisher, node, { bytesMax: MIB })
   const seen: DownloadProgress[] = []
-  const options = { into: `${root}/into`, onProgress: (p: DownloadProgress): unknown => seen.push(p) }
+  const options = {
+    into: `${root}/into`,
+    onProgress: (p: DownloadProgress): unknown => seen.push(p)
+  }
   const first = codeOf(node.store.fetchTree(built.artifact, options))
   await until(() => cappedLink.isFull() && (seen.at(-1)?.blocks ?? 0) >= 8)
   free = MIB

@@ -3,7 +3,11 @@ import test from 'brittle'
 import { feedKey } from '../../../lib/feed/core-manager.ts'
 import type { FeedAlarm } from '../../../lib/feed/signer-feeds/feed-reader.ts'
 import { ReleaseStore } from '../../../lib/feed/release-store.ts'
-import { initialLiveness, updateLiveness, type FeedLiveness } from '../../../lib/feed/signer-feeds/liveness.ts'
+import {
+  initialLiveness,
+  updateLiveness,
+  type FeedLiveness
+} from '../../../lib/feed/signer-feeds/liveness.ts'
 import { fromText, toHex } from '../../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
@@ -14,7 +18,11 @@ import { link, openStore, signer, until } from '../../support/feed/stores.ts'
 
 const quiet = { elapsedMs: 30 * SECOND, hasPeers: true, isHeard: false }
 
-function after(polls: number, poll: typeof quiet, from: FeedLiveness = initialLiveness): FeedLiveness {
+function after(
+  polls: number,
+  poll: typeof quiet,
+  from: FeedLiveness = initialLiveness
+): FeedLiveness {
   let liveness = from
   for (let count = 0; count < polls; count++) liveness = updateLiveness(liveness, poll)
   return liveness
@@ -29,7 +37,10 @@ test('S35 a feed is dead after seven days of silence among peers, not before', (
 
 test('S35 time without peers or in suspend does not count as silence', (t) => {
   t.alike(after(100_000, { ...quiet, hasPeers: false }), initialLiveness)
-  t.alike(updateLiveness(initialLiveness, { ...quiet, elapsedMs: 30 * DAY }), { silentMs: MINUTE, isDead: false })
+  t.alike(updateLiveness(initialLiveness, { ...quiet, elapsedMs: 30 * DAY }), {
+    silentMs: MINUTE,
+    isDead: false
+  })
 })
 
 test('S35 one sign of life makes a dead feed live again', (t) => {

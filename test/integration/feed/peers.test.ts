@@ -40,7 +40,12 @@ test('fetching from three seeds duplicates less than 15 %', async (t) => {
 })
 
 /** A raw corestore that corrupts one byte of every block it serves. */
-async function corruptPeer(t: TestContext, folder: string, blocks: readonly Bytes[], manifest: object) {
+async function corruptPeer(
+  t: TestContext,
+  folder: string,
+  blocks: readonly Bytes[],
+  manifest: object
+) {
   const store = new Corestore(folder)
   await store.ready()
   t.teardown(async () => await store.close(), { order: 2 })

@@ -10,7 +10,15 @@ import { OtaError } from '../../../lib/base/errors.ts'
 import { GIB, KIB, MIB } from '../../../lib/base/units.ts'
 import { threadedTreeWork } from '../../../lib/host/workers/tree-worker.ts'
 import { windowBits } from '../../../lib/host/workers/decoder-window.ts'
-import { artifactOf, codeOf, disk, noise, packFolder, prose, writeTree } from '../../support/artifact/trees.ts'
+import {
+  artifactOf,
+  codeOf,
+  disk,
+  noise,
+  packFolder,
+  prose,
+  writeTree
+} from '../../support/artifact/trees.ts'
 import { link, openStore } from '../../support/feed/stores.ts'
 
 /** Uses the worker even for small trees. */
@@ -93,7 +101,10 @@ test('an error thrown by a callback is rethrown unchanged', async (t) => {
   const late = new OtaError('TIMEOUT', 'no block came')
   const fails = async (): Promise<never> => await Promise.reject(late)
   const cases = [
-    [costError, async () => await work.unpackTree({ artifact, readBlock, into, reuse: [], onNeed })],
+    [
+      costError,
+      async () => await work.unpackTree({ artifact, readBlock, into, reuse: [], onNeed })
+    ],
     [late, async () => await work.unpackTree({ artifact, readBlock: fails, into, reuse: [] })],
     [
       late,

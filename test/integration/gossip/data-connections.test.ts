@@ -28,7 +28,11 @@ interface Endpoint {
 
 const host = '127.0.0.1'
 
-async function createEndpoint(t: Closer, name: string, clock: Clock = slowedClock(20)): Promise<Endpoint> {
+async function createEndpoint(
+  t: Closer,
+  name: string,
+  clock: Clock = slowedClock(20)
+): Promise<Endpoint> {
   const pair = pairOf(name)
   const log = (_: string, facts: object = {}): void => {
     if ('open' in facts && facts.open === false) end.failed += 1
@@ -158,6 +162,9 @@ test('a flood of half-open connections does not lock out peers', async (t) => {
   await until('the flood is there', () => flood.open === 300)
   await until('all but a few are cut', () => flood.closed >= 300 - 32)
   peer.data.getOrDial(atB)
-  await until('the peer has its connection', () => firstStream(node) !== null && firstStream(peer) !== null)
+  await until(
+    'the peer has its connection',
+    () => firstStream(node) !== null && firstStream(peer) !== null
+  )
   t.pass()
 })

@@ -43,7 +43,10 @@ test('three nodes that know one address find each other without any other DHT no
   const byName = middle.wire.address()!.replace('127.0.0.1', 'localhost')
   const left = await makeNode(t, network, { peers: [byName] })
   const right = await makeNode(t, network, { peers: [middle.wire.address()!] })
-  await until('trust everywhere', () => sameTrustState(middle, left) && sameTrustState(middle, right))
+  await until(
+    'trust everywhere',
+    () => sameTrustState(middle, left) && sameTrustState(middle, right)
+  )
   left.wire.publish(item(1, 1))
   right.wire.publish(item(2, 2))
   await until('both items everywhere', () =>

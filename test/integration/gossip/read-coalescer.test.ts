@@ -34,7 +34,12 @@ async function createPair(t: Closer): Promise<SocketPair> {
     for (const end of [socket, other]) end.on('error', () => undefined).destroy()
     server.close()
   })
-  return { clock, socket, send: (bytes) => other.write(Buffer.alloc(bytes)), received: () => received }
+  return {
+    clock,
+    socket,
+    send: (bytes) => other.write(Buffer.alloc(bytes)),
+    received: () => received
+  }
 }
 
 /** Sends `bytes` bytes and waits for delivery. */

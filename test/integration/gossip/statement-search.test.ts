@@ -5,7 +5,14 @@ import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
 import { actNetwork, actNode, beaconBy, beaconBodyFor } from '../../support/net/signer-evidence.ts'
 import { byes, dialAsRogue, greeted, hello, type Rogue } from '../../support/net/rogue-peer.ts'
 import { DrivenClock, fastForwardTimers } from '../../support/net/clocks.ts'
-import { makeNetwork, makeNode, pairOf, sameTrustState, until, type Node } from '../../support/net/test-network.ts'
+import {
+  makeNetwork,
+  makeNode,
+  pairOf,
+  sameTrustState,
+  until,
+  type Node
+} from '../../support/net/test-network.ts'
 import { encodeHello, HELLO_ROLE } from '../../../lib/records/frames/hello.ts'
 import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
 import { BYE } from '../../../lib/records/frames/connection.ts'
@@ -98,7 +105,11 @@ test('S40 a search escalates every five minutes until it is stopped', async (t) 
   await clock.drive(MINUTE)
   calls.length = 0
   node.wire.search(true)
-  t.alike([loggedSteps(node), calls], [[1], ['refresh']], 'the first at once: the topic is looked up')
+  t.alike(
+    [loggedSteps(node), calls],
+    [[1], ['refresh']],
+    'the first at once: the topic is looked up'
+  )
   await clock.drive(5 * MINUTE - 1)
   t.is(node.wire.rung, 1)
   // Up to 30 s of jitter keeps the fleet from searching in lockstep.
@@ -144,7 +155,11 @@ test('S37 HELLO advertises the newest beacon, and a newer one is requested at on
     await until('the first summary', () => rogue.frames.some(({ number }) => number === FRAME.sums))
     return rogue
   }
-  const [newer, same, ahead] = [await connect(nowS + 60), await connect(nowS), await connect(nowS + 3_600)]
+  const [newer, same, ahead] = [
+    await connect(nowS + 60),
+    await connect(nowS),
+    await connect(nowS + 3_600)
+  ]
   t.alike([newer, same, ahead].map(requestedSets), [[51], [], []])
   t.alike([newer.greeting?.roles, newer.greeting?.running], [HELLO_ROLE.catchingUp, place])
   t.alike([newer.greeting?.beaconTsS, newer.greeting?.beaconSeq], [nowS, 7])

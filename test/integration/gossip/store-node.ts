@@ -5,7 +5,13 @@ import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { artifactOf, disk, noise, writeTree } from '../../support/artifact/trees.ts'
 import { openStore, type TestStore } from '../../support/feed/stores.ts'
 import { slowedClock } from '../../support/net/clocks.ts'
-import { makeNode, until, type Node, type NodeOptions, type TestNetwork } from '../../support/net/test-network.ts'
+import {
+  makeNode,
+  until,
+  type Node,
+  type NodeOptions,
+  type TestNetwork
+} from '../../support/net/test-network.ts'
 
 /** The stream members that data connection tests use. */
 export interface DataStream {

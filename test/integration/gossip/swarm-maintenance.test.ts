@@ -3,7 +3,13 @@ import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
 import { DrivenClock, fastForwardTimers } from '../../support/net/clocks.ts'
-import { makeNetwork, makeNode, sameTrustState, until, type Node } from '../../support/net/test-network.ts'
+import {
+  makeNetwork,
+  makeNode,
+  sameTrustState,
+  until,
+  type Node
+} from '../../support/net/test-network.ts'
 
 const hasLogged = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
   events.some(({ event }) => event === name)
@@ -43,7 +49,12 @@ test('statements reach all nodes after the fleet moves into shards', async (t) =
   const nodes: Node[] = []
   for (let number = 0; number < 6; number++) {
     const knows = number === 0 ? [network.first] : []
-    const options = { knows, bootstrap, fleetSize: () => 5_000, timers: fastForwardTimers(2 * MINUTE) }
+    const options = {
+      knows,
+      bootstrap,
+      fleetSize: () => 5_000,
+      timers: fastForwardTimers(2 * MINUTE)
+    }
     nodes.push(await makeNode(t, network, options))
   }
   await until('all have moved', () => nodes.every((node) => hasLogged(node, 'gossip-shards')))

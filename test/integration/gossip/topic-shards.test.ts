@@ -2,7 +2,12 @@
 import { assert, integer, property } from 'fast-check'
 import test from 'brittle'
 import { alloc, toHex } from '../../../lib/base/bytes.ts'
-import { topicsForNode, shardBitsFor, shardForKey, discoveryTopic } from '../../../lib/gossip/discovery/topic-shards.ts'
+import {
+  topicsForNode,
+  shardBitsFor,
+  shardForKey,
+  discoveryTopic
+} from '../../../lib/gossip/discovery/topic-shards.ts'
 import { SeededRandom } from '../../../lib/sim/random.ts'
 import type { Graph } from '../../bench/scale/graph.ts'
 import { growShards, splitting } from '../../bench/scale/shards.ts'
@@ -36,7 +41,10 @@ test('a node announces in its own shard and looks up the others in turn', (t) =>
       const announced = meetings
         .filter(({ announces }) => announces)
         .map(({ topic }) => toHex(topic))
-      const expected = [discoveryTopic(network, bits, own), ...(own === 0 ? [discoveryTopic(network)] : [])]
+      const expected = [
+        discoveryTopic(network, bits, own),
+        ...(own === 0 ? [discoveryTopic(network)] : [])
+      ]
       if (announced.join() !== expected.map(toHex).join()) t.fail(`turn ${turn} of shard ${own}`)
       for (const { topic, announces } of meetings) {
         if (!announces) bridges.add(`${own} ${toHex(topic).slice(0, 8)}`)

@@ -3,8 +3,20 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import type { NewestRelease } from '../../../lib/gossip/versions/version-exchange.ts'
 import type { Running } from '../../../lib/records/frames/hello.ts'
-import { idOfStatement, makeRelease, person, signRelease, wire as wireOf } from '../../support/statements.ts'
-import { actNetwork, actNode, brakeBy, liveBrakes, type ActNode } from '../../support/net/signer-evidence.ts'
+import {
+  idOfStatement,
+  makeRelease,
+  person,
+  signRelease,
+  wire as wireOf
+} from '../../support/statements.ts'
+import {
+  actNetwork,
+  actNode,
+  brakeBy,
+  liveBrakes,
+  type ActNode
+} from '../../support/net/signer-evidence.ts'
 import { rejects } from '../../support/net/rogue-peer.ts'
 import { sameTrustState, until } from '../../support/net/test-network.ts'
 
@@ -87,7 +99,11 @@ test('S79 an outdated peer is notified, stays connected and is re-evaluated', as
 test('S79 evidence from a peer is ignored unless its release is admitted', async (t) => {
   const node = await actNode(t, network, { knows: [first, release] })
   const peers = [addressOf(node)]
-  const unadmitted = await actNode(t, network, { knows: [first, release], peers, running: unknownRelease })
+  const unadmitted = await actNode(t, network, {
+    knows: [first, release],
+    peers,
+    running: unknownRelease
+  })
   await until('judged', () => verdictOf(node, unadmitted) === 'unadmitted')
   unadmitted.wire.publish(brakeBy(network, person(1)))
   // This peer upgraded while disconnected and brings the release statement with it.

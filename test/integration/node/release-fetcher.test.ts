@@ -222,7 +222,8 @@ test('nodes on one host fetch a release once, and check it at each use', async (
   const shared = await t.tmp()
   const from = `${shared}/versions/${name(2)}`
   const signed = artifactOf(await packTree(disk, await writeTree(from, spec)))
-  const take = async () => await openFetcher(t, { homes: [`${shared}/gone`, shared], artifact: signed })
+  const take = async () =>
+    await openFetcher(t, { homes: [`${shared}/gone`, shared], artifact: signed })
   for (let node = 0; node < 3; node++) {
     const { fetcher, home, fetches, events } = await take()
     fetcher.fetch(5, name(2))

@@ -75,7 +75,9 @@ test('an update is predicted and downloaded as a patch', async (t) => {
   t.ok((update?.bytes ?? coreBytes) < coreBytes / 100)
   t.alike(second['warnings'], [])
   t.alike(readdirSync(signers.file('home-a/work')), [], 'temporary files are removed')
-  const patches = readdirSync(signers.file('home-a/packs')).filter((name) => name.endsWith('.patches'))
+  const patches = readdirSync(signers.file('home-a/packs')).filter((name) =>
+    name.endsWith('.patches')
+  )
   t.alike(patches, [], 'patch blocks are kept only in the store')
 
   const [v1, v2] = [await artifactIn(signers, 'r1'), await artifactIn(signers, 'r2')]

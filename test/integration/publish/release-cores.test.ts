@@ -39,7 +39,13 @@ async function release(
 ): Promise<string> {
   const kind = ['--channel', channel, '--kind', 'code', '-o', `file:${name}.req`]
   const { release: id } = await signers.must('a', 'propose', ...packs, ...kind)
-  await signers.must('a', 'commit', `file:${name}.req`, ...(await signers.sign(name, 'a')), '--alone')
+  await signers.must(
+    'a',
+    'commit',
+    `file:${name}.req`,
+    ...(await signers.sign(name, 'a')),
+    '--alone'
+  )
   return String(id)
 }
 
@@ -150,7 +156,11 @@ test('a locked or missing patch base is reported', async (t) => {
   const stop = await signers.person('a').start('seeding', 'seed', ...local)
   const whileSeeding = await signers.run('a', ...args)
   t.is(whileSeeding.exit, 0, 'pack succeeds without the patch')
-  t.ok(whileSeeding.stderr.includes(`warning: no patch from ${first.slice(0, 8)}: stop ota-publish seed`))
+  t.ok(
+    whileSeeding.stderr.includes(
+      `warning: no patch from ${first.slice(0, 8)}: stop ota-publish seed`
+    )
+  )
   const named = await signers.run('a', ...args, '--patch-from', first)
   t.is(named.exit, 30, errorOf(named))
   t.ok(hintOf(named).startsWith('stop ota-publish seed'))

@@ -2,7 +2,12 @@
 import test from 'brittle'
 import { makeEra, signEra } from '../../support/statements.ts'
 import { testPolicy } from '../../support/policy.ts'
-import { codeOf, subscribeTo, nextEvent, socketTimeout } from '../../support/subscribe/subscription-helpers.ts'
+import {
+  codeOf,
+  subscribeTo,
+  nextEvent,
+  socketTimeout
+} from '../../support/subscribe/subscription-helpers.ts'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 test('an era is announced, dated, and activated by its counter', socketTimeout, async (t) => {
@@ -28,7 +33,10 @@ test('an era is announced, dated, and activated by its counter', socketTimeout, 
 
 test('vote tallies are emitted, and ineligible votes are rejected', socketTimeout, async (t) => {
   const world = await LoopbackPublisher.create(t)
-  const policy = testPolicy({ ...immediatePolicy, others: { ...immediatePolicy.others, votesNeedPpm: 500_000 } })
+  const policy = testPolicy({
+    ...immediatePolicy,
+    others: { ...immediatePolicy.others, votesNeedPpm: 500_000 }
+  })
   const { name } = await world.release(1, { 'index.html': 'one' }, { policy })
   const plain = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
   const subscription = subscribeTo(t, world)

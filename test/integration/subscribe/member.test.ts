@@ -5,7 +5,12 @@ import { afterFailed, afterRunning } from '../../../lib/subscribe/trial-state.ts
 import type { SubscriptionState } from '../../../lib/subscribe/state-file.ts'
 import { emptyMemory } from '../../../lib/rollout/decide/memory.ts'
 import { noEras } from '../../../lib/rollout/eras/state-machine.ts'
-import { codeOf, subscribeTo, nextEvent, socketTimeout } from '../../support/subscribe/subscription-helpers.ts'
+import {
+  codeOf,
+  subscribeTo,
+  nextEvent,
+  socketTimeout
+} from '../../support/subscribe/subscription-helpers.ts'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 test("a member's failure report reaches the fleet", socketTimeout, async (t) => {

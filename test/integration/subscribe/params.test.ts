@@ -2,7 +2,12 @@
 // sets none.
 import { existsSync } from 'node:fs'
 import test from 'brittle'
-import { codeOf, subscribeTo, nextEvent, socketTimeout } from '../../support/subscribe/subscription-helpers.ts'
+import {
+  codeOf,
+  subscribeTo,
+  nextEvent,
+  socketTimeout
+} from '../../support/subscribe/subscription-helpers.ts'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 const size = { type: 'integer', min: 1, max: 9, default: 2 }

@@ -11,7 +11,11 @@ import { EventStream } from '../../../lib/subscribe/event-stream.ts'
 import { SubscriptionNode } from '../../../lib/subscribe/subscription-node.ts'
 import { SubscriptionStateFile } from '../../../lib/subscribe/state-file.ts'
 import { brake } from '../../support/role-evidence.ts'
-import { subscribeTo, socketTimeout, platform } from '../../support/subscribe/subscription-helpers.ts'
+import {
+  subscribeTo,
+  socketTimeout,
+  platform
+} from '../../support/subscribe/subscription-helpers.ts'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 test('no evidence is signed until the decision is on disk', socketTimeout, async (t) => {
@@ -60,7 +64,11 @@ test(
   socketTimeout,
   async (t) => {
     const world = await LoopbackPublisher.create(t)
-    const { id: release } = await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
+    const { id: release } = await world.release(
+      1,
+      { 'index.html': 'one' },
+      { policy: immediatePolicy }
+    )
     const first = subscribeTo(t, world)
     await first.once('turn')
     await first.close()

@@ -11,7 +11,13 @@ import { hash } from '../../../lib/trust/hash.ts'
 import { keyPairFromSeed } from '../../../lib/trust/keys.ts'
 import { subscribe } from '../../../lib/index.ts'
 import { makeArtifact } from '../../support/statements.ts'
-import { codeOf, subscribeTo, nextEvent, socketTimeout, platform } from '../../support/subscribe/subscription-helpers.ts'
+import {
+  codeOf,
+  subscribeTo,
+  nextEvent,
+  socketTimeout,
+  platform
+} from '../../support/subscribe/subscription-helpers.ts'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 /** Creates a swarm owned by the embedding app. */
@@ -96,30 +102,26 @@ test('a caller-supplied corestore is used and left open', socketTimeout, async (
   t.ok(core.writable, 'the app can still use it')
 })
 
-test(
-  'a caller-supplied swarm is shared and left open',
-  socketTimeout,
-  async (t) => {
-    const testnet = await createTestnet(4)
-    t.teardown(() => testnet.destroy(), { order: 9 })
-    const world = await LoopbackPublisher.create(t, testnet.bootstrap)
-    const first = await world.release(1, { 'index.html': 'one' })
-    const [swarm, other] = [appSwarm(testnet.createNode()), appSwarm(testnet.createNode())]
-    t.teardown(() => Promise.all([swarm.destroy(), other.destroy()]), { order: 1 })
-    const chat = { server: true, client: true }
-    const topic = hash([fromText('a chat of the app')])
-    const connected = new Promise<Connection>((resolve) => swarm.on('connection', resolve))
-    await other.join(topic, chat).refresh()
-    await swarm.join(topic, chat).refresh()
-    const connection = await connected
-    const subscription = subscribeTo(t, world, { swarm })
-    await nextEvent(subscription[Symbol.asyncIterator](), 'turn')
-    await subscription.fetch(first.name, world.folder('one'))
-    t.is(readFileSync(world.folder('one/index.html'), 'utf8'), 'one')
-    await subscription.close()
-    t.absent(connection.destroyed, "the app's connection stays open")
-  }
-)
+test('a caller-supplied swarm is shared and left open', socketTimeout, async (t) => {
+  const testnet = await createTestnet(4)
+  t.teardown(() => testnet.destroy(), { order: 9 })
+  const world = await LoopbackPublisher.create(t, testnet.bootstrap)
+  const first = await world.release(1, { 'index.html': 'one' })
+  const [swarm, other] = [appSwarm(testnet.createNode()), appSwarm(testnet.createNode())]
+  t.teardown(() => Promise.all([swarm.destroy(), other.destroy()]), { order: 1 })
+  const chat = { server: true, client: true }
+  const topic = hash([fromText('a chat of the app')])
+  const connected = new Promise<Connection>((resolve) => swarm.on('connection', resolve))
+  await other.join(topic, chat).refresh()
+  await swarm.join(topic, chat).refresh()
+  const connection = await connected
+  const subscription = subscribeTo(t, world, { swarm })
+  await nextEvent(subscription[Symbol.asyncIterator](), 'turn')
+  await subscription.fetch(first.name, world.folder('one'))
+  t.is(readFileSync(world.folder('one/index.html'), 'utf8'), 'one')
+  await subscription.close()
+  t.absent(connection.destroyed, "the app's connection stays open")
+})
 
 test(
   'fetch rejects another platform, a malformed id and an unknown release',

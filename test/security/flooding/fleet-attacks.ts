@@ -90,7 +90,8 @@ export function simulateAttack(attack: FleetAttack, honest: number, seed: number
   const times = [...open].map((node) => outcome.arrivedMs[node] ?? Infinity).filter(isFinite)
   const sorted = times.toSorted((a, b) => a - b)
   return {
-    honest: Array.from({ length: nodes }, (_, node) => node).filter((node) => !isHostile(node)).length,
+    honest: Array.from({ length: nodes }, (_, node) => node).filter((node) => !isHostile(node))
+      .length,
     open: open.size,
     reached: times.length,
     medianMs: sorted[Math.floor(sorted.length / 2)] ?? 0,

@@ -9,7 +9,13 @@ import type { OfferResult } from '../../../lib/evidence/gossip-interface.ts'
 import { discoveryTopic } from '../../../lib/gossip/discovery/topic-shards.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { refusals } from '../../../lib/trust/queries/release-permission.ts'
-import { actNetwork, actNode, brakeBy, liveBrakes, type ActNode } from '../../support/net/signer-evidence.ts'
+import {
+  actNetwork,
+  actNode,
+  brakeBy,
+  liveBrakes,
+  type ActNode
+} from '../../support/net/signer-evidence.ts'
 import { dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
 import { makeNodeWith, pairOf, sameTrustState, until } from '../../support/net/test-network.ts'
 import { person, testNowMs } from '../../support/statements.ts'

@@ -19,7 +19,11 @@ const failures: string[] = []
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 
 for (const siege of fleetAttacks) {
-  const { honest, open, reached, medianMs, lastMs, bytesPerNode } = simulateAttack(siege, nodes, seed)
+  const { honest, open, reached, medianMs, lastMs, bytesPerNode } = simulateAttack(
+    siege,
+    nodes,
+    seed
+  )
   print(siege.name)
   const times = `median ${(medianMs / 1_000).toFixed(1)} s, last ${(lastMs / 1_000).toFixed(1)} s`
   print(`  ${reached} of ${open} open nodes (${honest} honest)`)

@@ -10,10 +10,20 @@ import type { RolloutMemory } from '../../../lib/rollout/decide/memory.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
 import type { EvidenceDraft } from '../../../lib/records/evidence/types.ts'
-import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+import {
+  TestFleet,
+  type TestFleetNode,
+  type TestFleetOptions
+} from '../../support/rollout/test-fleet.ts'
 import { makeTrust, signTrust, wire } from '../../support/statements.ts'
 import { rejects } from '../../support/net/rogue-peer.ts'
-import { makeNodeWith, pairOf, until, type Node, type NodeOptions } from '../../support/net/test-network.ts'
+import {
+  makeNodeWith,
+  pairOf,
+  until,
+  type Node,
+  type NodeOptions
+} from '../../support/net/test-network.ts'
 
 /**
  * A simulated fleet produces evidence. A separate node receives it over real connections and
@@ -81,13 +91,19 @@ function copyEvidence(world: TestFleet, { pool }: Observer): void {
 }
 
 /** The node's decisions over `forMs` of simulated time, given only its own pool. */
-function decideOver(world: TestFleet, observer: Observer, of: TestFleetNode, forMs: number): readonly Decision[] {
+function decideOver(
+  world: TestFleet,
+  observer: Observer,
+  of: TestFleetNode,
+  forMs: number
+): readonly Decision[] {
   const decisions: Decision[] = []
   let memory: RolloutMemory = of.memory
   for (let passedMs = 0; passedMs <= forMs; passedMs += Math.max(SECOND, forMs / 200)) {
     const input = world.inputOf({ ...of, memory })
     const { network } = input
-    const coverage = (release: Bytes, resume: number): number => observer.wire.coverage(release, resume)
+    const coverage = (release: Bytes, resume: number): number =>
+      observer.wire.coverage(release, resume)
     const decision = world.decide({
       ...input,
       nowMs: world.nowMs + passedMs,

@@ -120,7 +120,11 @@ const releases = {
   reused: drawn('release 4, drawn again', 4),
   under: makeSample('release 5', releaseOf({ seq: 5, head: headUnder(2, secondId) }), [3, 4, 12]),
   ahead: makeSample('release 2.1', releaseOf({ epoch: 2, head: headUnder(3, thirdId) }), [2, 4, 5]),
-  later: makeSample('release 6', releaseOf({ seq: 6, ext: [{ tag: 5, bytes: alloc(3) }] }), [1, 2, 3])
+  later: makeSample(
+    'release 6',
+    releaseOf({ seq: 6, ext: [{ tag: 5, bytes: alloc(3) }] }),
+    [1, 2, 3]
+  )
 }
 const [oneId, twoId] = [releases.one, releases.two].map((one) => idOfStatement(one.statement)) as [
   Bytes,

@@ -17,10 +17,23 @@ import {
   EVIDENCE
 } from '../../../lib/records/evidence/types.ts'
 import { sign, type KeyPair } from '../../../lib/trust/keys.ts'
-import { idOfStatement, makeMembership, nodePair, person, testNowMs } from '../../support/statements.ts'
+import {
+  idOfStatement,
+  makeMembership,
+  nodePair,
+  person,
+  testNowMs
+} from '../../support/statements.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { attempt, assertSanity, tryEncode, type FuzzInput, type Outcome, type Target } from './target.ts'
+import {
+  attempt,
+  assertSanity,
+  tryEncode,
+  type FuzzInput,
+  type Outcome,
+  type Target
+} from './target.ts'
 import { network, samples, startStates } from './corpus.ts'
 
 /** Fuzzes the evidence pool with mutated reports, attestations, brakes and beacons. */
@@ -104,7 +117,11 @@ const corpus: readonly EvidenceSample[] = [
 
 const nowS = Math.floor(nowMs / 1_000)
 
-function sealed({ draft: fields, pair }: EvidenceSample, signingPair: KeyPair = pair, tsS = nowS): Bytes {
+function sealed(
+  { draft: fields, pair }: EvidenceSample,
+  signingPair: KeyPair = pair,
+  tsS = nowS
+): Bytes {
   const unsigned = encodeEvidence(network.id, pair.key, tsS, fields)
   return sealEvidence(unsigned, sign(unsigned.canonical, signingPair)).wire
 }

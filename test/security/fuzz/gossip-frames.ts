@@ -5,7 +5,13 @@ import { MINUTE } from '../../../lib/base/units.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
 import { samples } from '../../support/gossip/frame-vectors.ts'
-import { dialAsRogue, greeted, handlerFaults, rejects, type Rogue } from '../../support/net/rogue-peer.ts'
+import {
+  dialAsRogue,
+  greeted,
+  handlerFaults,
+  rejects,
+  type Rogue
+} from '../../support/net/rogue-peer.ts'
 import { item, makeNetwork, makeNode, until } from '../../support/net/test-network.ts'
 import { FuzzRandom } from './random.ts'
 import { mutateBytes, splice } from './mutate.ts'

@@ -96,7 +96,10 @@ async function sanity(): Promise<void> {
     assertSanity(seat.tag === 'added', `a good membership is ${seat.tag}`)
   }
   const other = makeMembership({ network: network.id, slot: 1, node: 60 })
-  assertSanity(slotsNow().addMembership(other, testNowMs).tag === 'added', 'another good membership')
+  assertSanity(
+    slotsNow().addMembership(other, testNowMs).tag === 'added',
+    'another good membership'
+  )
 }
 
 async function run(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
@@ -115,7 +118,11 @@ interface Records {
   readonly list: readonly Bytes[]
 }
 
-async function readRecord(random: FuzzRandom, offered: FuzzInput, { what, list }: Records): Promise<Outcome> {
+async function readRecord(
+  random: FuzzRandom,
+  offered: FuzzInput,
+  { what, list }: Records
+): Promise<Outcome> {
   const bytes = random.pick(list)
   const from = random.pick([...invites, ...certificates])
   const mutated = random.chance(1, 4) ? splice(bytes, from, random) : mutateBytes(bytes, random)
@@ -130,7 +137,8 @@ async function readRecord(random: FuzzRandom, offered: FuzzInput, { what, list }
   }
   return await attempt(
     () => decodeCertificate(mutated),
-    (record) => (equal(concat([encodeCertificate(record), record.signature]), mutated) ? null : wrong)
+    (record) =>
+      equal(concat([encodeCertificate(record), record.signature]), mutated) ? null : wrong
   )
 }
 
@@ -145,7 +153,8 @@ async function runMembership(random: FuzzRandom, offered: FuzzInput): Promise<Ou
       seating = slotsNow().addMembership(read, testNowMs)
       return { read, seating }
     },
-    ({ read, seating: result }) => (result.tag === 'refused' ? null : membershipViolation(read, result))
+    ({ read, seating: result }) =>
+      result.tag === 'refused' ? null : membershipViolation(read, result)
   )
   // The compiler does not see the assignment in the callback.
   const result = seating as SlotClaimResult | null
@@ -155,7 +164,10 @@ async function runMembership(random: FuzzRandom, offered: FuzzInput): Promise<Ou
 }
 
 /** Independently checks the signatures, enroller, slot and dates. */
-function membershipViolation({ invite, certificate }: Membership, result: SlotClaimResult): string | null {
+function membershipViolation(
+  { invite, certificate }: Membership,
+  result: SlotClaimResult
+): string | null {
   const { node, slot, issuedMs } = certificate
   if (result.tag === 'known') {
     const held = seated.some((record) => equal(record.certificate.node, node))

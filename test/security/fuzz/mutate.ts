@@ -17,8 +17,10 @@ const ops: readonly Op[] = [
   flip,
   (bytes, random) => bytes.slice(0, random.below(bytes.byteLength + 1)),
   (bytes, random) => cut(bytes, random, random.below(bytes.byteLength + 1), 1 + random.below(40)),
-  (bytes, random) => put(bytes, random.below(bytes.byteLength + 1), random.bytes(1 + random.below(12)), 0),
-  (bytes, random) => put(bytes, random.below(bytes.byteLength + 1), random.pick(boundaries), random.below(5)),
+  (bytes, random) =>
+    put(bytes, random.below(bytes.byteLength + 1), random.bytes(1 + random.below(12)), 0),
+  (bytes, random) =>
+    put(bytes, random.below(bytes.byteLength + 1), random.pick(boundaries), random.below(5)),
   (bytes, random) => put(bytes, random.below(bytes.byteLength + 1), random.pick(boundaries), 1),
   duplicate,
   swap,
@@ -28,7 +30,8 @@ const ops: readonly Op[] = [
 /** Applies one to three random byte mutations. */
 export function mutateBytes(bytes: Bytes, random: FuzzRandom): Bytes {
   let mutated = bytes
-  for (let times = 1 + random.below(3); times > 0; times--) mutated = random.pick(ops)(mutated, random)
+  for (let times = 1 + random.below(3); times > 0; times--)
+    mutated = random.pick(ops)(mutated, random)
   return mutated
 }
 

@@ -59,13 +59,19 @@ function bodyOf(any: Exclude<ParsedStatement, { tag: 'other' }>): KnownBody {
   return { tag: any.tag, [any.tag]: any.known.body } as unknown as KnownBody
 }
 
-function checkAuthorized(any: ParsedStatement, { trust, trusts }: TrustState, status: string): string | null {
+function checkAuthorized(
+  any: ParsedStatement,
+  { trust, trusts }: TrustState,
+  status: string
+): string | null {
   if (any.tag === 'trust') return null // See `checkChain`.
   if (trust === null) return 'there is no trust'
   const now = rolesOf(trust)
   if (any.tag === 'other') {
     const role = any.known.body.type === 1 ? 'root' : 'release'
-    return any.known.body.type < 128 && status === 'admitted' ? 'unread' : checkThreshold(now, role, any)
+    return any.known.body.type < 128 && status === 'admitted'
+      ? 'unread'
+      : checkThreshold(now, role, any)
   }
   if (any.tag === 'revoke') return checkThreshold(now, 'enrol', any) ?? checkExtensions(any, status)
   const { head } = any.known.body
@@ -77,7 +83,11 @@ function checkAuthorized(any: ParsedStatement, { trust, trusts }: TrustState, st
     if (any.known.body.epoch !== now.epoch) return 'it is of another epoch'
     if (status === 'kept' && checkThreshold(now, 'release', any) !== null)
       return checkThreshold(rolesOf(named), 'release', any)
-    return checkThreshold(now, 'release', any) ?? checkDraw(any, rolesOf(named)) ?? checkExtensions(any, status)
+    return (
+      checkThreshold(now, 'release', any) ??
+      checkDraw(any, rolesOf(named)) ??
+      checkExtensions(any, status)
+    )
   }
   return checkThreshold(now, 'release', any) ?? checkExtensions(any, status)
 }
@@ -158,18 +168,25 @@ function checkChain(
   for (const candidate of [...trusts, ...(trust === null ? [] : [trust])]) {
     const own = rolesOf(candidate)
     const any = { tag: 'trust', known: candidate } as const
-    const isPinned = pinned.has(toHex(candidate.id)) || (checkpoint !== null && equal(candidate.id, checkpoint.id))
+    const isPinned =
+      pinned.has(toHex(candidate.id)) || (checkpoint !== null && equal(candidate.id, checkpoint.id))
     const isFirst = equal(candidate.id, network)
     const isFollowing = sound.some((before) => {
       const old = rolesOf(before)
       const isLater = own.version > old.version && own.epoch >= old.epoch && own.name === old.name
-      return isLater && checkThreshold(old, 'root', any) === null && checkThreshold(own, 'root', any) === null
+      return (
+        isLater &&
+        checkThreshold(old, 'root', any) === null &&
+        checkThreshold(own, 'root', any) === null
+      )
     })
     if (isFirst && (!isZero(candidate.statement.network) || !isProven(own, candidate))) {
       return 'trust 1 without the signature of each of its keys'
     }
-    const isSound = isFirst || isFollowing || (isPinned && checkThreshold(own, 'root', any) === null)
-    if (!isSound && !sound.includes(candidate)) return `trust ${own.version} without its root signatures`
+    const isSound =
+      isFirst || isFollowing || (isPinned && checkThreshold(own, 'root', any) === null)
+    if (!isSound && !sound.includes(candidate))
+      return `trust ${own.version} without its root signatures`
     sound.push(candidate)
   }
   return null

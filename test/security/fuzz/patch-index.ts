@@ -1,11 +1,22 @@
 import { equal, type Bytes } from '../../../lib/base/bytes.ts'
 import { KIB, MIB } from '../../../lib/base/units.ts'
-import { decodePatchIndex, encodePatchIndex, type PatchIndexItem } from '../../../lib/artifact/patch/core-index.ts'
+import {
+  decodePatchIndex,
+  encodePatchIndex,
+  type PatchIndexItem
+} from '../../../lib/artifact/patch/core-index.ts'
 import { rankRoutes } from '../../../lib/artifact/download-routes.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue } from './mutate.ts'
-import { attempt, assertSanity, tryEncode, type FuzzInput, type Outcome, type Target } from './target.ts'
+import {
+  attempt,
+  assertSanity,
+  tryEncode,
+  type FuzzInput,
+  type Outcome,
+  type Target
+} from './target.ts'
 
 /** Fuzzes the index in block 0 of a patch core. */
 export const indices: Target = {
@@ -52,7 +63,9 @@ function sanityOfIndices(): void {
 }
 
 async function runIndex(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
-  const changed = random.chance(1, 2) ? tryEncode(() => encodePatchIndex(mutateItems(random))) : null
+  const changed = random.chance(1, 2)
+    ? tryEncode(() => encodePatchIndex(mutateItems(random)))
+    : null
   const bytes = changed ?? mutateBytes(encodePatchIndex(items), random)
   const blocks = random.chance(1, 4) ? random.below(2_000) : blocksOfItems
   offered.what = `an index of ${blocks} blocks`
@@ -74,7 +87,11 @@ function mutateItems(random: FuzzRandom): readonly PatchIndexItem[] {
   })
 }
 
-function indexViolation(read: readonly PatchIndexItem[], bytes: Bytes, blocks: number): string | null {
+function indexViolation(
+  read: readonly PatchIndexItem[],
+  bytes: Bytes,
+  blocks: number
+): string | null {
   if (!equal(encodePatchIndex(read), bytes)) return 'non-canonical encoding'
   for (const item of read) {
     if (item.kind === 'base') continue

@@ -12,7 +12,10 @@ import { unpackPatch } from '../../../lib/artifact/unpack-patch.ts'
 import { unpackTree } from '../../../lib/artifact/unpack.ts'
 import { decodePatchHeader, encodePatch } from '../../../lib/artifact/patch/format.ts'
 import { packStream, unpackStream } from '../../../lib/artifact/patch/stream-compression.ts'
-import type { StreamDescriptor, PackedStream } from '../../../lib/artifact/patch/stream-descriptor.ts'
+import type {
+  StreamDescriptor,
+  PackedStream
+} from '../../../lib/artifact/patch/stream-descriptor.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 import { FuzzRandom } from './random.ts'

@@ -12,20 +12,43 @@ import {
 import { pathsInHome, type PublisherContext } from '../../../lib/publish/context.ts'
 import { readCard } from '../../../lib/publish/keys/card.ts'
 import { fromLine, toLine } from '../../../lib/publish/z32-file.ts'
-import { draftFromStatement, readAnswers, readRequest } from '../../../lib/publish/drafts/request.ts'
+import {
+  draftFromStatement,
+  readAnswers,
+  readRequest
+} from '../../../lib/publish/drafts/request.ts'
 import { formatJoin, parseJoin } from '../../../lib/trust/join-string.ts'
 import { sign } from '../../../lib/trust/keys.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
-import { entryOf, idOf, idOfStatement, makeAnchor, person, testNowMs } from '../../support/statements.ts'
+import {
+  entryOf,
+  idOf,
+  idOfStatement,
+  makeAnchor,
+  person,
+  testNowMs
+} from '../../support/statements.ts'
 import type { FuzzRandom } from './random.ts'
 import { invites } from './memberships.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { attempt, assertSanity, tryEncode, type FuzzInput, type Outcome, type Target } from './target.ts'
+import {
+  attempt,
+  assertSanity,
+  tryEncode,
+  type FuzzInput,
+  type Outcome,
+  type Target
+} from './target.ts'
 import { network, samples, startStates } from './corpus.ts'
 
 /** Fuzzes the one-line files that signers exchange: requests, answers, cards and invites. */
-export const signerFiles: Target = { name: 'papers', weight: 10, sanity: sanityOfFiles, run: runFiles }
+export const signerFiles: Target = {
+  name: 'papers',
+  weight: 10,
+  sanity: sanityOfFiles,
+  run: runFiles
+}
 
 /** Fuzzes join strings. */
 export const joins: Target = {
@@ -61,7 +84,12 @@ async function contextWith(line: Bytes): Promise<PublisherContext> {
   const disk = new MemoryDisk()
   await disk.writeDurable(path, line)
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
-  return { disk, clock, places: pathsInHome('/desk'), random: { next: () => 0, fill: (bytes) => bytes } }
+  return {
+    disk,
+    clock,
+    places: pathsInHome('/desk'),
+    random: { next: () => 0, fill: (bytes) => bytes }
+  }
 }
 
 interface Reader {
@@ -79,8 +107,7 @@ const readers: readonly Reader[] = [
       const { disk } = await contextWith(line)
       return await attempt(
         () => readRequest(disk, path),
-        ({ statement }) =>
-          same(encodeRequest(statement), line) ? null : 'non-canonical request'
+        ({ statement }) => (same(encodeRequest(statement), line) ? null : 'non-canonical request')
       )
     }
   },
@@ -196,7 +223,10 @@ const joinTexts = [
 
 function sanityOfJoins(): void {
   for (const text of joinTexts) {
-    assertSanity(formatJoin(parseJoin(text).network, parseJoin(text).checkpoint) === text, 'a good join')
+    assertSanity(
+      formatJoin(parseJoin(text).network, parseJoin(text).checkpoint) === text,
+      'a good join'
+    )
   }
 }
 

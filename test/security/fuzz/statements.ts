@@ -40,7 +40,10 @@ function sanity(): void {
     assertSanity(verdict.tag === 'admitted', `a good statement is ${verdict.tag}`)
     if (verdict.tag === 'admitted') believed = verdict.trustState
   }
-  assertSanity(findAdmissionViolation(emptyTrustState(network.id), believed) === null, 'the oracle rejects valid input')
+  assertSanity(
+    findAdmissionViolation(emptyTrustState(network.id), believed) === null,
+    'the oracle rejects valid input'
+  )
 }
 
 function run(random: FuzzRandom, offered: FuzzInput): Outcome {
@@ -117,7 +120,9 @@ function mutateEntries({ statement, signers }: Sample, random: FuzzRandom): Byte
     case 1:
       return put([...rest, chosen, chosen, chosen].toReversed())
     case 2:
-      return put([...rest, otherSignature(statement, n === 0 ? 1 : n), chosen].slice(-entries.length))
+      return put(
+        [...rest, otherSignature(statement, n === 0 ? 1 : n), chosen].slice(-entries.length)
+      )
     case 3:
       return put([...rest, { ...chosen, alg: random.below(256) }])
     case 4:
@@ -177,7 +182,11 @@ function writeBody(body: KnownBody, codes: Set<Code>): Bytes | null {
 function mutateEnvelope({ statement, signers }: Sample, random: FuzzRandom): Bytes {
   const type = random.chance(1, 2) ? random.pick([1, 2, 3, 4, 5, 6, 60, 128, 200]) : statement.type
   const nets = [network.id, otherNetwork.id, new Uint8Array(32), statement.network]
-  return signedBy(statement, { ...statement, type, network: random.pick(nets) }, { signers, random })
+  return signedBy(
+    statement,
+    { ...statement, type, network: random.pick(nets) },
+    { signers, random }
+  )
 }
 
 interface SigningOptions {

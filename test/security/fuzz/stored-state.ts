@@ -14,7 +14,14 @@ import { idOf, idOfStatement, testNowMs, wire } from '../../support/statements.t
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import { findAdmissionViolation } from './oracle.ts'
-import { attempt, assertSanity, refusedWith, type FuzzInput, type Outcome, type Target } from './target.ts'
+import {
+  attempt,
+  assertSanity,
+  refusedWith,
+  type FuzzInput,
+  type Outcome,
+  type Target
+} from './target.ts'
 import { network, samples, fullHistory } from './corpus.ts'
 
 /** Fuzzes start-up from a corrupted or tampered statement folder. */
@@ -66,11 +73,16 @@ async function run(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
  */
 function checkLoadedState(believed: TrustState): string | null {
   const held = [...believed.held].filter(([hex, { parsed, status }]) => {
-    const isKnownResume = parsed.tag === 'control' && parsed.known.body.action === 'resume' && knownIds.has(hex)
+    const isKnownResume =
+      parsed.tag === 'control' && parsed.known.body.action === 'resume' && knownIds.has(hex)
     // Pending statements have no effect and are not advertised.
     return !isKnownResume && status.tag !== 'pending'
   })
-  return findAdmissionViolation(emptyTrustState(network.id), { ...believed, held: new Map(held) }, knownIds)
+  return findAdmissionViolation(
+    emptyTrustState(network.id),
+    { ...believed, held: new Map(held) },
+    knownIds
+  )
 }
 
 const knownIds = new Set(fullHistory.map((statement) => toHex(idOfStatement(statement))))
@@ -176,7 +188,9 @@ function mutatedJournal(random: FuzzRandom): Bytes {
     default: {
       const at = random.below(drafts.length)
       const line = { v: 1, seq: at + 1, ts: testNowMs, ...drafts[at]! }
-      return concat(lines.map((old, i) => (i === at ? withChecksum(mutateValue(line, random, true)) : old)))
+      return concat(
+        lines.map((old, i) => (i === at ? withChecksum(mutateValue(line, random, true)) : old))
+      )
     }
   }
 }

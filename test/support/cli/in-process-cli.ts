@@ -62,7 +62,11 @@ class FakeTerminal implements InputStream {
 /** Runs one `ota-publish` command in this process. */
 export async function runInProcess(
   argv: readonly string[],
-  { env, passphrase, typed = [] }: Pick<InProcessCli, 'env' | 'passphrase'> & { typed?: Uint8Array[] }
+  {
+    env,
+    passphrase,
+    typed = []
+  }: Pick<InProcessCli, 'env' | 'passphrase'> & { typed?: Uint8Array[] }
 ): Promise<PublishCliResult> {
   const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
   const exit = await runProgram(publishProgram(), {
@@ -205,7 +209,17 @@ export class InProcessSigners {
     const [first = ''] = labels
     const cards = labels.flatMap((label) => ['--card', `file:${label}.card`])
     const enroller = flags.includes('--open') ? [] : ['--enroller', `file:${first}.card`]
-    await this.must(first, 'init', '--name', 'demo', ...cards, ...enroller, ...flags, '-o', 'file:t1.req')
+    await this.must(
+      first,
+      'init',
+      '--name',
+      'demo',
+      ...cards,
+      ...enroller,
+      ...flags,
+      '-o',
+      'file:t1.req'
+    )
     const answers = await this.sign('t1', ...labels)
     const { join: text } = await this.must(first, 'commit', 'file:t1.req', ...answers)
     return String(text)

@@ -65,7 +65,10 @@ export async function serveNode(
         params: null
       })
   }
-  const control = createControlHandlers(box.node, deps, { importBundle: unsupported, exportBundle: unsupported })
+  const control = createControlHandlers(box.node, deps, {
+    importBundle: unsupported,
+    exportBundle: unsupported
+  })
   await mkdir(join(home, 'run'), { recursive: true })
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await server.ready()

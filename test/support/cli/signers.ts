@@ -60,7 +60,11 @@ export class Signers {
   }
 
   /** Like `run`, with the passphrase of `keyOwner`. */
-  async runAs(label: string, keyOwner: string, ...args: readonly string[]): Promise<PublishCliResult> {
+  async runAs(
+    label: string,
+    keyOwner: string,
+    ...args: readonly string[]
+  ): Promise<PublishCliResult> {
     const child = this.#spawn(label, args)
     const secret = child.stdio[3]
     if (secret !== null && secret !== undefined && 'end' in secret) {
@@ -176,7 +180,15 @@ export class Signers {
   async propose(request: string, ...flags: readonly string[]): Promise<string> {
     await this.must('a', 'pack', 'build', '-o', 'app.pack')
     const kind = ['--channel', 'stable', '--kind', 'code']
-    const { release } = await this.must('a', 'propose', 'app.pack', ...kind, '-o', request, ...flags)
+    const { release } = await this.must(
+      'a',
+      'propose',
+      'app.pack',
+      ...kind,
+      '-o',
+      request,
+      ...flags
+    )
     return String(release)
   }
 

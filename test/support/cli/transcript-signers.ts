@@ -56,7 +56,10 @@ export class TranscriptSigners {
   ): Promise<PublishCliResult> {
     const args = splitCommand(line)
     const flags = options.online === true ? this.#network : []
-    const result = await this.#inFolder(label, async (cli) => await cli.run(...args, ...flags, '-y'))
+    const result = await this.#inFolder(
+      label,
+      async (cli) => await cli.run(...args, ...flags, '-y')
+    )
     this.#write(label, line, outputLines(result))
     if (result.exit !== 0) this.transcript.push(`  (exit ${result.exit})`)
     return result

@@ -61,8 +61,19 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
   },
   { name: 'rehearsed', rules: { plan: withShadow }, plot: 'good', end: releaseB },
   { name: 'state', rules: { plan: { ...migrating, ...withShadow } }, plot: 'good', end: releaseB },
-  { name: 'state, level 2', rules: { plan: { ...migrating, ...level2 } }, plot: 'good', end: releaseB },
-  { name: 'shadow only', rules: { plan: withShadow }, plot: 'shadow', end: releaseA, left: 'waiting' },
+  {
+    name: 'state, level 2',
+    rules: { plan: { ...migrating, ...level2 } },
+    plot: 'good',
+    end: releaseB
+  },
+  {
+    name: 'shadow only',
+    rules: { plan: withShadow },
+    plot: 'shadow',
+    end: releaseA,
+    left: 'waiting'
+  },
   { name: 'exits at once', rules: exits, plot: 'bad', end: releaseA },
   {
     name: 'exits at once, exclusive',
@@ -241,9 +252,7 @@ export function checkFinalState(sim: SimulatedHost, scenario: UpgradeScenario): 
   if (sim.serving !== end) return `serves ${sim.serving?.slice(0, 1) ?? 'nothing'}`
   if (sim.pointer?.release !== end || pointer?.release !== end) return 'wrong pointer'
   if (left === undefined && pointer.phase !== 'committed') return 'is not committed'
-  const running = [sim.procs.a, sim.procs.b].filter(
-    (proc) => proc !== null && proc.role !== 'down'
-  )
+  const running = [sim.procs.a, sim.procs.b].filter((proc) => proc !== null && proc.role !== 'down')
   if (running.length !== 1) return `${running.length} processes`
   if (running[0]?.gen !== pointer.gen) return 'runs on the wrong state generation'
   if (sim.snapshots.size > 0) return 'a copy is left'
@@ -251,7 +260,8 @@ export function checkFinalState(sim: SimulatedHost, scenario: UpgradeScenario): 
 }
 
 function isFinished({ state, done }: SimulatedHost, plot: Script): boolean {
-  if (plot === 'again') return done.some((command) => command.tag === 'report' && command.again === true)
+  if (plot === 'again')
+    return done.some((command) => command.tag === 'report' && command.again === true)
   const current = state.pointer?.release
   switch (plot) {
     case 'good':

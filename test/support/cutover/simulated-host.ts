@@ -290,8 +290,10 @@ export class SimulatedHost {
       if (proc?.role === 'primary') throw new Error(`${tag} beside a writer`)
     }
     const outcome = this.rules[tag] ?? 'sealed'
-    if (outcome === 'same') return emit({ tag: 'sealed', op, gen: (command as { to: Pair }).to.gen })
-    if (outcome !== 'sealed' && outcome !== 'silent') return emit({ tag: 'failed', op, reason: outcome })
+    if (outcome === 'same')
+      return emit({ tag: 'sealed', op, gen: (command as { to: Pair }).to.gen })
+    if (outcome !== 'sealed' && outcome !== 'silent')
+      return emit({ tag: 'failed', op, reason: outcome })
     if (outcome === 'silent') return
     const gen = `${tag === 'migrate' ? 2 : 1}-${this.gens.size + 10 * op}`
     this.gens.set(gen, { sealed: false, op, rejected: false })

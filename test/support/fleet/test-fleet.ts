@@ -9,7 +9,15 @@ import { join } from 'node:path'
 import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
 import { Ceremony } from '../../demo/ceremony.ts'
 import { Fleet, type Member } from '../../demo/fleet.ts'
-import { environment, killAll, run, start, stop, stopAll, type Ended } from '../../demo/processes.ts'
+import {
+  environment,
+  killAll,
+  run,
+  start,
+  stop,
+  stopAll,
+  type Ended
+} from '../../demo/processes.ts'
 import type { Shipped } from '../../demo/releases.ts'
 import { publishInProcess } from './in-process-publisher.ts'
 import { repoRoot } from '../paths.ts'
@@ -46,7 +54,10 @@ export interface FleetEnvironment {
 }
 
 /** Creates an environment that is cleaned up even if the test fails or times out. */
-export async function createFleetEnvironment(t: TestContext, nodes: number): Promise<FleetEnvironment> {
+export async function createFleetEnvironment(
+  t: TestContext,
+  nodes: number
+): Promise<FleetEnvironment> {
   const root = await mkdtemp(join(tmpdir(), 'upswell-e2e-'))
   const testnet = await createTestnet(6)
   const keepFiles = process.env['UPSWELL_KEEP'] !== undefined
@@ -166,7 +177,9 @@ export async function until(
     if (performance.now() > deadline) {
       const logs = await Promise.all(fleet.members.map(logTail))
       const details = `${summary(fleet)}\n${logs.join('\n')}`
-      throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${description}: ${details}`)
+      throw new Error(
+        `timed out after ${timeoutMs / 1_000} s waiting for ${description}: ${details}`
+      )
     }
     await new Promise((resolve) => setTimeout(resolve, 200))
   }

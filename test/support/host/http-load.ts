@@ -19,7 +19,12 @@ const idleTimeoutMs = 100
 
 /** Sends requests at a steady rate. With `keepAlive`, every second one reuses a connection. */
 export function startLoad(port: number, everyMs = 10, keepAlive = true): Load {
-  const keepAliveAgent = new Agent({ keepAlive: true, maxSockets: 4, scheduling: 'fifo', timeout: idleTimeoutMs })
+  const keepAliveAgent = new Agent({
+    keepAlive: true,
+    maxSockets: 4,
+    scheduling: 'fifo',
+    timeout: idleTimeoutMs
+  })
   const answers = new Map<string, number>()
   const open = new Set<Promise<void>>()
   const awaited = new Map<string, () => void>()

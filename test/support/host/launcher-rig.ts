@@ -6,7 +6,12 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Event } from '../../../lib/cutover/events.ts'
 import type { SlotName } from '../../../lib/cutover/state.ts'
-import { noLocalApp, makeRunSpec, readOtaJson, writeRunSpec } from '../../../lib/deploy/app/runspec.ts'
+import {
+  noLocalApp,
+  makeRunSpec,
+  readOtaJson,
+  writeRunSpec
+} from '../../../lib/deploy/app/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import type { LauncherView } from '../../../lib/host/launcher/types.ts'
@@ -195,7 +200,11 @@ export class LauncherRig {
 }
 
 /** A tree of `fixtures/apps` with changes in its `ota.json`, and the client library beside it. */
-export async function makeTree(tree: string, app: string, change: OtaOverrides = {}): Promise<void> {
+export async function makeTree(
+  tree: string,
+  app: string,
+  change: OtaOverrides = {}
+): Promise<void> {
   await rm(tree, { recursive: true, force: true })
   await cp(resolve('fixtures/apps', app), tree, { recursive: true })
   await vendor(tree)

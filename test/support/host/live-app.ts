@@ -37,16 +37,23 @@ export async function tryUpgrade(conductor: TestDaemon, app: AppName): Promise<s
 }
 
 /** Sends a GET, or a PUT with `body`, to the app's public address. */
-export async function requestApp(conductor: TestDaemon, path: string, body?: string): Promise<string> {
+export async function requestApp(
+  conductor: TestDaemon,
+  path: string,
+  body?: string
+): Promise<string> {
   const { listens } = await conductor.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return await new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'PUT'
-    const outgoing = request({ host: '127.0.0.1', port, path, method, agent: false }, (response) => {
-      let text = ''
-      response.setEncoding('utf8').on('data', (part: string) => (text += part))
-      response.on('end', () => resolve(text))
-    })
+    const outgoing = request(
+      { host: '127.0.0.1', port, path, method, agent: false },
+      (response) => {
+        let text = ''
+        response.setEncoding('utf8').on('data', (part: string) => (text += part))
+        response.on('end', () => resolve(text))
+      }
+    )
     outgoing.on('error', reject)
     outgoing.end(body)
   })

@@ -30,7 +30,10 @@ export async function prepareMigration(
 }
 
 /** Runs the migration and asserts that the old state is intact and no debris remains. */
-export async function runMigration(t: TestContext, { lab, from, before }: PreparedMigration): Promise<Event> {
+export async function runMigration(
+  t: TestContext,
+  { lab, from, before }: PreparedMigration
+): Promise<Event> {
   const event = await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
   t.is(await lab.digest(lab.home.gens.path(from.gen)), before, 'the old state is byte-equal')
   if (event.tag !== 'sealed') {

@@ -73,7 +73,14 @@ export function writeSourceFiles(folder: string, files: Files): void {
 }
 
 export function git(folder: string, ...args: readonly string[]): string {
-  const config = ['-c', 'user.name=a', '-c', 'user.email=a@localhost', '-c', 'init.defaultBranch=main']
+  const config = [
+    '-c',
+    'user.name=a',
+    '-c',
+    'user.email=a@localhost',
+    '-c',
+    'init.defaultBranch=main'
+  ]
   const env = { PATH: process.env['PATH'], HOME: folder, GIT_CONFIG_NOSYSTEM: '1' }
   return execFileSync('git', [...config, ...args], { cwd: folder, env, encoding: 'utf8' }).trim()
 }

@@ -78,7 +78,12 @@ export class TestDaemon {
   #timer: NodeJS.Timeout | null = null
   #watchers = new Set<() => void>()
 
-  private constructor(machine: Deployer, log: Log, root: string, laid: ReadonlyMap<string, CustomRelease>) {
+  private constructor(
+    machine: Deployer,
+    log: Log,
+    root: string,
+    laid: ReadonlyMap<string, CustomRelease>
+  ) {
     this.deployer = machine
     this.#log = log
     this.#root = root

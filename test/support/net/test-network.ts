@@ -3,7 +3,12 @@ import { Authority } from '../../../lib/authority/authority.ts'
 import { alloc, concat, copy, equal, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import type { Clock, Log } from '../../../lib/base/ports.ts'
 import { DAY } from '../../../lib/base/units.ts'
-import type { EvidencePool, OfferResult, SetRef, SetView } from '../../../lib/evidence/gossip-interface.ts'
+import type {
+  EvidencePool,
+  OfferResult,
+  SetRef,
+  SetView
+} from '../../../lib/evidence/gossip-interface.ts'
 import type { GossipOptions } from '../../../lib/gossip/options.ts'
 import { GossipNetwork } from '../../../lib/gossip/gossip-network.ts'
 import type { GossipAuthority } from '../../../lib/gossip/authority-source.ts'
@@ -248,7 +253,11 @@ export async function makeNodeWith<P extends EvidencePool>(
 }
 
 /** Polls until `condition` is true; rejects after `limitMs`. */
-export async function until(label: string, condition: () => boolean, limitMs = 40_000): Promise<void> {
+export async function until(
+  label: string,
+  condition: () => boolean,
+  limitMs = 40_000
+): Promise<void> {
   const clock = realClock()
   const endMs = clock.steadyMs() + limitMs
   while (!condition()) {

@@ -9,7 +9,12 @@ import type { Step } from '../../../lib/cutover/step-builder.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import { applyLine, emptyState } from '../../../lib/cutover/journal-replay.ts'
 import { recover, type RecoveryInput } from '../../../lib/cutover/recover.ts'
-import { type SlotName, type CutoverState, defaultHandoverPlan, type HandoverPlan } from '../../../lib/cutover/state.ts'
+import {
+  type SlotName,
+  type CutoverState,
+  defaultHandoverPlan,
+  type HandoverPlan
+} from '../../../lib/cutover/state.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
 import type { LauncherView } from '../../../lib/host/launcher/types.ts'
 import type { PeerView } from '../../../lib/gossip/options.ts'
@@ -138,7 +143,12 @@ export class FakeDeployer implements Machine {
         const { op, release } = command
         if (this.unfit.has(release)) return [{ tag: 'failed', op, reason: 'not-eligible' }]
         const times = { warmMs: 60_000, observeMs: 600_000 }
-        const defaults = { ...defaultHandoverPlan, gen: '0-1', handover: 'overlap' as const, ...times }
+        const defaults = {
+          ...defaultHandoverPlan,
+          gen: '0-1',
+          handover: 'overlap' as const,
+          ...times
+        }
         const plan = { ...defaults, ...this.plan }
         return [{ tag: 'prepared', op: command.op, plan }]
       }
@@ -329,7 +339,13 @@ export class NodeHarness {
    */
   static async open(
     network: TestNetwork,
-    { before = null, level = 'auto', wants = {}, eras, startMs = testNowMs }: NodeHarnessOptions = {}
+    {
+      before = null,
+      level = 'auto',
+      wants = {},
+      eras,
+      startMs = testNowMs
+    }: NodeHarnessOptions = {}
   ): Promise<NodeHarness> {
     const disk = before?.disk ?? new MemoryDisk()
     const machine = before?.machine ?? new FakeDeployer(disk, [])
@@ -356,7 +372,11 @@ export class NodeHarness {
       pids: { daemon: 2, launcher: 1 },
       ...wants
     }
-    const harness = new NodeHarness(network, { disk, machine }, { authority, said, options, eras, startMs })
+    const harness = new NodeHarness(
+      network,
+      { disk, machine },
+      { authority, said, options, eras, startMs }
+    )
     await harness.node.ready()
     return harness
   }
@@ -364,7 +384,8 @@ export class NodeHarness {
   /** Delivers statements in order and returns the last verdict. */
   async deliver(...statements: readonly Statement[]): Promise<AdmissionVerdict | null> {
     let verdict: AdmissionVerdict | null = null
-    for (const statement of statements) verdict = await this.authority.intake(wire(statement), 'test')
+    for (const statement of statements)
+      verdict = await this.authority.intake(wire(statement), 'test')
     return verdict
   }
 

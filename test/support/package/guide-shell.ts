@@ -34,7 +34,11 @@ export class GuideShell {
   /** Runs a command and returns its exit code and combined output. */
   run(command: string): { readonly exit: number | null; readonly said: string } {
     const options = { cwd: this.#project, env: this.#env, encoding: 'utf8' } as const
-    const { stdout, stderr, status } = spawnSync('bash', ['-ec', this.#substitute(command)], options)
+    const { stdout, stderr, status } = spawnSync(
+      'bash',
+      ['-ec', this.#substitute(command)],
+      options
+    )
     return { exit: status, said: stdout + stderr }
   }
 
@@ -120,7 +124,10 @@ function nonInteractive(text: string): string {
   return text.replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
 }
 
-async function until(reached: () => boolean | Promise<boolean>, describe: () => string): Promise<void> {
+async function until(
+  reached: () => boolean | Promise<boolean>,
+  describe: () => string
+): Promise<void> {
   const endMs = performance.now() + timeoutMs
   while (!(await reached())) {
     if (performance.now() > endMs) throw new Error(`timed out: ${describe()}`)

@@ -209,7 +209,9 @@ export class TestFleet {
   /** Publishes a beacon for the current trust state. */
   beacon(by: number, seq: number, overrides: Partial<Beacon> = {}): string {
     const { trustState, nowMs: atMs } = this
-    return this.deliver(beacon({ network: this.network.id, trustState, by, seq, atMs, ...overrides }))
+    return this.deliver(
+      beacon({ network: this.network.id, trustState, by, seq, atMs, ...overrides })
+    )
   }
 
   /** Marks the release as running on every node. */

@@ -42,7 +42,15 @@ export function quickStandard(nodes: number): Policy {
 }
 
 /** Creates a simulation with a base failure rate of 1 %. */
-export function createSimulation(options: Partial<SimulationOptions> & { readonly seed: number }): Simulation {
+export function createSimulation(
+  options: Partial<SimulationOptions> & { readonly seed: number }
+): Simulation {
   const nodes = options.nodes ?? 2_000
-  return new Simulation({ nodes, policy: planFor(nodes), basePpm: 10_000, effect: none, ...options })
+  return new Simulation({
+    nodes,
+    policy: planFor(nodes),
+    basePpm: 10_000,
+    effect: none,
+    ...options
+  })
 }

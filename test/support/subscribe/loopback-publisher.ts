@@ -84,7 +84,10 @@ export class LoopbackPublisher {
     this.#nowMs = deps.nowMs
   }
 
-  static async create(t: TestContext, bootstrap: GossipOptions['bootstrap'] = 'none'): Promise<LoopbackPublisher> {
+  static async create(
+    t: TestContext,
+    bootstrap: GossipOptions['bootstrap'] = 'none'
+  ): Promise<LoopbackPublisher> {
     const root = await t.tmp()
     const nowMs = clock.wallMs() - DAY
     const network = foundNetwork({ issuedMs: nowMs, expiresMs: nowMs + 365 * DAY })
@@ -98,7 +101,10 @@ export class LoopbackPublisher {
     })
     await authority.intake(bytesOf(network.first), 'test')
     const pool = new Pool(authority.trustState)
-    const store = new ReleaseStore(clock, realRandom(), silent, { disk, folder: join(folder, 'store') })
+    const store = new ReleaseStore(clock, realRandom(), silent, {
+      disk,
+      folder: join(folder, 'store')
+    })
     await store.ready()
     const wire = openGossip(authority, pool, bootstrap)
     await wire.ready()
@@ -205,7 +211,11 @@ interface Deps {
   readonly nowMs: number
 }
 
-function openGossip(authority: Authority, pool: Pool, bootstrap: GossipOptions['bootstrap']): GossipNetwork {
+function openGossip(
+  authority: Authority,
+  pool: Pool,
+  bootstrap: GossipOptions['bootstrap']
+): GossipNetwork {
   return new GossipNetwork(clock, realRandom(), silent, {
     authority,
     pool,

@@ -4,7 +4,11 @@ import type { PatchStreams } from '../../../lib/artifact/patch/streams.ts'
 import { concat, type Bytes } from '../../../lib/base/bytes.ts'
 
 /** Applies one patch window's streams to `source` and returns the target bytes. */
-export async function applyStreams(source: Bytes, targetSize: number, streams: PatchStreams): Promise<Bytes> {
+export async function applyStreams(
+  source: Bytes,
+  targetSize: number,
+  streams: PatchStreams
+): Promise<Bytes> {
   const parts: Bytes[] = []
   const extra = bufferedLiterals(streams.extra)
   const window = { ...streams, extra, targetSize, sourceSize: source.byteLength }

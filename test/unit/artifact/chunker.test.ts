@@ -2,7 +2,11 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { closesGroup, nextChunkSize, gearTable } from '../../../lib/artifact/chunker.ts'
-import { chunkTree, readSequence, buildContentSequence } from '../../../lib/artifact/content-sequence.ts'
+import {
+  chunkTree,
+  readSequence,
+  buildContentSequence
+} from '../../../lib/artifact/content-sequence.ts'
 import { scanTree } from '../../../lib/artifact/scan.ts'
 import { concat, copy, equal, type Bytes } from '../../../lib/base/bytes.ts'
 import { chunkBytesMax } from '../../../lib/base/limits.ts'
@@ -71,7 +75,8 @@ test('boundaries match a byte-by-byte reference implementation', (t) => {
     const bytes = (seed === 5 ? prose : noise)(size + seed, seed).subarray(seed)
     for (let at = 0; at < size; at += nextChunkSize(bytes, at)) {
       const expected = referenceCut(bytes, at)
-      if (nextChunkSize(bytes, at) !== expected) t.is(nextChunkSize(bytes, at), expected, `${seed}: from ${at}`)
+      if (nextChunkSize(bytes, at) !== expected)
+        t.is(nextChunkSize(bytes, at), expected, `${seed}: from ${at}`)
     }
   }
   t.pass()

@@ -39,7 +39,10 @@ test('long literals are unpacked piece by piece, and must be as long as declared
     (await read(at, size)).map((byte) => byte ^ 0x55)
   // `early` fails before its first read, as happens when a window starts with copies.
   const early = new StreamedLiterals(readCorrupted, desc)
-  t.is(await codeOf(readAll(new StreamedLiterals(readCorrupted, desc), raw.byteLength)), 'PATCH_FAILED')
+  t.is(
+    await codeOf(readAll(new StreamedLiterals(readCorrupted, desc), raw.byteLength)),
+    'PATCH_FAILED'
+  )
   t.is(await codeOf(readAll(early, raw.byteLength)), 'PATCH_FAILED')
 })
 

@@ -112,7 +112,10 @@ test('case-insensitive collisions and entries nested under entries are rejected'
   t.is(await encodeError([file('straße'), file('STRASSE')]), 'BAD_TREE', 'ß and ss')
   t.is(await encodeError([file('a'), file('a/b')]), 'BAD_TREE')
   t.is(await encodeError([{ tag: 'folder', path: 'a' }, file('a/b')]), 'BAD_TREE')
-  t.is(await encodeError([{ tag: 'link', path: 'a', target: 'b' }, file('a/c'), file('b')]), 'BAD_TREE')
+  t.is(
+    await encodeError([{ tag: 'link', path: 'a', target: 'b' }, file('a/c'), file('b')]),
+    'BAD_TREE'
+  )
   t.is(await encodeError([file('lib/a'), file('lib/b'), file('libs')]), null)
   t.is(foldPathCase('STRASSE'), foldPathCase('straße'))
 })

@@ -2,13 +2,24 @@
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { packTree } from '../../../lib/artifact/pack.ts'
-import { decodePatchIndex, encodePatchIndex, type PatchIndexItem } from '../../../lib/artifact/patch/core-index.ts'
+import {
+  decodePatchIndex,
+  encodePatchIndex,
+  type PatchIndexItem
+} from '../../../lib/artifact/patch/core-index.ts'
 import { packPatches } from '../../../lib/artifact/patch/pack-patches.ts'
 import { rankRoutes } from '../../../lib/artifact/download-routes.ts'
 import { concat, equal, type Bytes } from '../../../lib/base/bytes.ts'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
-import { artifactOf, disk, noise, prose, writeTree, type TreeSpec } from '../../support/artifact/trees.ts'
+import {
+  artifactOf,
+  disk,
+  noise,
+  prose,
+  writeTree,
+  type TreeSpec
+} from '../../support/artifact/trees.ts'
 
 async function packSpec(t: TestContext, spec: TreeSpec) {
   const folder = await writeTree(join(await t.tmp(), 'tree'), spec)
@@ -102,7 +113,10 @@ test('routes are sorted by cost and always include chunks', (t) => {
     rankRoutes({ ...base, items: [], local: [] }).map(({ tag }) => tag),
     ['chunks']
   )
-  const costly = { ...base, items: [{ ...patchFrom(1, 9_000), chunkBytes: 2_000 } as PatchIndexItem] }
+  const costly = {
+    ...base,
+    items: [{ ...patchFrom(1, 9_000), chunkBytes: 2_000 } as PatchIndexItem]
+  }
   t.is(rankRoutes(costly)[0]?.tag, 'chunks', 'few lacking chunks cost less than a patch')
 })
 
@@ -140,7 +154,11 @@ test('S34 a malformed index is rejected', (t) => {
     ['an empty route', encodePatchIndex([patchFrom(1, 0)]), 1],
     ['a window of 30 bits', encodePatchIndex([{ kind: 'solid', place: place(1, 5, 30) }]), 2],
     ['no item', encodePatchIndex([]), 1],
-    ['ten items', encodePatchIndex(Array.from({ length: 10 }, (_, i) => patchFrom(1, 10, i + 1))), 11]
+    [
+      'ten items',
+      encodePatchIndex(Array.from({ length: 10 }, (_, i) => patchFrom(1, 10, i + 1))),
+      11
+    ]
   ]
   for (const [label, bytes, blocks] of cases) {
     try {

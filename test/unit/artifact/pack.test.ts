@@ -8,7 +8,15 @@ import { decodeHead } from '../../../lib/artifact/tree-head.ts'
 import { packTree } from '../../../lib/artifact/pack.ts'
 import { equal, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { KIB } from '../../../lib/base/units.ts'
-import { codeOf, disk, noise, packFolder, prose, writeTree, type TreeSpec } from '../../support/artifact/trees.ts'
+import {
+  codeOf,
+  disk,
+  noise,
+  packFolder,
+  prose,
+  writeTree,
+  type TreeSpec
+} from '../../support/artifact/trees.ts'
 
 const spec: TreeSpec = {
   'bin/run': { exec: '#!/bin/sh\n' },
@@ -24,7 +32,10 @@ const spec: TreeSpec = {
 test('equal files give equal digests and keys, whatever their order and times', async (t) => {
   const root = await t.tmp()
   const first = await writeTree(`${root}/one`, spec)
-  const second = await writeTree(`${root}/two`, Object.fromEntries(Object.entries(spec).toReversed()))
+  const second = await writeTree(
+    `${root}/two`,
+    Object.fromEntries(Object.entries(spec).toReversed())
+  )
   await utimes(`${second}/a/b`, 1, 1)
   const [a, b] = [await packTree(disk, first), await packTree(disk, second)]
   t.is(toHex(a.treeDigest), toHex(b.treeDigest))

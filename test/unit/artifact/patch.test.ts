@@ -13,7 +13,12 @@ import { alignTarget } from '../../../lib/artifact/patch/align.ts'
 import { encodeStreams } from '../../../lib/artifact/patch/streams.ts'
 import { suffixArray } from '../../../lib/artifact/patch/suffix-array.ts'
 import { splitIntoWindows } from '../../../lib/artifact/patch/windows.ts'
-import { decodeManifest, encodeManifest, treeDigest, totalFileBytes } from '../../../lib/artifact/manifest.ts'
+import {
+  decodeManifest,
+  encodeManifest,
+  treeDigest,
+  totalFileBytes
+} from '../../../lib/artifact/manifest.ts'
 import { compare, concat, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
@@ -47,7 +52,9 @@ test('the longest match agrees with a brute-force search', (t) => {
         for (let at = 0; at < source.length; at += 1)
           max = Math.max(max, matchLength(source, at, target, k))
         const found = matches.size(k)
-        return found === max && (found === 0 || matchLength(source, matches.at(k), target, k) === found)
+        return (
+          found === max && (found === 0 || matchLength(source, matches.at(k), target, k) === found)
+        )
       })
     }),
     { numRuns: 300 }
@@ -83,7 +90,8 @@ test('ops make the target from the source, whatever the threshold', async (t) =>
         const ops = alignTarget(matches, threshold)
         if (ops.some(({ copy, extra }) => copy + extra < 1)) return false
         const streams = encodeStreams(source, target, ops)
-        if (toHex(await applyStreams(source, target.byteLength, streams)) !== toHex(target)) return false
+        if (toHex(await applyStreams(source, target.byteLength, streams)) !== toHex(target))
+          return false
       }
       return true
     }),
@@ -250,7 +258,11 @@ test('a patch of equal trees carries no content', async (t) => {
 test('a patch in many windows gives the same tree', async (t) => {
   const [old, now] = [
     await createTree(t, { one: prose(900_000), two: prose(700_000, 3), three: 'x' }),
-    await createTree(t, { one: changed(prose(900_000)), two: changed(prose(700_000, 3)), four: 'y' })
+    await createTree(t, {
+      one: changed(prose(900_000)),
+      two: changed(prose(700_000, 3)),
+      four: 'y'
+    })
   ]
   const patch = await createPatch(old, now, 26 * 1024 * 1024)
   await verifyTree(disk, await unpack(t, patch, old, now), now.artifact, now.manifest)

@@ -21,7 +21,9 @@ test('a scan lists files in manifest order, so local chunks can be reused', asyn
   const { entries } = await scanTree(disk, old)
   const paths = entries.map(({ path }) => path)
   t.alike(paths, paths.toSorted())
-  const packed = await packFolder(await writeTree(`${root}/new`, { ...misorderedTree(), z: noise(9, 9) }))
+  const packed = await packFolder(
+    await writeTree(`${root}/new`, { ...misorderedTree(), z: noise(9, 9) })
+  )
   let need = Infinity
   await unpackTree(disk, {
     artifact: packed.artifact,

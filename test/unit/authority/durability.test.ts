@@ -81,7 +81,10 @@ test('a power cut at any write loses no height, statement or abort', async (t) =
     if (is < was) t.fail(`cut ${cut}: the abort is forgotten`)
     await restarted.take(...history)
     t.alike(restarted.authority.height('stable'), { epoch: 2, seq: 4 }, `cut ${cut}`)
-    t.alike(authorityDigest(restarted.authority.trustState), authorityDigest(whole.authority.trustState))
+    t.alike(
+      authorityDigest(restarted.authority.trustState),
+      authorityDigest(whole.authority.trustState)
+    )
   }
 })
 
@@ -108,7 +111,11 @@ test('heights outlive the releases that set them', async (t) => {
   await disk.remove(`home/statements/trusted/${toZ32(idOfStatement(release(7)))}`)
   const restarted = await bareNode(network, { disk })
   t.is(restarted.authority.trustState.releases.length, 0)
-  t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 7 }, 'a store that comes back shorter')
+  t.alike(
+    restarted.authority.height('stable'),
+    { epoch: 1, seq: 7 },
+    'a store that comes back shorter'
+  )
 })
 
 test('eviction removes files and survives a restart', async (t) => {

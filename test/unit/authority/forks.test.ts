@@ -51,7 +51,8 @@ function offers(node: TestNode, ...statements: readonly Statement[]): boolean {
   const listed = new Set(node.authority.list().map(({ id }) => toHex(id)))
   return statements.every(
     (statement) =>
-      listed.has(toHex(idOfStatement(statement))) && node.authority.read(idOfStatement(statement)) !== null
+      listed.has(toHex(idOfStatement(statement))) &&
+      node.authority.read(idOfStatement(statement)) !== null
   )
 }
 

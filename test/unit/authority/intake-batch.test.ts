@@ -53,7 +53,9 @@ test('a disk error fails the whole batch', async (t) => {
   node.disk.beforeWrite = () => {
     if (++writes === 3) throw new OtaError('NO_SPACE', 'the disk is full')
   }
-  const tries = await Promise.allSettled(all.map((item) => node.authority.intake(wire(item), 'test')))
+  const tries = await Promise.allSettled(
+    all.map((item) => node.authority.intake(wire(item), 'test'))
+  )
   t.ok(tries.every((item) => item.status === 'rejected' && isOtaError(item.reason, 'NO_SPACE')))
   t.is(node.authority.trustState, before)
   const ids = all.map((item, index) => ({
@@ -65,7 +67,8 @@ test('a disk error fails the whole batch', async (t) => {
   }))
   t.is(node.authority.wants(ids).length, all.length, 'all of it is asked for again')
   node.disk.beforeWrite = () => {}
-  for (const item of all) t.is(verdictText(await node.authority.intake(wire(item), 'test')), 'admitted')
+  for (const item of all)
+    t.is(verdictText(await node.authority.intake(wire(item), 'test')), 'admitted')
 })
 
 test('a malformed statement does not affect the rest of its batch', async (t) => {

@@ -69,7 +69,12 @@ const deliveries: readonly Statement[] = [
   revoke,
   ...everything.flatMap((one) => one.entries.map((entry) => ({ ...one, entries: [entry] })))
 ]
-const routineEvents = ['authority.admitted', 'authority.pending', 'authority.refused', 'authority.lapsed']
+const routineEvents = [
+  'authority.admitted',
+  'authority.pending',
+  'authority.refused',
+  'authority.lapsed'
+]
 
 test('any delivery order yields the same trust state', async (t) => {
   const reference = await filled(deliveries)
@@ -100,7 +105,10 @@ test('the trust state survives a restart', async (t) => {
   const node = await filled(deliveries)
   const restarted = await node.restart()
   t.alike(listing(restarted), listing(node))
-  t.alike(authorityDigest(restarted.authority.trustState), authorityDigest(node.authority.trustState))
+  t.alike(
+    authorityDigest(restarted.authority.trustState),
+    authorityDigest(node.authority.trustState)
+  )
   t.alike(restarted.disk.files(), node.disk.files(), 'nothing is rewritten without need')
   t.is(restarted.events.filter(({ event }) => !routineEvents.includes(event)).length, 0)
 })

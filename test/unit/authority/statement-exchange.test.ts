@@ -124,42 +124,38 @@ test('a peer that overstates its signatures is asked only once', async (t) => {
   t.is(node.authority.trustState.held.get(toHex(lie.id))!.parsed.known.signers.length, 2)
 })
 
-test(
-  'S20 a node 400 trusts behind catches up in bounded steps',
-  slow,
-  async (t) => {
-    const chain = Array.from({ length: 400 }, (_, index) => {
-      const version = index + 2
-      const root = { members: [version, version + 1, version + 2], threshold: 2 }
-      const trust = makeTrust({ version, roles: { root } })
-      return signTrust(id, trust, [version, version + 1])
-    })
-    const source = await nodeOf(network)
-    await Promise.all(chain.map((item) => source.authority.intake(wire(item), 'feed')))
-    t.is(source.authority.trustState.trust?.body.version, 401)
-    let node = await nodeOf(network)
-    const versions: number[] = []
-    for (let cycle = 0; cycle < 8; cycle++) {
-      const before = node.authority.trustState.trust!.body.version
-      await pull(source, node)
-      const { version } = node.authority.trustState.trust!.body
-      t.ok(version - before <= trustStepsMax, `from ${before} to ${version}`)
-      versions.push(version)
-      node = await node.restart()
-      t.is(node.authority.trustState.trust?.body.version, version, 'each step is kept')
-      if (version === 401) break
-    }
-    t.is(versions.at(-1), 401)
-    const ids = chain.map((item, index) => {
-      return { type: 1, id: idOfStatement(item), a: index + 2, b: 0, sigs: 2 }
-    })
-    const fresh = await nodeOf(network)
-    const wanted = fresh.authority.wants(ids)
-    t.is(wanted.length, trustStepsMax, 'no more than a cycle is asked for')
-    t.alike(wanted[0], idOfStatement(chain.at(-1)!), 'the newest first: it may need no walk')
-    t.alike(wanted[1], idOfStatement(chain[0]!), 'then upwards, each a step that holds')
+test('S20 a node 400 trusts behind catches up in bounded steps', slow, async (t) => {
+  const chain = Array.from({ length: 400 }, (_, index) => {
+    const version = index + 2
+    const root = { members: [version, version + 1, version + 2], threshold: 2 }
+    const trust = makeTrust({ version, roles: { root } })
+    return signTrust(id, trust, [version, version + 1])
+  })
+  const source = await nodeOf(network)
+  await Promise.all(chain.map((item) => source.authority.intake(wire(item), 'feed')))
+  t.is(source.authority.trustState.trust?.body.version, 401)
+  let node = await nodeOf(network)
+  const versions: number[] = []
+  for (let cycle = 0; cycle < 8; cycle++) {
+    const before = node.authority.trustState.trust!.body.version
+    await pull(source, node)
+    const { version } = node.authority.trustState.trust!.body
+    t.ok(version - before <= trustStepsMax, `from ${before} to ${version}`)
+    versions.push(version)
+    node = await node.restart()
+    t.is(node.authority.trustState.trust?.body.version, version, 'each step is kept')
+    if (version === 401) break
   }
-)
+  t.is(versions.at(-1), 401)
+  const ids = chain.map((item, index) => {
+    return { type: 1, id: idOfStatement(item), a: index + 2, b: 0, sigs: 2 }
+  })
+  const fresh = await nodeOf(network)
+  const wanted = fresh.authority.wants(ids)
+  t.is(wanted.length, trustStepsMax, 'no more than a cycle is asked for')
+  t.alike(wanted[0], idOfStatement(chain.at(-1)!), 'the newest first: it may need no walk')
+  t.alike(wanted[1], idOfStatement(chain[0]!), 'then upwards, each a step that holds')
+})
 
 test('a flood of revocations does not hide a pause', async (t) => {
   const source = await nodeOf(network)

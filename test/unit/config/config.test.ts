@@ -36,7 +36,10 @@ test('a missing file is an error only if it was specified', async (t) => {
 })
 
 test('precedence is flags, environment, drop-ins, then the main file', async (t) => {
-  const file = await writeConfig(t, 'level = "auto"\nchannel = "a"\n[swarm]\nport = 1\nhost = "h"\n')
+  const file = await writeConfig(
+    t,
+    'level = "auto"\nchannel = "a"\n[swarm]\nport = 1\nhost = "h"\n'
+  )
   await mkdir(`${file}.d`)
   await writeFile(join(`${file}.d`, '10-a.toml'), 'channel = "b"\n[swarm]\nport = 2\n')
   await writeFile(join(`${file}.d`, '20-b.toml'), '[swarm]\nport = 3\n')
@@ -126,7 +129,9 @@ test('all errors are reported together, each with its line and key', async (t) =
   const { loaded, errors } = await validateConfig({ file, named: true, env, flags: { slot: -1 } })
   t.is(loaded, null)
   const short = (origin: string): string => origin.replace(file, 'FILE')
-  const messages = errors.map((error) => `${error.key} ${short(error.origin)}:${error.line} ${error.text}`)
+  const messages = errors.map(
+    (error) => `${error.key} ${short(error.origin)}:${error.line} ${error.text}`
+  )
   t.alike(messages.map((text) => text.split(' ').slice(0, 2).join(' ')).toSorted(), [
     ' FILE.d/10-broken.toml:2',
     'app.env FILE:6',

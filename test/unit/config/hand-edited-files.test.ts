@@ -87,7 +87,11 @@ test('a plan is read in any common encoding, and ambiguous input is rejected', (
     const message = read(fromText(input), 'p.json')
     t.ok(message.includes(expected), message)
   }
-  t.ok(read(fromText('plan = short'), 'p.toml').startsWith('p.toml, line 1, column 8: is not valid TOML'))
+  t.ok(
+    read(fromText('plan = short'), 'p.toml').startsWith(
+      'p.toml, line 1, column 8: is not valid TOML'
+    )
+  )
 })
 
 test('dates must be valid and default to the local time zone', async (t) => {

@@ -16,7 +16,10 @@ function reportsOf(world: SimulatedHost): readonly Report[] {
 }
 
 /** Restarts a node on `releaseA`. `before` is the slot that served until then. */
-function restarted(rules: HostBehavior): { readonly world: SimulatedHost; readonly before: string | null } {
+function restarted(rules: HostBehavior): {
+  readonly world: SimulatedHost
+  readonly before: string | null
+} {
   const world = installed(releaseA, rules)
   const before = world.routed
   world.dispatch({ tag: 'restart' })

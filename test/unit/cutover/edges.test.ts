@@ -7,7 +7,12 @@ import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../../lib/cutover/state.ts'
 import { upgradeScenarios, playScenario } from '../../support/crash/upgrade-scenarios.ts'
 import { installed, upgrade } from '../../support/cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC, SimulatedHost } from '../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  releaseC,
+  SimulatedHost
+} from '../../support/cutover/simulated-host.ts'
 
 const withShadow = { shadow: 'prefer', phoneHome: 'prefer' } as const
 const exclusiveLevel2 = { handover: 'exclusive', level: 2 } as const

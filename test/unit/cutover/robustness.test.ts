@@ -5,9 +5,18 @@ import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
 import { step } from '../../../lib/cutover/state-machine.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import type { CutoverState } from '../../../lib/cutover/state.ts'
-import { upgradeScenarios as allStories, playScenario as tellStory } from '../../support/crash/upgrade-scenarios.ts'
+import {
+  upgradeScenarios as allStories,
+  playScenario as tellStory
+} from '../../support/crash/upgrade-scenarios.ts'
 import { installed, replay, upgrade } from '../../support/cutover/upgrades.ts'
-import { Killed, releaseA, releaseB, releaseC, type SimulatedHost } from '../../support/cutover/simulated-host.ts'
+import {
+  Killed,
+  releaseA,
+  releaseB,
+  releaseC,
+  type SimulatedHost
+} from '../../support/cutover/simulated-host.ts'
 import type { HostBehavior } from '../../support/cutover/host-behavior.ts'
 
 /** Drives one upgrade to its end. */

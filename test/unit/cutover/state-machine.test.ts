@@ -6,7 +6,12 @@ import { reasonCode, quarantineKind, type Reason } from '../../../lib/cutover/fa
 import { step } from '../../../lib/cutover/state-machine.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import { installed, upgrade } from '../../support/cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC, SimulatedHost } from '../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  releaseC,
+  SimulatedHost
+} from '../../support/cutover/simulated-host.ts'
 
 test('a first install passes each stage and commits', (t) => {
   const sim = new SimulatedHost()

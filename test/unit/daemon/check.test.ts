@@ -9,7 +9,13 @@ import type { Statement } from '../../../lib/records/authority/statement.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
 import { authorityDigest } from '../../../lib/trust/queries/state-digest.ts'
 import { nodeOf } from '../../support/authority.ts'
-import { foundNetwork, idOf, idOfStatement, makeRelease, signRelease } from '../../support/statements.ts'
+import {
+  foundNetwork,
+  idOf,
+  idOfStatement,
+  makeRelease,
+  signRelease
+} from '../../support/statements.ts'
 import { codeOf } from '../../support/error-code.ts'
 
 const network = foundNetwork()
@@ -77,7 +83,10 @@ async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) 
     asked,
     clock,
     run: async () =>
-      await checkForUpdates({ status }, { clock, authority, pool: new Pool(authority.trustState), wire })
+      await checkForUpdates(
+        { status },
+        { clock, authority, pool: new Pool(authority.trustState), wire }
+      )
   }
 }
 

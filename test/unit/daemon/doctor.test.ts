@@ -8,7 +8,11 @@ import { readConfig } from '../../../lib/config/read-config.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
 import { VERSION } from '../../../lib/base/package-version.ts'
 import type { MachineFacts } from '../../../lib/daemon/doctor/inspect-machine.ts'
-import { diagnoseMachine, type Finding, type DoctorPolicy } from '../../../lib/daemon/doctor/machine-checks.ts'
+import {
+  diagnoseMachine,
+  type Finding,
+  type DoctorPolicy
+} from '../../../lib/daemon/doctor/machine-checks.ts'
 import type { Capabilities, CapabilityName } from '../../../lib/deploy/host-capabilities.ts'
 import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
 import { admit } from '../../../lib/trust/intake/admit.ts'
@@ -49,10 +53,15 @@ const required: DoctorPolicy = { shadow: 'prefer', phoneHome: 'prefer', user: 'r
 
 const states = (findings: readonly Finding[]): string =>
   findings.map(({ id, state }) => `${id} ${state}`).join(', ')
-const machineFinding = (id: string, change: Partial<MachineFacts>, policy = required): Finding | undefined =>
+const machineFinding = (
+  id: string,
+  change: Partial<MachineFacts>,
+  policy = required
+): Finding | undefined =>
   diagnoseMachine({ ...good, ...change }, policy).find((finding) => finding.id === id)
 
-const space = (freeBytes: number) => machineFinding('space', { space: { freeBytes, needBytes: 100 } })?.state
+const space = (freeBytes: number) =>
+  machineFinding('space', { space: { freeBytes, needBytes: 100 } })?.state
 const feeds = (...list: readonly string[]) => ({
   feeds: list.map((value) => ({ key: 'k', state: value }))
 })
@@ -60,7 +69,10 @@ const slot = (value: string) => ({ slot: { slot: 3, invite: 'i', state: value, r
 
 test('a healthy machine passes every check', (t) => {
   const ids = 'modes space jail egress snapshot isolation limits service open-files way-back'
-  t.is(states(diagnoseMachine(good, required)), ids.replaceAll(/\S+/g, '$& ok').replaceAll('ok ', 'ok, '))
+  t.is(
+    states(diagnoseMachine(good, required)),
+    ids.replaceAll(/\S+/g, '$& ok').replaceAll('ok ', 'ok, ')
+  )
 })
 
 test('loose permissions fail, with a command to fix them', (t) => {
@@ -87,15 +99,21 @@ test('a missing capability warns, or fails if it is required', (t) => {
     machineFinding('jail', { capabilities: none }, { ...required, shadow })?.state
   t.alike([jail('off'), jail('prefer'), jail('require')], ['ok', 'warn', 'fail'])
   const egress = (phoneHome: DoctorPolicy['phoneHome'], ...has: CapabilityName[]) =>
-    machineFinding('egress', { capabilities: withCapabilities(...has) }, { ...required, phoneHome })?.state
+    machineFinding('egress', { capabilities: withCapabilities(...has) }, { ...required, phoneHome })
+      ?.state
   t.alike([egress('off'), egress('prefer'), egress('require')], ['ok', 'warn', 'fail'])
   t.is(egress('require', 'netwatch-count'), 'warn')
-  t.is(machineFinding('snapshot', { capabilities: withCapabilities('overlay-userns') })?.state, 'ok')
+  t.is(
+    machineFinding('snapshot', { capabilities: withCapabilities('overlay-userns') })?.state,
+    'ok'
+  )
   t.is(machineFinding('snapshot', { capabilities: withCapabilities() })?.state, 'warn')
 })
 
 test('isolation, limits, service, open files and rollback are checked', (t) => {
-  t.ok(machineFinding('isolation', {}, { ...required, user: null })?.text.startsWith('isolation: none'))
+  t.ok(
+    machineFinding('isolation', {}, { ...required, user: null })?.text.startsWith('isolation: none')
+  )
   const means = { ...good.means, isRoot: false }
   t.is(machineFinding('isolation', { means })?.state, 'warn')
   t.ok(machineFinding('limits', { isGrouped: false })?.text.includes('prlimit'))
@@ -127,7 +145,14 @@ async function networkFindings(t: { tmp(): Promise<string> }, change: Partial<Ne
   const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
   const expiresMs = believed?.trust?.body.expiresMs ?? 0
   const nowMs = expiresMs - 61 * DAY
-  return diagnoseNetwork({ nowMs, status, ...feeds('reading'), trustState: believed, config, ...change })
+  return diagnoseNetwork({
+    nowMs,
+    status,
+    ...feeds('reading'),
+    trustState: believed,
+    config,
+    ...change
+  })
 }
 
 test('a connected node passes; some checks are omitted without a daemon', async (t) => {
@@ -154,7 +179,9 @@ test('a trust that expires within sixty days and a wrong clock are reported', as
 
 test('peer, mirror, version, freshness, feed and slot problems are reported', async (t) => {
   const state = async (id: string, change: object, more: Partial<NetworkFacts> = {}) =>
-    (await networkFindings(t, { status: { ...status, ...change }, ...more })).find((finding) => finding.id === id)
+    (await networkFindings(t, { status: { ...status, ...change }, ...more })).find(
+      (finding) => finding.id === id
+    )
   t.is((await state('peers', { peers: 0 }))?.state, 'fail')
   const dropped = { code: 'NO_PEERS', text: 'nobody answers there', untilMs: 0 }
   const served = { peers: 0, mirrors: [{ url: '/m', dropped: null }] }

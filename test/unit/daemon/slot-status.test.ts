@@ -60,5 +60,8 @@ test('a revoked slot is refused; without a trust it waits; without a slot it is 
   const empty = emptyTrustState(network.id)
   t.is(stateOf(empty, new Pool(empty)), 'waiting')
   const nonMember = { ...identity, membership: null }
-  t.is(inviteSlotStatus(nonMember, { trustState: believed, pool: new Pool(believed) }, testNowMs), null)
+  t.is(
+    inviteSlotStatus(nonMember, { trustState: believed, pool: new Pool(believed) }, testNowMs),
+    null
+  )
 })

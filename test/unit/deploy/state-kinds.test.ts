@@ -1,6 +1,10 @@
 /** Comparison of record counts and hashes per kind of state, before and after a migration. */
 import test from 'brittle'
-import { findDataLoss, checkResultProblem, type CheckedState } from '../../../lib/deploy/state/data-loss-check.ts'
+import {
+  findDataLoss,
+  checkResultProblem,
+  type CheckedState
+} from '../../../lib/deploy/state/data-loss-check.ts'
 import type { CheckResult } from '../../../lib/records/ota-json/hook-result.ts'
 import type { Kind, StateRules } from '../../../lib/records/ota-json/types.ts'
 
@@ -61,7 +65,10 @@ test('counts are compared by the rule of the new version', (t) => {
   for (const [count, now, passes] of cases) {
     t.is(findDataLoss(before, after(count, now), noneRetired) === null, passes, `${count} ${now}`)
   }
-  t.is(findDataLoss(before, after('same', 2), noneRetired), 'kind "users" counted 3 before and 2 after')
+  t.is(
+    findDataLoss(before, after('same', 2), noneRetired),
+    'kind "users" counted 3 before and 2 after'
+  )
 })
 
 test('a missing kind is lost unless it is retired', (t) => {

@@ -89,6 +89,10 @@ test('a full pool evicts superseded reports first', (t) => {
   const [node = 0, ...others] = flood(pool, newer, 2_500)
   flood(pool, newer, 2_500, 1)
   t.is(enrolled(pool, newer), others.length + 1, 'every reporter still counts')
-  t.is(pool.add(report(newer, node, 0), nowMs).answer, 'ignored', 'the enrolment is not held any more')
+  t.is(
+    pool.add(report(newer, node, 0), nowMs).answer,
+    'ignored',
+    'the enrolment is not held any more'
+  )
   t.is(pool.add(report(newer, node, 1), nowMs).answer, 'duplicate', 'the outcome is')
 })

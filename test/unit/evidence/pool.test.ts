@@ -78,7 +78,14 @@ function makeReport(spec: ReportSpec): Evidence {
   }
   const body =
     seq === 0 ? { tag: 'enrol' as const, enrol: base } : { tag: 'outcome' as const, outcome }
-  const draft = { subject: release.slice(0, 16), stage: spec.stage, interval: 0, seq, ttlS: 0, body }
+  const draft = {
+    subject: release.slice(0, 16),
+    stage: spec.stage,
+    interval: 0,
+    seq,
+    ttlS: 0,
+    body
+  }
   const bare = encodeEvidence(network.id, spec.key, spec.tsS ?? Math.floor(nowMs / 1_000), draft)
   return sealEvidence(bare, alloc(64))
 }
@@ -155,7 +162,8 @@ test('the aggregate is independent of order, repetition and merging', (t) => {
 test('an equivocating node is excluded, and the proof is forwarded', (t) => {
   const pool = open()
   const treated = keys.filter((key) => armIn(key, 1) === 'treated')
-  for (const key of treated) pool.add(makeReport({ key, stage: 1, checkpoint: 0, fails: true }), nowMs)
+  for (const key of treated)
+    pool.add(makeReport({ key, stage: 1, checkpoint: 0, fails: true }), nowMs)
   const before = pool.fold(hex)
   t.alike([before.failed, before.n], [treated.length, treated.length])
   const [liar] = treated

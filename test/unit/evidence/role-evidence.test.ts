@@ -6,7 +6,14 @@ import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
 import { Pool } from '../../../lib/evidence/pool.ts'
 import type { Trust } from '../../../lib/records/authority/trust.ts'
 import type { Evidence } from '../../../lib/records/evidence/types.ts'
-import { attest, beacon, trustStateWith, brake, forged, applyStatement } from '../../support/role-evidence.ts'
+import {
+  attest,
+  beacon,
+  trustStateWith,
+  brake,
+  forged,
+  applyStatement
+} from '../../support/role-evidence.ts'
 import {
   foundNetwork,
   idOf,

@@ -138,7 +138,10 @@ test('a file whose contents disagree with its header is rejected', async (t) => 
 test('a failed write leaves the existing file intact', async (t) => {
   const file = await write(t)
   const before = readFileSync(file)
-  const mismatched = { core: small.core, blocks: () => each([noise(300, 4), noise(200), noise(17)]) }
+  const mismatched = {
+    core: small.core,
+    blocks: () => each([noise(300, 4), noise(200), noise(17)])
+  }
   const parts = { network: network.id, papers }
   t.is(await codeOf(writeBundle(disk, file, { ...parts, cores: [mismatched] })), 'HASH_MISMATCH')
   const signal = AbortSignal.abort(new Error('stopped'))

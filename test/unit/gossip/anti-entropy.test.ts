@@ -30,7 +30,12 @@ test('a new peer receives every id of a large set in paced batches', async (t) =
   // Casts: anti-entropy uses only these members.
   const peer = { label: 'new', member: null, sids: () => sids, send } as unknown as Peer
   const pool = { sets: () => [view] }
-  const hub = { clock, random: new SeededRandom(1), pool, scaled: (ms: number) => ms } as unknown as GossipContext
+  const hub = {
+    clock,
+    random: new SeededRandom(1),
+    pool,
+    scaled: (ms: number) => ms
+  } as unknown as GossipContext
   const advertised = new Set<string>()
   const broadcast = {
     advertise: (_: Peer, sid: string) => advertised.add(sid),
@@ -39,7 +44,10 @@ test('a new peer receives every id of a large set in paced batches', async (t) =
   const antiEntropy = new AntiEntropy(hub, broadcast)
   t.teardown(() => antiEntropy.close())
   antiEntropy.joined(peer)
-  antiEntropy.handleBuckets(peer, { set: ref, fingerprints: Array.from({ length: 64 }, () => alloc(8)) })
+  antiEntropy.handleBuckets(peer, {
+    set: ref,
+    fingerprints: Array.from({ length: 64 }, () => alloc(8))
+  })
   t.is(lists.length, 1)
   await clock.drive(MINUTE)
   const decoded = lists.map(decodeIds)

@@ -1,10 +1,19 @@
 /** Tests the schedule on which a statement search escalates. */
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
-import { beginSearch, advanceSearch, idleSearch, type SearchState } from '../../../lib/gossip/search/escalation.ts'
+import {
+  beginSearch,
+  advanceSearch,
+  idleSearch,
+  type SearchState
+} from '../../../lib/gossip/search/escalation.ts'
 
 /** Lists the steps taken when polling every `everyMs` until `untilMs`. */
-function collectSteps(untilMs: number, everyMs: number, from: SearchState = beginSearch(idleSearch, 0)): string[] {
+function collectSteps(
+  untilMs: number,
+  everyMs: number,
+  from: SearchState = beginSearch(idleSearch, 0)
+): string[] {
   const taken: string[] = []
   let ladder = from
   for (let nowMs = 0; nowMs <= untilMs; nowMs += everyMs) {

@@ -38,7 +38,8 @@ test('a flipped bit yields another valid frame or an OtaError', (t) => {
     for (let bit = 0; bit < bytes.byteLength * 8; bit++) {
       const flipped = bytes.slice()
       flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7))
-      if (!refuses(() => roundTrip(flipped)) && toHex(roundTrip(flipped)) !== toHex(flipped)) t.fail(name)
+      if (!refuses(() => roundTrip(flipped)) && toHex(roundTrip(flipped)) !== toHex(flipped))
+        t.fail(name)
       checked++
     }
     t.is(checked, bytes.byteLength * 8, `${name}: every bit flipped`)

@@ -26,7 +26,10 @@ test('S37 one outbound peer is dropped hourly when all slots are in use', (t) =>
   const [due, notDue] = [true, false].map((isDue) => ({ isDue, hasSlot: false })) as [Due, Due]
   t.is(pickPeerToRotate(random, peersOf(11, 0), due), null, 'a slot is still free')
   t.is(pickPeerToRotate(random, peersOf(12, 0), notDue), null)
-  const gone = Array.from({ length: 400 }, () => pickPeerToRotate(random, peersOf(12, 6), due)?.name ?? -1)
+  const gone = Array.from(
+    { length: 400 },
+    () => pickPeerToRotate(random, peersOf(12, 6), due)?.name ?? -1
+  )
   t.alike(
     [...new Set(gone)].toSorted((a, b) => a - b),
     Array.from({ length: 12 }, (_, name) => name),
@@ -47,19 +50,27 @@ test('S37 a member drops non-members until half its outbound peers are members',
     t.ok(dropped !== null && dropped.member === null, `${members} members`)
   }
   t.is(pickPeerToRotate(random, peersOf(12, 6), hasSlot), null)
-  t.is(pickPeerToRotate(random, peersOf(12, 0), { isDue: false, hasSlot: false }), null, 'an open network')
+  t.is(
+    pickPeerToRotate(random, peersOf(12, 0), { isDue: false, hasSlot: false }),
+    null,
+    'an open network'
+  )
 })
 
 test('rotation is checked every five minutes and is due hourly', async (t) => {
   const clock = new DrivenClock()
   const checks: boolean[] = []
   const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
-  const maintenance = new SwarmMaintenance({ clock, random: new SeededRandom(5), log: noop }, swarm, {
-    network: alloc(32),
-    fleetSize: () => 0,
-    report: noop,
-    turnOver: (isDue) => checks.push(isDue)
-  })
+  const maintenance = new SwarmMaintenance(
+    { clock, random: new SeededRandom(5), log: noop },
+    swarm,
+    {
+      network: alloc(32),
+      fleetSize: () => 0,
+      report: noop,
+      turnOver: (isDue) => checks.push(isDue)
+    }
+  )
   maintenance.start()
   await clock.drive(3 * HOUR)
   t.is(checks.length, 36)
@@ -73,12 +84,16 @@ test('an empty census, as after an outage, leaves the shard count unchanged', as
   const clock = new DrivenClock()
   const sizes = [100_000, 0, 0, 1_000]
   const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
-  const maintenance = new SwarmMaintenance({ clock, random: new SeededRandom(5), log: noop }, swarm, {
-    network: alloc(32),
-    fleetSize: () => sizes.shift() ?? 0,
-    report: noop,
-    turnOver: noop
-  })
+  const maintenance = new SwarmMaintenance(
+    { clock, random: new SeededRandom(5), log: noop },
+    swarm,
+    {
+      network: alloc(32),
+      fleetSize: () => sizes.shift() ?? 0,
+      report: noop,
+      turnOver: noop
+    }
+  )
   t.teardown(() => maintenance.close())
   maintenance.start()
   const bits: number[] = []

@@ -93,7 +93,10 @@ test('S37 a frozen node starts no upgrade but finishes one in progress', async (
   await harness.deliver(second)
   await harness.run(2 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
-  t.is((await harness.node.why(null)).sentence.startsWith('waiting: frozen: no beacon for 1 d'), true)
+  t.is(
+    (await harness.node.why(null)).sentence.startsWith('waiting: frozen: no beacon for 1 d'),
+    true
+  )
   sendBeacon(harness, 21, 9)
   const isOnTrial = () => harness.machine.state.op?.state === 'trial'
   for (let i = 0; i < 50 && !isOnTrial(); i++) {

@@ -104,7 +104,10 @@ function snapshotOf(world: TestFleet, overrides: Overrides = {}): NodeSnapshot {
 }
 
 function codeFor(snapshot: NodeSnapshot, id: Bytes): string | null {
-  return applyRefusal(explainRelease(snapshot, id), { isNotifyOnly: isNotifyOnly(snapshot, id) })?.code ?? null
+  return (
+    applyRefusal(explainRelease(snapshot, id), { isNotifyOnly: isNotifyOnly(snapshot, id) })
+      ?.code ?? null
+  )
 }
 
 /** A view in which all these conditions are unmet. */
@@ -175,7 +178,11 @@ test('a pause, an abort and an unfinished rollout before it refuse by code', (t)
   const later = world.release(3, policy)
   t.is(codeFor(snapshotOf(world), later), 'QUEUED')
   const applyNow = { isNotifyOnly: false, now: true }
-  t.is(applyRefusal(explainRelease(snapshotOf(world), later), applyNow), null, 'apply --now skips the queue')
+  t.is(
+    applyRefusal(explainRelease(snapshotOf(world), later), applyNow),
+    null,
+    'apply --now skips the queue'
+  )
   world.control(next, { action: 'pause' })
   t.is(codeFor(snapshotOf(world), next), 'PAUSED')
   world.control(next, { action: 'abort' })

@@ -4,7 +4,12 @@ import { toHex } from '../../../lib/base/bytes.ts'
 import { HOUR, SECOND } from '../../../lib/base/units.ts'
 import { Pool } from '../../../lib/evidence/pool.ts'
 import type { PoolSeat } from '../../../lib/evidence/membership/pool-seat.ts'
-import { draftVote, parseChoice, type VoteRequest, type Voter } from '../../../lib/rollout/approval/draft-vote.ts'
+import {
+  draftVote,
+  parseChoice,
+  type VoteRequest,
+  type Voter
+} from '../../../lib/rollout/approval/draft-vote.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
 import type { Evidence } from '../../../lib/records/evidence/types.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
@@ -37,7 +42,13 @@ function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, may
   const believed = trustStateWith(network, asked, other)
   const pool = new Pool(believed, { seatOf: () => seat })
   const said: Evidence[] = []
-  const voter: Voter = { trustState: believed, pool, nodeKey: node.key, said, nowMs: testNowMs + SECOND }
+  const voter: Voter = {
+    trustState: believed,
+    pool,
+    nodeKey: node.key,
+    said,
+    nowMs: testNowMs + SECOND
+  }
   const vote = (ballot: Partial<VoteRequest> = {}, nowMs = voter.nowMs) => {
     const whole = { release: idOfStatement(asked), choice: 'yes', reason: '', ...ballot } as const
     const draft = draftVote({ ...voter, nowMs }, whole)

@@ -5,7 +5,13 @@ import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
 import type { Statement } from '../../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
-import { foundNetwork, idOf, idOfStatement, makeRelease, signRelease } from '../../support/statements.ts'
+import {
+  foundNetwork,
+  idOf,
+  idOfStatement,
+  makeRelease,
+  signRelease
+} from '../../support/statements.ts'
 import { NodeHarness } from '../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })

@@ -7,7 +7,13 @@ import type { Policy } from '../../../lib/records/authority/policy.ts'
 import type { Statement } from '../../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
-import { foundNetwork, idOfStatement, makeRelease, nodePair, signRelease } from '../../support/statements.ts'
+import {
+  foundNetwork,
+  idOfStatement,
+  makeRelease,
+  nodePair,
+  signRelease
+} from '../../support/statements.ts'
 import { NodeHarness } from '../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
@@ -38,7 +44,10 @@ const second = release(2, staged)
 const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
 /** A node that runs the first release and has received the second. */
-async function control(t: TestContext, options: Parameters<typeof NodeHarness.open>[1] = {}): Promise<NodeHarness> {
+async function control(
+  t: TestContext,
+  options: Parameters<typeof NodeHarness.open>[1] = {}
+): Promise<NodeHarness> {
   const harness = await NodeHarness.open(network, options)
   t.teardown(async () => await harness.close())
   await harness.deliver(network.first, first)

@@ -62,7 +62,11 @@ function decision({ act, halted = [], completed = [] }: DecisionFields): Decisio
   return { act: act ?? wait, halted, completed } as unknown as Decision
 }
 
-function eventsFor(fields: DecisionFields, state: CutoverState, trustState = plain): readonly Event[] {
+function eventsFor(
+  fields: DecisionFields,
+  state: CutoverState,
+  trustState = plain
+): readonly Event[] {
   return cutoverEvents(decision(fields), state, trustState)
 }
 

@@ -22,7 +22,11 @@ function setUp(state: CutoverState) {
     return await Promise.resolve(true)
   }
   const roomText = async (): Promise<string> => await Promise.resolve(shortage.text)
-  return { events, shortage, room: new DiskSpaceMonitor({ executor: { state, step }, describeShortfall: roomText }) }
+  return {
+    events,
+    shortage,
+    room: new DiskSpaceMonitor({ executor: { state, step }, describeShortfall: roomText })
+  }
 }
 
 test('S75 a shortage is reported, and freeing space triggers a retry', async (t) => {

@@ -41,7 +41,10 @@ function apps(supported: boolean): EraPorts {
 }
 
 /** Starts nodes shortly before the lock-in decision. */
-async function fleet(t: TestContext, supported: readonly boolean[]): Promise<readonly NodeHarness[]> {
+async function fleet(
+  t: TestContext,
+  supported: readonly boolean[]
+): Promise<readonly NodeHarness[]> {
   const nodes: NodeHarness[] = []
   for (const [n, isAble] of supported.entries()) {
     const wants = { pair: nodePair(n + 1) }
@@ -52,14 +55,20 @@ async function fleet(t: TestContext, supported: readonly boolean[]): Promise<rea
     await harness.node.attach()
     await harness.run(20 * MINUTE)
     t.is(harness.node.runs(), toZ32(idOfStatement(first)))
-    await harness.deliver(eraStatement({}), eraStatement({ action: 'date', seq: 2, at: atMs, onShort: 'postpone' }))
+    await harness.deliver(
+      eraStatement({}),
+      eraStatement({ action: 'date', seq: 2, at: atMs, onShort: 'postpone' })
+    )
     nodes.push(harness)
   }
   return nodes
 }
 
 /** Runs for some hours, exchanging evidence only within each side. */
-async function runPartitioned(sides: readonly (readonly NodeHarness[])[], hours: number): Promise<void> {
+async function runPartitioned(
+  sides: readonly (readonly NodeHarness[])[],
+  hours: number
+): Promise<void> {
   for (let hour = 0; hour < hours; hour++) {
     for (const side of sides) {
       const offsets = side.map(({ wire }) => wire.published.length)

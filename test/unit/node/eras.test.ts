@@ -70,7 +70,11 @@ class FakeEraPorts implements EraPorts {
   }
 }
 
-async function running(t: TestContext, eras: FakeEraPorts, options: NodeHarnessOptions = {}): Promise<NodeHarness> {
+async function running(
+  t: TestContext,
+  eras: FakeEraPorts,
+  options: NodeHarnessOptions = {}
+): Promise<NodeHarness> {
   const harness = await NodeHarness.open(network, { eras, ...options })
   t.teardown(() => harness.close())
   await harness.deliver(network.first, first)
@@ -90,7 +94,8 @@ async function runTo(harness: NodeHarness, ms: number): Promise<void> {
 const phaseOf = async (harness: NodeHarness): Promise<string | undefined> =>
   (await harness.node.status()).eras.find(({ name }) => name === 'mesh-2')?.phase
 
-const serves = (harness: NodeHarness): boolean => Object.values(harness.machine.slots).some((slot) => slot !== null)
+const serves = (harness: NodeHarness): boolean =>
+  Object.values(harness.machine.slots).some((slot) => slot !== null)
 
 test('a node that supports the era switches at its date, and tells its app', async (t) => {
   const apps = new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] })

@@ -16,7 +16,11 @@ async function openHistory(disk = new MemoryDisk()) {
 }
 
 /** A hundred readings within ten minutes, around `value`. */
-function report(readings: MetricHistory, release: string, at: { fromMs: number; value: number }): void {
+function report(
+  readings: MetricHistory,
+  release: string,
+  at: { fromMs: number; value: number }
+): void {
   for (let i = 0; i < 100; i++) {
     const value = at.value * (1 + (i % 10) / 100)
     const nowMs = at.fromMs + i * 6_000

@@ -33,7 +33,10 @@ const first = release(1)
 const second = release(2)
 const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function openNode(t: TestContext, options: Parameters<typeof NodeHarness.open>[1] = {}): Promise<NodeHarness> {
+async function openNode(
+  t: TestContext,
+  options: Parameters<typeof NodeHarness.open>[1] = {}
+): Promise<NodeHarness> {
   const opened = await NodeHarness.open(network, options)
   t.teardown(() => opened.close())
   return opened
@@ -55,7 +58,9 @@ test('a first install journals each step before performing it', async (t) => {
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(SECOND)
-  const steps = harness.actions.filter((action) => /^journal \d|^do (?!route|keep|report)/.test(action))
+  const steps = harness.actions.filter((action) =>
+    /^journal \d|^do (?!route|keep|report)/.test(action)
+  )
   t.alike(steps.slice(0, 12), [
     'journal 1',
     'do preflight',
@@ -102,7 +107,9 @@ test('a journal failure stops the upgrade and leaves the app running', async (t)
     }
     await harness.deliver(second)
     await harness.run(20 * MINUTE)
-    const edges = harness.machine.lines.filter((line) => line.tag === 'edge').map((line) => line.edge)
+    const edges = harness.machine.lines
+      .filter((line) => line.tag === 'edge')
+      .map((line) => line.edge)
     if (harness.failures.length !== 1) t.fail(`${harness.failures.length} failures at edge ${edge}`)
     if (edges.lastIndexOf(edge) > edges.lastIndexOf(18)) t.fail(`edge ${edge} was passed`)
     if (harness.machine.slots.a?.release !== nameOf(first)) t.fail(`the app ended at edge ${edge}`)
@@ -140,7 +147,9 @@ test('evidence is stored before publishing and republished after a restart', asy
   t.ok(published.length > 0, 'a member reports its release')
   await harness.deliver(second)
   await harness.run(HOUR)
-  const publishSteps = harness.actions.filter((action) => action === 'publish' || action === 'append said')
+  const publishSteps = harness.actions.filter(
+    (action) => action === 'publish' || action === 'append said'
+  )
   t.is(publishSteps[0], 'append said')
   const before = published.map((bytes) => bytes.join())
   const originals = new Set(before)
@@ -289,7 +298,11 @@ test('feed blocks are validated as statements, and junk is rejected', async (t) 
   const onBlock = harness.store.blockListener!
   t.is(await onBlock(idOf(9), 0, wire(second)), true)
   t.is(await onBlock(idOf(9), 1, Uint8Array.of(1, 2, 3)), false)
-  harness.store.alarmListener!({ code: 'FEED_FORK', text: 'one index, two blocks', feed: idOf(9) } as never)
+  harness.store.alarmListener!({
+    code: 'FEED_FORK',
+    text: 'one index, two blocks',
+    feed: idOf(9)
+  } as never)
   t.ok((await harness.node.status()).alarms.includes('FEED_FORK'))
 })
 

@@ -48,7 +48,11 @@ async function running(t: TestContext, wants: Partial<NodeOptions> = {}): Promis
   return harness
 }
 
-async function restartNode(t: TestContext, harness: NodeHarness, wants: Partial<NodeOptions> = {}): Promise<NodeHarness> {
+async function restartNode(
+  t: TestContext,
+  harness: NodeHarness,
+  wants: Partial<NodeOptions> = {}
+): Promise<NodeHarness> {
   await harness.close()
   harness.machine.recover(true)
   const after = await openNode(t, { before: harness, wants })
@@ -89,7 +93,10 @@ test('a hold that ended while the daemon was off ends at its next start', async 
 
 test('a pin blocks every other release, also after a restart', async (t) => {
   const harness = await running(t)
-  t.alike(await harness.node.pin(nameOf(first).slice(0, 8)), { release: nameOf(first), changed: true })
+  t.alike(await harness.node.pin(nameOf(first).slice(0, 8)), {
+    release: nameOf(first),
+    changed: true
+  })
   await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
@@ -123,7 +130,10 @@ test('a skip can be undone', async (t) => {
   await harness.deliver(second)
   await harness.node.skip(nameOf(second), true)
   await harness.run(HOUR)
-  t.alike(await harness.node.skip(nameOf(second), false), { release: nameOf(second), changed: true })
+  t.alike(await harness.node.skip(nameOf(second), false), {
+    release: nameOf(second),
+    changed: true
+  })
   t.absent((await harness.node.skip(nameOf(second), false)).changed)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(second))

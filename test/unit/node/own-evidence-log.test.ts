@@ -135,7 +135,9 @@ test('trailing garbage and records of another network are ignored', async (t) =>
     { numRuns: 100 }
   )
   const disk = new MemoryDisk()
-  await (await OwnEvidenceLog.open(disk, path, { ...identity, network: idOf(9) })).signOnce([draft()], tsS)
+  await (
+    await OwnEvidenceLog.open(disk, path, { ...identity, network: idOf(9) })
+  ).signOnce([draft()], tsS)
   t.alike((await open(disk)).all(), [])
 })
 

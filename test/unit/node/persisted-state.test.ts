@@ -10,7 +10,12 @@ import { step } from '../../../lib/cutover/state-machine.ts'
 import { changedNotes, readPersistedState } from '../../../lib/node/journal-notes.ts'
 import { afterStep, type PersistedState } from '../../../lib/node/persisted-state.ts'
 import { installed } from '../../support/cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC, type SimulatedHost } from '../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  releaseC,
+  type SimulatedHost
+} from '../../support/cutover/simulated-host.ts'
 import type { HostBehavior } from '../../support/cutover/host-behavior.ts'
 
 const initial: PersistedState = {

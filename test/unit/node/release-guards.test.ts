@@ -136,7 +136,10 @@ test('S42 two releases with one number install neither', (t) => {
 })
 
 test('a last-moment pause, floor or abort takes effect', (t) => {
-  t.is(verdict(trustStateOf(...base, control({ action: 'pause' }))), 'withhold: paused by the signers')
+  t.is(
+    verdict(trustStateOf(...base, control({ action: 'pause' }))),
+    'withhold: paused by the signers'
+  )
   const fix = signRelease(
     network.id,
     makeRelease(network.id, { seq: 3, label: '3.0.0', floor: { tag: 'self' } })

@@ -52,14 +52,20 @@ interface Fixture {
 }
 
 /** Creates import dependencies with a fake store. */
-async function setUp(t: TestContext, diskState: 'full' | 'empty' | 'breaks' = 'empty'): Promise<Fixture> {
+async function setUp(
+  t: TestContext,
+  diskState: 'full' | 'empty' | 'breaks' = 'empty'
+): Promise<Fixture> {
   const home = await t.tmp()
   const node = await bareNode(network, { disk: new MemoryDisk() })
   const stored = new Set<string>()
   const operations: string[] = []
   node.authority.onChange(() => operations.push('believed'))
   const deps: BundleStorage = {
-    disk: { ...disk, freeBytes: async () => await Promise.resolve(diskState === 'full' ? 1_000 : 1e12) },
+    disk: {
+      ...disk,
+      freeBytes: async () => await Promise.resolve(diskState === 'full' ? 1_000 : 1e12)
+    },
     home,
     authority: node.authority,
     pool: { kept: () => [] },
@@ -104,12 +110,16 @@ async function importContent({ deps }: Fixture, content: Content): Promise<Impor
 
 test('cores are stored before the release is announced', async (t) => {
   const fixture = await setUp(t)
-  const view = await importContent(fixture, { statements: [network.first, signRelease(network.id, body)] })
+  const view = await importContent(fixture, {
+    statements: [network.first, signRelease(network.id, body)]
+  })
   t.alike(view.statements, { new: 2, known: 0, refused: 0 })
   t.alike(view.cores, { new: 1, known: 0, left: 0 })
   t.is(fixture.operations[0], 'stored 2')
   t.ok(fixture.operations.includes('believed'))
-  const again = await importContent(fixture, { statements: [network.first, signRelease(network.id, body)] })
+  const again = await importContent(fixture, {
+    statements: [network.first, signRelease(network.id, body)]
+  })
   t.alike(again.statements, { new: 0, known: 2, refused: 0 })
   t.alike(again.cores, { new: 0, known: 1, left: 0 })
 })
@@ -117,10 +127,15 @@ test('cores are stored before the release is announced', async (t) => {
 test('cores of a release below its threshold are not stored', async (t) => {
   const fixture = await setUp(t)
   const short = signRelease(network.id, body, [1])
-  t.is(await codeOf(importContent(fixture, { statements: [network.first, short] })), 'THRESHOLD_NOT_MET')
+  t.is(
+    await codeOf(importContent(fixture, { statements: [network.first, short] })),
+    'THRESHOLD_NOT_MET'
+  )
   t.is(fixture.stored.size, 0)
   t.is(fixture.node.authority.trustState.releases.length, 0)
-  const completed = await importContent(fixture, { statements: [signRelease(network.id, body, [2])] })
+  const completed = await importContent(fixture, {
+    statements: [signRelease(network.id, body, [2])]
+  })
   t.is(completed.cores.left, 0, 'the second signature admits the release and its core')
   t.is(fixture.node.authority.trustState.releases.length, 1)
 })
@@ -135,7 +150,9 @@ test('cores that no release needs here are skipped', async (t) => {
   const macArtifact = { ...artifact, platform: 'darwin-arm64' }
   const other = makeRelease(network.id, { artifacts: [macArtifact], seq: 2 })
   const elsewhere = await setUp(t)
-  const mac = await importContent(elsewhere, { statements: [network.first, signRelease(network.id, other)] })
+  const mac = await importContent(elsewhere, {
+    statements: [network.first, signRelease(network.id, other)]
+  })
   t.alike(mac.cores, { new: 0, known: 0, left: 1 }, 'other platforms are skipped')
 })
 
@@ -150,7 +167,11 @@ test('a trust rotation is applied before the statements that depend on it', asyn
   t.is(fixture.node.authority.trustState.trust?.body.version, 2)
   t.is(fixture.stored.size, 1)
   const alone = await setUp(t)
-  t.is(await codeOf(importContent(alone, { statements: [release] })), 'TRUST_GAP', 'without its trust')
+  t.is(
+    await codeOf(importContent(alone, { statements: [release] })),
+    'TRUST_GAP',
+    'without its trust'
+  )
 })
 
 test('on a full disk, neither cores nor statements are imported', async (t) => {

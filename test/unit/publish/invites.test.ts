@@ -55,7 +55,10 @@ test('an unusable invite is not created', async (t) => {
   const unlocked = { ...testSigningKey(4), pair: person(4), feed: idOf(1), drawRoot: idOf(2) }
   const key = { ...unlocked, drawSecret: alloc(32), isElsewhere: false }
   const create = (labels: readonly { name: string; value: string }[], notAfterMs = 0) =>
-    makeInvite(context, believed, { key, options: { slots: 3, labels, notAfterMs, nowMs: testNowMs } })
+    makeInvite(context, believed, {
+      key,
+      options: { slots: 3, labels, notAfterMs, nowMs: testNowMs }
+    })
   const { invite } = decodeInviteFile(await create([{ name: 'operator', value: 'demo' }]))
   t.alike([invite.slots, invite.weight, invite.labels.length], [3, 1, 1])
   const options = { slots: 1, labels: [], notAfterMs: 0, nowMs: testNowMs, weight: 40 }
@@ -66,7 +69,11 @@ test('an unusable invite is not created', async (t) => {
     'OVER_LIMIT',
     'membership of 1,024 bytes'
   )
-  t.is(await codeOf(() => create([...makeLabels(1, 'x'), ...makeLabels(1, 'y')])), 'USAGE', 'one value per name')
+  t.is(
+    await codeOf(() => create([...makeLabels(1, 'x'), ...makeLabels(1, 'y')])),
+    'USAGE',
+    'one value per name'
+  )
   t.is(await codeOf(() => create([], testNowMs)), 'USAGE', 'already expired')
   for (const text of [
     'operator',

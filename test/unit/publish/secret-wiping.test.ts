@@ -4,7 +4,11 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import sodium from 'sodium-native'
 import { toHex } from '../../../lib/base/bytes.ts'
-import { InProcessCli, InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
+import {
+  InProcessCli,
+  InProcessSigners,
+  useFastKeyDerivation
+} from '../../support/cli/in-process-cli.ts'
 import { errorOf, type PublishCliResult } from '../../support/cli/signers.ts'
 
 interface Secret {
@@ -63,7 +67,8 @@ test('each ceremony step zeroes its secrets', async (t) => {
     ['sign', async () => await signers.sign('t1', 'a', 'b'), 8],
     [
       'commit',
-      async () => await signers.must('a', 'commit', 'file:t1.req', 'file:t1.a.sig', 'file:t1.b.sig'),
+      async () =>
+        await signers.must('a', 'commit', 'file:t1.req', 'file:t1.a.sig', 'file:t1.b.sig'),
       2
     ],
     [

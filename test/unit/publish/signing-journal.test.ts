@@ -6,8 +6,16 @@ import { realRandom } from '../../../lib/host/system/random.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { pathsInHome, type PublisherContext } from '../../../lib/publish/context.ts'
 import { fromLine, toLine } from '../../../lib/publish/z32-file.ts'
-import { highestSigned, journalSignature, signingSlots } from '../../../lib/publish/keys/signing-journal.ts'
-import { checkThresholds, explainTrust, trustWarnings } from '../../../lib/publish/drafts/initial-trust.ts'
+import {
+  highestSigned,
+  journalSignature,
+  signingSlots
+} from '../../../lib/publish/keys/signing-journal.ts'
+import {
+  checkThresholds,
+  explainTrust,
+  trustWarnings
+} from '../../../lib/publish/drafts/initial-trust.ts'
 import type { Control } from '../../../lib/records/authority/control.ts'
 import { ROLE, type Member } from '../../../lib/records/authority/roles.ts'
 import type { Body } from '../../../lib/records/authority/statement.ts'

@@ -1,7 +1,11 @@
 /** Checks the wire formats against the committed vectors in fixtures/records. */
 import test, { type TestContext } from 'brittle'
 import { concat, fromHex, toHex } from '../../../lib/base/bytes.ts'
-import { hasUnknownCritical, decodeBody, encodeBody } from '../../../lib/records/authority/statement-body.ts'
+import {
+  hasUnknownCritical,
+  decodeBody,
+  encodeBody
+} from '../../../lib/records/authority/statement-body.ts'
 import { decodeEntry } from '../../../lib/records/authority/signature-entries.ts'
 import {
   decodeCertificate,
@@ -20,7 +24,13 @@ import {
 import { hash } from '../../../lib/trust/hash.ts'
 import { plain } from '../../support/records/bytes.ts'
 import { certificate, evidence, invite, tsS } from '../../support/records/evidence-samples.ts'
-import { encodeSamples, entries, goldenFiles, goldens, signer } from '../../support/records/goldens.ts'
+import {
+  encodeSamples,
+  entries,
+  goldenFiles,
+  goldens,
+  signer
+} from '../../support/records/goldens.ts'
 import { laxTrust } from '../../support/records/unchecked-encoder.ts'
 import { refusals } from '../../support/records/invalid-vectors.ts'
 import { bodies, filled, firstTrust, network, noNetwork } from '../../support/records/samples.ts'

@@ -303,7 +303,11 @@ test('data kinds can be added freely but must be removed explicitly', (t) => {
   t.alike(faults({ kinds: { users, store }, from: [] }), [
     'state schema 1 is not among those it goes on from (none)'
   ])
-  t.alike(stateIncompatibilities({ schema: 1, rules: null }, rulesOf({})), [], 'nothing else is known')
+  t.alike(
+    stateIncompatibilities({ schema: 1, rules: null }, rulesOf({})),
+    [],
+    'nothing else is known'
+  )
   const none = decode(minimal).state
   t.is(stateIncompatibilities(before, none).length, 2, 'state that goes whole goes by name too')
   t.alike(stateIncompatibilities({ schema: 7, rules: null }, none), [])
@@ -364,7 +368,11 @@ test('the strict parser agrees with JSON.parse', (t) => {
   fc.assert(
     fc.property(spaced, ([json, indent]) => {
       // The parsers differ only on duplicate keys, which fc.json never generates.
-      const text = JSON.stringify({ ...minimal, 'x-any': JSON.parse(json) as unknown }, null, indent)
+      const text = JSON.stringify(
+        { ...minimal, 'x-any': JSON.parse(json) as unknown },
+        null,
+        indent
+      )
       return refusedAt(text) === 'accepted'
     }),
     { numRuns: 200 }

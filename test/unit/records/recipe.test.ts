@@ -2,7 +2,12 @@
 import test from 'brittle'
 import { fromHex, fromText } from '../../../lib/base/bytes.ts'
 import { isOtaError } from '../../../lib/base/errors.ts'
-import { decodeRecipe, isWithin, recipeFile, toolchainText } from '../../../lib/records/build-recipe.ts'
+import {
+  decodeRecipe,
+  isWithin,
+  recipeFile,
+  toolchainText
+} from '../../../lib/records/build-recipe.ts'
 
 const hash = 'ab'.repeat(32)
 const minimal = {

@@ -60,7 +60,10 @@ interface Options {
 
 async function identity(options: Options = {}) {
   const { disk = new MemoryDisk(), nowMs = testNowMs, invite = null, slot = null } = options
-  return await openIdentity({ disk, random: options.random ?? fixedRandom(0), nowMs }, folder, { invite, slot })
+  return await openIdentity({ disk, random: options.random ?? fixedRandom(0), nowMs }, folder, {
+    invite,
+    slot
+  })
 }
 
 function slotIn(membership: Bytes | null): number | null {
@@ -110,7 +113,10 @@ test('an out-of-range slot is a usage error and is not stored', async (t) => {
 test('an unspecified slot is chosen at random from the full range', async (t) => {
   const drawn = []
   for (const value of [0, 0.5, 0.999_999]) {
-    const { membership } = await identity({ invite: makeInviteFile(20), random: fixedRandom(value) })
+    const { membership } = await identity({
+      invite: makeInviteFile(20),
+      random: fixedRandom(value)
+    })
     drawn.push(slotIn(membership))
   }
   t.alike(drawn, [0, 10, 19])

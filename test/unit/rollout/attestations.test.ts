@@ -6,7 +6,11 @@ import type { Decision } from '../../../lib/rollout/decide/decision.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { attest } from '../../support/role-evidence.ts'
 import { idOf, makeArtifact } from '../../support/statements.ts'
-import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+import {
+  TestFleet,
+  type TestFleetNode,
+  type TestFleetOptions
+} from '../../support/rollout/test-fleet.ts'
 
 const build = { build: { members: [11, 12, 13], threshold: 2 } }
 const artifacts = [makeArtifact(1, 'linux-x64'), makeArtifact(2, 'linux-arm64')]
@@ -23,7 +27,10 @@ interface Fleet {
 }
 
 /** Three nodes on the first of two releases; the second is not attested yet. */
-function fleet(options: Partial<TestFleetOptions> = { roles: build }, overrides: object = {}): Fleet {
+function fleet(
+  options: Partial<TestFleetOptions> = { roles: build },
+  overrides: object = {}
+): Fleet {
   const world = new TestFleet({ nodes: 3, ...options })
   const first = world.release(1, policy(), { artifacts })
   world.installed(first)

@@ -69,7 +69,10 @@ test('with some failures, the rollout stalls until the signers resume it', (t) =
   const { world, release, watcher } = startFirstStage()
   fail(world, release, 5)
   world.run(MINUTE)
-  t.ok(eValue(watcher) >= 10 && eValue(watcher) < 100, `E ${eValue(watcher)} holds and does not halt`)
+  t.ok(
+    eValue(watcher) >= 10 && eValue(watcher) < 100,
+    `E ${eValue(watcher)} holds and does not halt`
+  )
   const upgraded = world.running(release)
   world.brake(release, DAY)
   world.run(DAY + 6 * HOUR)

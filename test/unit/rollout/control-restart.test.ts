@@ -28,7 +28,8 @@ function startRollout(prepare: (world: TestFleet) => void = () => undefined) {
   return { world, release }
 }
 
-const enrolments = ({ memory }: TestFleetNode, release: Bytes) => memory.runs[toHex(release)]?.mine ?? []
+const enrolments = ({ memory }: TestFleetNode, release: Bytes) =>
+  memory.runs[toHex(release)]?.mine ?? []
 const isControl = (node: TestFleetNode, release: Bytes) =>
   enrolments(node, release).some(({ arm }) => arm === 'control')
 const reportsBy = (world: TestFleet, { index }: TestFleetNode) =>
@@ -41,7 +42,11 @@ const reportsBy = (world: TestFleet, { index }: TestFleetNode) =>
 test('a control enrols, restarts and times its checkpoints from the restart', (t) => {
   const { world, release } = startRollout()
   const control = world.nodes.find((node) => isControl(node, release))!
-  t.alike(control.decision?.act, { tag: 'restart', release }, 'in the same decision as the enrolment')
+  t.alike(
+    control.decision?.act,
+    { tag: 'restart', release },
+    'in the same decision as the enrolment'
+  )
   t.alike(
     reportsBy(world, control).map(({ word }) => word),
     ['enrol']
@@ -69,7 +74,9 @@ test('a control restarts once per stage and the rollout completes', (t) => {
     return world.running(release) === 40
   })
   t.is(world.running(release), 40)
-  const enrolled = world.nodes.flatMap((node) => enrolments(node, release)).filter(isRestartingControl)
+  const enrolled = world.nodes
+    .flatMap((node) => enrolments(node, release))
+    .filter(isRestartingControl)
   t.is(restarts, enrolled.length)
 })
 

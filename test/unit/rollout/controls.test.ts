@@ -7,7 +7,10 @@ import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.
 
 const small = readPolicyFile({ plan: 'small' }, { nodes: 4 }).policy
 
-function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): { world: TestFleet; next: Bytes } {
+function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): {
+  world: TestFleet
+  next: Bytes
+} {
   const world = new TestFleet({ nodes: 4, behaves })
   world.installed(world.release(1, small))
   world.run(5 * SECOND)

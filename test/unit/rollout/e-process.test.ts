@@ -10,7 +10,15 @@ import {
   type Block
 } from '../../../lib/rollout/gate/e-process.ts'
 import { combine } from '../../../lib/rollout/gate/combine.ts'
-import { exp2q, lgOne, log2q, meanq, mixq, ratio, thresholdq } from '../../../lib/evidence/fixed-point.ts'
+import {
+  exp2q,
+  lgOne,
+  log2q,
+  meanq,
+  mixq,
+  ratio,
+  thresholdq
+} from '../../../lib/evidence/fixed-point.ts'
 import { safeLg } from '../../../lib/rollout/gate/step-safety.ts'
 
 const margin = share(1_200, 1_000)

@@ -5,7 +5,10 @@ import { eraReadiness, eraShare, type EraReport } from '../../../lib/rollout/era
 
 /** `count` nodes, of which the first `supporting` support the era with bit 3. */
 function fleet(count: number, supporting: number, weight = 1): readonly EraReport[] {
-  return Array.from({ length: count }, (_, n) => ({ bits: n < supporting ? 0b1000 : 0b0100, weight }))
+  return Array.from({ length: count }, (_, n) => ({
+    bits: n < supporting ? 0b1000 : 0b0100,
+    weight
+  }))
 }
 
 test('era support is the weighted share of census reports', (t) => {

@@ -70,7 +70,10 @@ test('bad health is reported only if it persists until the next checkpoint', (t)
   t.is(lastOutcome(world, unhealthy)?.result, 'ok', 'before the checkpoint')
   recovered.health = { loopedMs: null, isBad: false }
   world.run(HOUR)
-  t.alike([lastOutcome(world, unhealthy)?.result, lastOutcome(world, unhealthy)?.cause], ['fail', 'health'])
+  t.alike(
+    [lastOutcome(world, unhealthy)?.result, lastOutcome(world, unhealthy)?.cause],
+    ['fail', 'health']
+  )
   t.is(lastOutcome(world, recovered)?.result, 'ok')
 })
 

@@ -3,7 +3,10 @@ import test from 'brittle'
 import { equal, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
 import type { Policy, Window } from '../../../lib/records/authority/policy.ts'
-import { findOperatorBlock, type OperatorPolicy } from '../../../lib/rollout/decide/operator-conditions.ts'
+import {
+  findOperatorBlock,
+  type OperatorPolicy
+} from '../../../lib/rollout/decide/operator-conditions.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
 
@@ -13,7 +16,8 @@ function plan(nodes: number, overrides: object = {}): Policy {
   const shadow = { policy: 'off' }
   const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
   const bakes = { plan: 'custom', stages, prefetch: '1m', fillWithin: '30m' }
-  return readPolicyFile({ ...bakes, shadow, gate, deadlines: times, ...overrides }, { nodes }).policy
+  return readPolicyFile({ ...bakes, shadow, gate, deadlines: times, ...overrides }, { nodes })
+    .policy
 }
 
 function fleet(nodes = 100): { readonly world: TestFleet; readonly first: Bytes } {
@@ -28,7 +32,8 @@ const runs = (node: TestFleetNode, release: Bytes): boolean =>
   node.running !== null && equal(node.running, release)
 const conditionOf = (node: TestFleetNode, id: string) =>
   node.decision?.conditions.find((entry) => entry.id === id)
-const enrolments = (node: TestFleetNode, release: Bytes) => node.memory.runs[toHex(release)]?.mine ?? []
+const enrolments = (node: TestFleetNode, release: Bytes) =>
+  node.memory.runs[toHex(release)]?.mine ?? []
 
 /** Finds a node whose stage has not opened yet. */
 function findWaitingNode(world: TestFleet, release: Bytes): TestFleetNode {
@@ -57,7 +62,9 @@ test('--now upgrades out of turn and excludes the node from the evidence', (t) =
     [[false, true]]
   )
   world.run(6 * HOUR)
-  const sent = world.published.filter((entry) => entry.node === node.index && entry.atMs > world.nowMs - DAY)
+  const sent = world.published.filter(
+    (entry) => entry.node === node.index && entry.atMs > world.nowMs - DAY
+  )
   t.absent(
     sent.some(({ draft }) => draft.body.tag === 'outcome'),
     'no outcome is reported'
@@ -195,7 +202,10 @@ test('windows and holds are checked again before the handover', (t) => {
   const later = findOperatorBlock({ ...input, nowMs: input.nowMs + 4 * HOUR }, release)
   t.is(later?.id, 'window')
   t.is(findOperatorBlock({ ...input, self: { ...input.self, hold: true } }, release)?.id, 'hold')
-  t.is(findOperatorBlock({ ...input, self: { ...input.self, skipped: [release] } }, release)?.id, 'hold')
+  t.is(
+    findOperatorBlock({ ...input, self: { ...input.self, skipped: [release] } }, release)?.id,
+    'hold'
+  )
   t.is(findOperatorBlock(input, Uint8Array.of(1)), null, 'an unknown release is not evaluated')
 })
 

@@ -21,7 +21,11 @@ const fastPlan = {
 const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
 
 /** A fleet on its first release, with the second one signed under this plan. */
-function fleet(nodes: number, overrides: object, prepare: (world: TestFleet) => void = () => undefined) {
+function fleet(
+  nodes: number,
+  overrides: object,
+  prepare: (world: TestFleet) => void = () => undefined
+) {
   const world = new TestFleet({ nodes, latencyMs: 10_000 })
   const first = world.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
   world.installed(first)
@@ -31,7 +35,8 @@ function fleet(nodes: number, overrides: object, prepare: (world: TestFleet) => 
   return { world, release: world.release(2, readPolicyFile(file, { nodes }).policy) }
 }
 
-const runs = ({ running }: TestFleetNode, release: Bytes) => running !== null && equal(running, release)
+const runs = ({ running }: TestFleetNode, release: Bytes) =>
+  running !== null && equal(running, release)
 const conditionText = (node: TestFleetNode | undefined, id: string) =>
   node?.decision?.conditions.find((condition) => condition.id === id)?.text
 
@@ -54,7 +59,16 @@ test('selectors evaluate label expressions and reject bad syntax', (t) => {
     ['toString = x or constructor = y', false]
   ]
   for (const [text, expected] of cases) t.is(parseSelector(text)?.(node), expected, text)
-  const invalid = ['', 'site', 'site =', '= a', 'site == a', 'site = a b = c', '(site = a', 'and = a']
+  const invalid = [
+    '',
+    'site',
+    'site =',
+    '= a',
+    'site == a',
+    'site = a b = c',
+    '(site = a',
+    'and = a'
+  ]
   for (const text of [...invalid, 'site in ()', 'site in (a', 'site = "a"', 'not', 'a = b;']) {
     t.is(parseSelector(text), null, text)
   }
@@ -83,7 +97,10 @@ test('a release waits until the daemon supports the required protocol', (t) => {
   const later = fleet(20, { requires: { protocol: [high + 1, 255] } })
   later.world.run(DAY)
   t.is(later.world.running(later.release), 0)
-  t.is(conditionText(later.world.nodes[0], 'requirements'), `requires gossip protocol ${high + 1} to 255`)
+  t.is(
+    conditionText(later.world.nodes[0], 'requirements'),
+    `requires gossip protocol ${high + 1} to 255`
+  )
   const { protocols } = world.pool.fleet(world.nowMs)
   t.alike(
     protocols.map(({ name, byCount }) => [name, byCount.ppm]),

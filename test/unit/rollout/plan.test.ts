@@ -2,7 +2,12 @@
 import test from 'brittle'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import { checkPolicy, minPlanDurationMs, smallWidth, smallPlanSteps } from '../../../lib/rollout/plan/validate-policy.ts'
+import {
+  checkPolicy,
+  minPlanDurationMs,
+  smallWidth,
+  smallPlanSteps
+} from '../../../lib/rollout/plan/validate-policy.ts'
 import { compilePlan, standardShares, reach } from '../../../lib/rollout/plan/presets.ts'
 
 /** Returns the code and path of the error `fn` throws, or 'accepted'. */

@@ -15,7 +15,11 @@ function fleet(nodes: number): TestFleet {
 }
 
 /** Simulates `forMs` of downtime for all nodes except those matching `stays`. */
-function goOffline(world: TestFleet, forMs: number, stays: (node: TestFleetNode) => boolean = () => false) {
+function goOffline(
+  world: TestFleet,
+  forMs: number,
+  stays: (node: TestFleetNode) => boolean = () => false
+) {
   world.nowMs += forMs
   for (const node of world.nodes) {
     const { census } = node.memory

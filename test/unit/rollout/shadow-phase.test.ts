@@ -4,7 +4,11 @@ import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+import {
+  TestFleet,
+  type TestFleetNode,
+  type TestFleetOptions
+} from '../../support/rollout/test-fleet.ts'
 
 type ShadowResult = 'ok' | 'fail' | 'unable'
 

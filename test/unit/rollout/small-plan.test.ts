@@ -21,7 +21,10 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 }
 
 /** A fleet running r1, with a complete census. */
-function fleet(options: TestFleetOptions): { world: TestFleet; first: ReturnType<TestFleet['release']> } {
+function fleet(options: TestFleetOptions): {
+  world: TestFleet
+  first: ReturnType<TestFleet['release']>
+} {
   const world = new TestFleet(options)
   const first = world.release(1, quickPlan(options.nodes))
   world.installed(first)
@@ -273,7 +276,9 @@ test('S45 S105 a node that was away follows the majority and upgrades', (t) => {
   away.nextMs = world.nowMs
   world.run(MINUTE)
   t.is(world.running(release), 20)
-  const enrolments = world.published.filter(({ node, draft }) => node === 7 && draft.body.tag === 'enrol')
+  const enrolments = world.published.filter(
+    ({ node, draft }) => node === 7 && draft.body.tag === 'enrol'
+  )
   t.is(enrolments.length, 0, 'it does not enrol')
 })
 

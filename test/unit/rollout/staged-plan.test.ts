@@ -10,7 +10,11 @@ import { encodeEvidence, sealEvidence } from '../../../lib/records/evidence/enve
 import type { EvidenceDraft } from '../../../lib/records/evidence/types.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { makeRelease } from '../../support/statements.ts'
-import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+import {
+  TestFleet,
+  type TestFleetNode,
+  type TestFleetOptions
+} from '../../support/rollout/test-fleet.ts'
 
 /** Five stages with bakes of minutes. */
 function quickPlan(nodes: number, overrides: object = {}): Policy {
@@ -196,7 +200,8 @@ test('S58 a report for the wrong arm is ignored', (t) => {
   const rollout = world.pool.rollout(toHex(release))!
   const seed = rollout.lottery.seed
   const late = world.nodes.find(
-    ({ key }) => armOf(rollout.bands, 1, { u: drawPosition(seed, key), who: 0, lag: 0 }) === 'control'
+    ({ key }) =>
+      armOf(rollout.bands, 1, { u: drawPosition(seed, key), who: 0, lag: 0 }) === 'control'
   )!
   const enrol = (arm: 'treated' | 'control'): EvidenceDraft => ({
     subject: release.slice(0, 16),

@@ -21,7 +21,8 @@ const fastPlan = {
 const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
 
 function read(strata: unknown, overrides: object = {}) {
-  return readPolicyFile({ ...fastPlan, gate: { ...gate, strata }, ...overrides }, { nodes: 60 }).policy
+  return readPolicyFile({ ...fastPlan, gate: { ...gate, strata }, ...overrides }, { nodes: 60 })
+    .policy
 }
 
 function errorMessage(fn: () => unknown): string {
@@ -42,7 +43,9 @@ test('strata are signed as label selectors, and invalid ones are rejected', (t) 
   t.alike(withStrata(policy.ext, []), [])
   t.ok(errorMessage(() => read(['site'])).includes('gate.strata[0]'))
   t.ok(errorMessage(() => read(['a = b', 'a = b'])).includes('two are the same'))
-  t.ok(errorMessage(() => read(Array.from({ length: 8 }, (_, i) => `a = ${i}`))).includes('at most 7'))
+  t.ok(
+    errorMessage(() => read(Array.from({ length: 8 }, (_, i) => `a = ${i}`))).includes('at most 7')
+  )
   t.ok(errorMessage(() => read(['a = b'], { plan: 'small', stages: [] })).includes('plan small'))
   const odd = { ...policy, ext: withStrata([], ['site ~ a']) }
   t.ok(errorMessage(() => checkPolicy(odd)).includes('gate.strata'), 'nodes reject it too')

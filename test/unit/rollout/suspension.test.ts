@@ -7,7 +7,11 @@ import type { Policy } from '../../../lib/records/authority/policy.ts'
 import type { Decision } from '../../../lib/rollout/decide/decision.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { idOf } from '../../support/statements.ts'
-import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+import {
+  TestFleet,
+  type TestFleetNode,
+  type TestFleetOptions
+} from '../../support/rollout/test-fleet.ts'
 
 /** Three stages with bakes of minutes. */
 function quickPlan(nodes: number, overrides: object = {}): Policy {

@@ -9,7 +9,11 @@ import { encodeEvidence, sealEvidence } from '../../../lib/records/evidence/enve
 import type { Evidence, Vote } from '../../../lib/records/evidence/types.ts'
 import { voteResult } from '../../../lib/rollout/approval/vote-result.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import { TestFleet, type TestFleetNode, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
+import {
+  TestFleet,
+  type TestFleetNode,
+  type TestFleetOptions
+} from '../../support/rollout/test-fleet.ts'
 
 const votes = { need: 50, against: '20.1%', turnout: 60, within: '4h', of: 5 }
 
@@ -56,7 +60,8 @@ test('no node upgrades until the vote passes', (t) => {
   t.alike([voteCondition(fixture)?.ok, voteCondition(fixture)?.code], [false, 'VOTE_NOT_MET'])
   const text = voteCondition(fixture)?.text ?? ''
   t.ok(/^0 yes, 0 no of 5: the vote is open for \d h$/.test(text), text)
-  for (const node of world.nodes.slice(0, 3)) t.is(world.deliver(ballot(fixture, node, 1)), 'accepted')
+  for (const node of world.nodes.slice(0, 3))
+    t.is(world.deliver(ballot(fixture, node, 1)), 'accepted')
   world.run(MINUTE)
   t.is(world.running(release), 0, 'two could still refuse it')
   world.deliver(ballot(fixture, world.nodes[3]!, 0))
@@ -67,7 +72,8 @@ test('no node upgrades until the vote passes', (t) => {
 
 test('when the vote closes, turnout and the votes cast decide', (t) => {
   const fixture = setup()
-  for (const node of fixture.world.nodes.slice(0, 3)) fixture.world.deliver(ballot(fixture, node, 1))
+  for (const node of fixture.world.nodes.slice(0, 3))
+    fixture.world.deliver(ballot(fixture, node, 1))
   fixture.world.run(6 * HOUR)
   t.is(fixture.world.running(fixture.release), 5, 'three of five voted, all of them yes')
   const short = setup()
@@ -91,7 +97,11 @@ test('a veto blocks with its reason, and a later vote replaces it', (t) => {
   t.is(world.running(release), 0)
   t.is(voteCondition(fixture)?.text, '3 yes, 2 no of 5: refused by vote ("breaks arm64")')
   world.deliver(ballot(fixture, a!, 1, { seq: 2 }))
-  t.is(world.deliver(ballot(fixture, a!, -1, { seq: 1, reason: 'late' })), 'ignored', 'older sequence number')
+  t.is(
+    world.deliver(ballot(fixture, a!, -1, { seq: 1, reason: 'late' })),
+    'ignored',
+    'older sequence number'
+  )
   world.deliver(ballot(fixture, b!, 0, { seq: 2 }))
   world.run(3 * HOUR)
   t.is(world.running(release), 5)
@@ -127,7 +137,11 @@ test('S60 only established members with voting rights count, once each', (t) => 
   const late = world.pool.votes(hex)!.endMs + 2 * SECOND
   world.nowMs = late
   t.is(world.deliver(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'it has closed')
-  t.is(world.deliver(ballot(fixture, b!, 1, { seq: 17 })), 'ignored', 'sequence number above the limit')
+  t.is(
+    world.deliver(ballot(fixture, b!, 1, { seq: 17 })),
+    'ignored',
+    'sequence number above the limit'
+  )
 })
 
 test('S60 with five voting operators, each is capped at a fifth', (t) => {

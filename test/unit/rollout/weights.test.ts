@@ -6,7 +6,12 @@ import { DAY, MINUTE } from '../../../lib/base/units.ts'
 import { stageOf } from '../../../lib/evidence/stage-bands.ts'
 import { drawPosition } from '../../../lib/evidence/draws.ts'
 import { rolloutsOf, type Rollout } from '../../../lib/evidence/rollouts.ts'
-import { type SeatedNode, heldByWeight, isHeavy, totalWeight } from '../../../lib/evidence/weight-delays.ts'
+import {
+  type SeatedNode,
+  heldByWeight,
+  isHeavy,
+  totalWeight
+} from '../../../lib/evidence/weight-delays.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { hash } from '../../../lib/trust/hash.ts'
@@ -110,7 +115,8 @@ test('nodes with half of the fleet weight are deferred and report the reason', l
       const line = decision?.conditions.find(({ id }) => id === 'weight')
       if (line?.ok === false) texts.set(index, line.text)
       const hasStarted = attempts.length > 0 && !stages.has(index)
-      if (hasStarted) stages.set(index, decision?.view.phase === 'completed' ? 5 : decision!.view.stage)
+      if (hasStarted)
+        stages.set(index, decision?.view.phase === 'completed' ? 5 : decision!.view.stage)
     }
     return world.running(release) === 80
   })
@@ -121,6 +127,7 @@ test('nodes with half of the fleet weight are deferred and report the reason', l
     const stage = deferred.get(hex)
     const until = stage === Infinity ? 'the end of the rollout' : `stage ${stage}`
     t.is(texts.get(index), stage === undefined ? undefined : `weight 19: it waits for ${until}`)
-    if (stage !== undefined) t.is(stages.get(index), Math.min(stage, 5), 'upgraded in its deferred stage')
+    if (stage !== undefined)
+      t.is(stages.get(index), Math.min(stage, 5), 'upgraded in its deferred stage')
   }
 })

@@ -4,7 +4,11 @@ import { equal, toHex } from '../../../lib/base/bytes.ts'
 import type { Control } from '../../../lib/records/authority/control.ts'
 import { encodeCanonical, type Statement } from '../../../lib/records/authority/statement.ts'
 import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
-import { emptyTrustState, toStateInput, deriveTrustState } from '../../../lib/trust/state/derive-state.ts'
+import {
+  emptyTrustState,
+  toStateInput,
+  deriveTrustState
+} from '../../../lib/trust/state/derive-state.ts'
 import { Admission } from '../../../lib/trust/intake/admission.ts'
 import { admit } from '../../../lib/trust/intake/admit.ts'
 import { authorityDigest } from '../../../lib/trust/queries/state-digest.ts'

@@ -13,7 +13,11 @@ import type { Release } from '../../../lib/records/authority/release.ts'
 import type { Statement } from '../../../lib/records/authority/statement.ts'
 import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
 import { admittedReleases } from '../../../lib/trust/state/release-order.ts'
-import { emptyTrustState, toStateInput, deriveTrustState } from '../../../lib/trust/state/derive-state.ts'
+import {
+  emptyTrustState,
+  toStateInput,
+  deriveTrustState
+} from '../../../lib/trust/state/derive-state.ts'
 import { Admission, type AdmissionResult } from '../../../lib/trust/intake/admission.ts'
 import { admit } from '../../../lib/trust/intake/admit.ts'
 import { authorityDigest } from '../../../lib/trust/queries/state-digest.ts'
@@ -61,7 +65,11 @@ interface BatchResult {
   readonly rulings: readonly AdmissionResult[]
 }
 
-function admitBatch(before: TrustState, all: readonly Statement[], inUse: readonly Bytes[] = []): BatchResult {
+function admitBatch(
+  before: TrustState,
+  all: readonly Statement[],
+  inUse: readonly Bytes[] = []
+): BatchResult {
   const admission = new Admission(before, { inUse })
   const rulings = all.map((item) => admission.take(item, testNowMs))
   return { trustState: admission.finish(), rulings }
@@ -107,7 +115,11 @@ test('a flood never evicts a pause, abort, floor or trust', (t) => {
   })
   const pause = controlOf(idOfStatement(second!))
   const standing = releaseOf(4, { floor: { tag: 'self' } })
-  const next = signTrust(id, makeTrust({ version: 2, roles: { root: singleSigner, release: singleSigner } }), [1])
+  const next = signTrust(
+    id,
+    makeTrust({ version: 2, roles: { root: singleSigner, release: singleSigner } }),
+    [1]
+  )
   const early = [first!, second!, third!, abort, pause, standing, next]
   const before = admitAll(start, early)
   const ids = [first!, second!, third!].map(idOfStatement)
@@ -163,10 +175,7 @@ test('S65 replaying an evicted, lifted pause has no effect', (t) => {
     pauses.every((item) => !holds(believed, item)),
     'they made place'
   )
-  t.ok(
-    holds(believed, resume) && holds(believed, target),
-    'the resume and its release are kept'
-  )
+  t.ok(holds(believed, resume) && holds(believed, target), 'the resume and its release are kept')
   const replayed = admitAll(believed, pauses)
   t.is(refusals(replayed, release).paused.length, 0)
   t.ok(isLifted(replayed, idOfStatement(pauses[0]!)))
@@ -220,7 +229,11 @@ test('stolen old keys exhaust only the abort quota of their own trust', (t) => {
   )
   const { trustState: crowded, rulings: revoked } = admitBatch(before, stolen)
   t.is(revoked.filter(({ tag }) => tag === 'admitted').length, permanentStatementsMax)
-  t.is(admitBatch(crowded, [genuine, honest]).rulings[1]!.tag, 'admitted', 'an enrol key fills its own')
+  t.is(
+    admitBatch(crowded, [genuine, honest]).rulings[1]!.tag,
+    'admitted',
+    'an enrol key fills its own'
+  )
 })
 
 test('rejects a ninth channel and keeps the first eight', (t) => {
@@ -243,7 +256,11 @@ test('S17 of a forked trust a few rivals are kept, the rest are refused', (t) =>
   const rivals = Array.from({ length: trustForksMax + 4 }, (_, index) =>
     signTrust(
       id,
-      makeTrust({ version: 2, feeds: [idOf(index)], roles: { root: singleSigner, release: singleSigner } }),
+      makeTrust({
+        version: 2,
+        feeds: [idOf(index)],
+        roles: { root: singleSigner, release: singleSigner }
+      }),
       [1]
     )
   )

@@ -4,7 +4,11 @@ import type { Statement } from '../../../lib/records/authority/statement.ts'
 import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
 import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
 import { admit } from '../../../lib/trust/intake/admit.ts'
-import { verifyAllOffline, verifyOffline, type OfflineVerification } from '../../../lib/trust/intake/verify-offline.ts'
+import {
+  verifyAllOffline,
+  verifyOffline,
+  type OfflineVerification
+} from '../../../lib/trust/intake/verify-offline.ts'
 import {
   foundNetwork,
   headUnder,

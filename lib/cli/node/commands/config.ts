@@ -4,7 +4,13 @@ import { formatDuration } from '../../../base/quantities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile } from '../paths.ts'
 import { dropInWarnings } from '../../../config/layers.ts'
-import { formatConfigError, validateConfig, originOf, readConfig, type ConfigError } from '../../../config/read-config.ts'
+import {
+  formatConfigError,
+  validateConfig,
+  originOf,
+  readConfig,
+  type ConfigError
+} from '../../../config/read-config.ts'
 import type { NodeConfig } from '../../../config/schema.ts'
 import { windowText } from '../../../config/value-schemas.ts'
 
@@ -15,8 +21,10 @@ export async function show(context: CommandContext): Promise<CommandResult> {
   const { config: values, origins } = await readConfig(inputs)
   for (const [key, value] of flatten(maskEnv(values))) {
     const origin = originOf(key, origins) ?? 'default'
-    const text = key === 'policy.windows' ? windowsText(values) : JSON.stringify(value, redactCredentials)
-    const readable = isDuration(key) && typeof value === 'number' ? ` = ${formatDuration(value)}` : ''
+    const text =
+      key === 'policy.windows' ? windowsText(values) : JSON.stringify(value, redactCredentials)
+    const readable =
+      isDuration(key) && typeof value === 'number' ? ` = ${formatDuration(value)}` : ''
     context.out.result(
       'config',
       { key, value: text, origin },
@@ -44,7 +52,12 @@ function windowsText({ policy }: NodeConfig): string {
 export async function check(context: CommandContext): Promise<CommandResult> {
   const { file, named } = resolveConfigFile(context)
   for (const warning of await dropInWarnings(file)) context.out.warn(warning)
-  const { loaded, errors } = await validateConfig({ file, named, env: context.terminal.env, flags: {} })
+  const { loaded, errors } = await validateConfig({
+    file,
+    named,
+    env: context.terminal.env,
+    flags: {}
+  })
   for (const error of errors) printError(context, error)
   if (errors.length === 0) {
     const isEmpty = loaded?.origins.size === 0

@@ -18,9 +18,19 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const home = resolveHome(context)
   const disk = realDisk()
   const { file, named } = resolveConfigFile(context)
-  const { loaded, errors } = await validateConfig({ file, named, env: context.terminal.env, flags: {} })
+  const { loaded, errors } = await validateConfig({
+    file,
+    named,
+    env: context.terminal.env,
+    flags: {}
+  })
   const configFindings = errors.map((error) =>
-    finding('config', 'fail', formatConfigError(error), 'fix that line, then run: ota-node config check')
+    finding(
+      'config',
+      'fail',
+      formatConfigError(error),
+      'fix that line, then run: ota-node config check'
+    )
   )
   if (loaded === null) return configFindings
   const { config } = loaded
@@ -38,7 +48,13 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const builds = config.policy.build ? [await checkBuildTools()] : []
   const { status, feeds } = await queryDaemon(context)
   const believed = (await readHomeAuthority(disk, home))?.trustState ?? null
-  const network = diagnoseNetwork({ nowMs: Date.now(), status, feeds, trustState: believed, config })
+  const network = diagnoseNetwork({
+    nowMs: Date.now(),
+    status,
+    feeds,
+    trustState: believed,
+    config
+  })
   const ignored = (await dropInWarnings(file)).map((text) =>
     finding('config', 'warn', text, 'rename or remove the file')
   )

@@ -52,7 +52,11 @@ export async function importFile(context: CommandContext): Promise<CommandResult
 }
 
 /** Checks only the file's integrity. `ota-node verify` validates its statements. */
-async function dryRunImport({ out }: CommandContext, file: string, config: NodeConfig): Promise<CommandResult> {
+async function dryRunImport(
+  { out }: CommandContext,
+  file: string,
+  config: NodeConfig
+): Promise<CommandResult> {
   const { realDisk } = await import('../../../host/system/disk.ts')
   const { readBundle } = await import('../../../feed/bundle/read.ts')
   const { parseJoin } = await import('../../../trust/join-string.ts')
@@ -86,13 +90,15 @@ export async function exportFile(context: CommandContext): Promise<CommandResult
     { word: 'export', args: request },
     async () => {
       const { withLockedHome } = await import('../../../daemon/bundles/without-daemon.ts')
-      const { exportBundle, selectExportRelease } = await import('../../../offline/export-bundle.ts')
+      const { exportBundle, selectExportRelease } =
+        await import('../../../offline/export-bundle.ts')
       const { platform } = await import('../../../daemon/bundles/home-storage.ts')
       const { channel } = config
       return await withLockedHome(resolveHome(context), config, async (storage) => {
         const selected = selectExportRelease(storage.authority.trustState, release)
         if (mirror !== null) {
-          const { exportMirror, selectMirrorReleases } = await import('../../../offline/export-mirror.ts')
+          const { exportMirror, selectMirrorReleases } =
+            await import('../../../offline/export-mirror.ts')
           const { trustState } = storage.authority
           const all = selectMirrorReleases(trustState, { folder: file, release: selected, channel })
           return await exportMirror(storage, { ...all, signal: context.signal })

@@ -50,7 +50,10 @@ export async function history(context: CommandContext): Promise<CommandResult> {
       hint: 'specify the home of a node that has run: --home DIR'
     })
   }
-  const { rows, fault } = parseHistory(bytes, await readShadowReports(realDisk(), resolveHome(context)))
+  const { rows, fault } = parseHistory(
+    bytes,
+    await readShadowReports(realDisk(), resolveHome(context))
+  )
   const labelOf = await loadLabels(resolveHome(context))
   const labelled = rows.map((row) => ({ ...row, label: labelOf(row.release) }))
   const width = Math.max(0, ...labelled.map(({ label }) => escapeText(label).length))

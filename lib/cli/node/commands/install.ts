@@ -79,7 +79,8 @@ async function install(context: CommandContext): Promise<CommandResult> {
     name,
     home: resolveHome(context),
     // With --home alone, the service would not find a configuration outside the home.
-    config: context.config === null && context.home !== null ? null : resolveConfigFile(context).file,
+    config:
+      context.config === null && context.home !== null ? null : resolveConfigFile(context).file,
     program: [process.execPath, script],
     sockets: context.flags.has('socket') ? await resolveSockets(config) : []
   })

@@ -35,7 +35,11 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const exists = (await disk.stat(file)) !== null
   if (exists) {
     await checkExistingConfig(context, request)
-    context.out.result('join', data, `joined ${short} already; start with: ${runCommandLine(context)}`)
+    context.out.result(
+      'join',
+      data,
+      `joined ${short} already; start with: ${runCommandLine(context)}`
+    )
     return { data }
   }
   if (context.dryRun) {
@@ -79,10 +83,15 @@ async function parseRequest(context: CommandContext, disk: Disk): Promise<JoinRe
   checkInvite(file, { slot, nowMs: Date.now() })
   const inviteJoin = joinOfInvite(file)
   const requested = isFile ? inviteJoin : parseJoin(argument)
-  if (equal(requested.network, inviteJoin.network)) return { requested, invite: { file, path }, slot }
-  throw new OtaError('WRONG_NETWORK', `${path} is an invite for network ${toShortZ32(inviteJoin.network)}`, {
-    hint: `ask for an invite for network ${toShortZ32(requested.network)}`
-  })
+  if (equal(requested.network, inviteJoin.network))
+    return { requested, invite: { file, path }, slot }
+  throw new OtaError(
+    'WRONG_NETWORK',
+    `${path} is an invite for network ${toShortZ32(inviteJoin.network)}`,
+    {
+      hint: `ask for an invite for network ${toShortZ32(requested.network)}`
+    }
+  )
 }
 
 /** The argument may also be a mistyped file name, so the error mentions both. */
@@ -99,7 +108,11 @@ function parseJoinArgument(argument: string): Join {
 }
 
 /** A home that holds statements of one network cannot join another. */
-async function checkHomeNetwork(context: CommandContext, disk: Disk, network: Bytes): Promise<void> {
+async function checkHomeNetwork(
+  context: CommandContext,
+  disk: Disk,
+  network: Bytes
+): Promise<void> {
   const existing = await readHomeNetwork(disk, resolveHome(context))
   if (existing === null || equal(existing, network)) return
   throw new OtaError('CONFIG_INVALID', `this home belongs to network ${toShortZ32(existing)}`, {
@@ -108,7 +121,10 @@ async function checkHomeNetwork(context: CommandContext, disk: Disk, network: By
 }
 
 /** An existing configuration is never rewritten, so it must already match the request. */
-async function checkExistingConfig(context: CommandContext, { requested, invite, slot }: JoinRequest): Promise<void> {
+async function checkExistingConfig(
+  context: CommandContext,
+  { requested, invite, slot }: JoinRequest
+): Promise<void> {
   const { file, named } = resolveConfigFile(context)
   const { config } = await readConfig({ file, named, env: {}, flags: {} })
   const existing = config.network === null ? null : parseJoin(config.network)
@@ -133,7 +149,10 @@ interface ExpectedSettings {
 }
 
 /** Returns a requested line that the configuration lacks. An older checkpoint does not count. */
-function findMissingLine(config: NodeConfig, { path, slot, requested, existing }: ExpectedSettings): string | null {
+function findMissingLine(
+  config: NodeConfig,
+  { path, slot, requested, existing }: ExpectedSettings
+): string | null {
   if (path !== null && config.invite !== path) return `invite = ${JSON.stringify(path)}`
   if (slot !== null && config.slot !== slot) return `slot = ${slot}`
   const requestedVersion = requested.checkpoint?.version ?? 0

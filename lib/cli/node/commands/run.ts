@@ -81,7 +81,8 @@ async function resolveLaunchPolicy({ app }: NodeConfig, home: string): Promise<L
   const { findUser } = await import('../../../host/sandbox/privileges/app-user.ts')
   const user = await findUser(app.user)
   if (process.getuid?.() === 0) {
-    const { createHome, withHomeAccess } = await import('../../../host/sandbox/privileges/home-access.ts')
+    const { createHome, withHomeAccess } =
+      await import('../../../host/sandbox/privileges/home-access.ts')
     await createHome(home)
     return { user: await withHomeAccess(user, home), addresses }
   }
@@ -112,7 +113,12 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   const { config, origins } = await loadConfig(context)
   const { runDaemon } = await import('../../../daemon/run-daemon.ts')
   const { signal, rest } = context
-  await runDaemon(resolveHome(context), config, { log: await createLog(context), signal, rest, origins })
+  await runDaemon(resolveHome(context), config, {
+    log: await createLog(context),
+    signal,
+    rest,
+    origins
+  })
   return {}
 }
 

@@ -32,7 +32,10 @@ function asciiJson(dump: TrustDump): string {
 
 async function dumpFromDaemon(context: CommandContext): Promise<TrustDump | null> {
   try {
-    const response = await callDaemon(await controlSocket(context), { method: 'GET', path: '/trust' })
+    const response = await callDaemon(await controlSocket(context), {
+      method: 'GET',
+      path: '/trust'
+    })
     return response as TrustDump
   } catch (error) {
     if (isOtaError(error, 'NO_PEERS')) return null

@@ -11,7 +11,10 @@ import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts
 import { formatTime } from '../../../host/system/date-time.ts'
 import { resolveHome } from '../paths.ts'
 import { readHomeAuthority } from '../../../offline/read-trust-state.ts'
-import { findIncludedArtifacts, type IncludedArtifact } from '../../../offline/verify/included-artifacts.ts'
+import {
+  findIncludedArtifacts,
+  type IncludedArtifact
+} from '../../../offline/verify/included-artifacts.ts'
 import { verifyRecords, type VerificationReport } from '../../../offline/verify/verify-records.ts'
 import { readRecords } from '../../../offline/verify/read-records.ts'
 import type { VerificationRow } from '../../../offline/verify/result-row.ts'
@@ -33,14 +36,19 @@ export async function verify(context: CommandContext): Promise<CommandResult> {
   const first = verifyRecords(records, initial)
   // If neither the flags nor the records identify a network, use the default home.
   const needsHome = first.trustState === null && fromFlags === undefined
-  const home = needsHome ? ((await readHomeAuthority(disk, resolveHome(context)))?.trustState ?? null) : null
+  const home = needsHome
+    ? ((await readHomeAuthority(disk, resolveHome(context)))?.trustState ?? null)
+    : null
   const report = home === null ? first : verifyRecords(records, home)
   for (const row of report.rows) context.out.result('statement', rowData(row), null)
   return printReport(context.out, report, findIncludedArtifacts(report.trustState, cores))
 }
 
 /** The trust state given by `--network` or `--home`, if any. An empty home throws `USAGE`. */
-async function trustStateFromFlags(context: CommandContext, disk: Disk): Promise<TrustState | undefined> {
+async function trustStateFromFlags(
+  context: CommandContext,
+  disk: Disk
+): Promise<TrustState | undefined> {
   const network = context.flags.text('network')
   const join = network === null ? null : parseJoin(network)
   if (context.home === null) {
@@ -53,7 +61,11 @@ async function trustStateFromFlags(context: CommandContext, disk: Disk): Promise
   })
 }
 
-function printReport(out: Output, { rows, trustState }: VerificationReport, artifacts: readonly IncludedArtifact[]): CommandResult {
+function printReport(
+  out: Output,
+  { rows, trustState }: VerificationReport,
+  artifacts: readonly IncludedArtifact[]
+): CommandResult {
   const lines = rows.map((row) => [
     row.code === null ? 'ok' : 'no',
     row.what,
@@ -114,7 +126,11 @@ function warnExpired(out: Output, believed: TrustState | null): void {
   out.warn(`trust ${trust.body.version} expired on ${formatTime(trust.body.expiresMs)}`)
 }
 
-async function verifyTree(context: CommandContext, disk: Disk, path: string): Promise<CommandResult> {
+async function verifyTree(
+  context: CommandContext,
+  disk: Disk,
+  path: string
+): Promise<CommandResult> {
   const { out } = context
   const enclosing = resolve(path, '..', '..')
   const isInHome = (await disk.stat(`${enclosing}/trusted`))?.type === 'folder'

@@ -35,7 +35,9 @@ Example:
     args: { min: 0, max: 1, what: 'one release' },
     run: async (context) => (await import('../commands/control.ts')).why(context)
   },
-  daemonCommand('check', { description: 'Asks peers for updates now. Exits with 4 if there is nothing new.' }),
+  daemonCommand('check', {
+    description: 'Asks peers for updates now. Exits with 4 if there is nothing new.'
+  }),
   daemonCommand('hold', {
     description: `Suspends upgrades until the given time, or until unhold. The hold survives restarts. The
 app keeps running, and an upgrade already on trial finishes normally.`,
@@ -48,7 +50,10 @@ app keeps running, and an upgrade already on trial finishes normally.`,
     })
   }),
   daemonCommand('unhold', { description: 'Resumes upgrades after a hold.' }),
-  daemonCommand('pin', { description: 'Accepts only this release until unpin.', names: ['release'] }),
+  daemonCommand('pin', {
+    description: 'Accepts only this release until unpin.',
+    names: ['release']
+  }),
   daemonCommand('unpin', { description: 'Removes the pin.' }),
   daemonCommand('skip', {
     description: 'Skips this release. Later releases are installed as usual.',
@@ -96,7 +101,9 @@ RELEASE is the previous version. If the previous version cannot read the current
       ...optionalArg('accept-loss', flags.has('accept-loss') ? 'yes' : null)
     })
   }),
-  daemonCommand('keep', { description: 'Resolves a stuck upgrade by keeping the running release.' }),
+  daemonCommand('keep', {
+    description: 'Resolves a stuck upgrade by keeping the running release.'
+  }),
   daemonCommand('quit', {
     description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. --keep-app
 leaves the app running unsupervised until the next ota-node run, and its output is discarded. This
@@ -165,14 +172,24 @@ Example:
     $ ${example}
 `,
     flags,
-    args: { min: names.length, max: maxArgs, what: maxArgs === 0 ? 'nothing' : (names[0] ?? 'those') },
+    args: {
+      min: names.length,
+      max: maxArgs,
+      what: maxArgs === 0 ? 'nothing' : (names[0] ?? 'those')
+    },
     run: async (context) => await runDaemonCommand(context, name, spec)
   }
 }
 
-async function runDaemonCommand(context: CommandContext, name: string, spec: DaemonCommandSpec): Promise<CommandResult> {
+async function runDaemonCommand(
+  context: CommandContext,
+  name: string,
+  spec: DaemonCommandSpec
+): Promise<CommandResult> {
   const { names = [], force } = spec
-  const positionals = Object.fromEntries(names.map((key, index) => [key, context.args[index] ?? '']))
+  const positionals = Object.fromEntries(
+    names.map((key, index) => [key, context.args[index] ?? ''])
+  )
   const args = spec.args?.(context) ?? positionals
   if (force !== undefined && !context.flags.has('force')) {
     throw new OtaError('USAGE', `${name} needs --force: ${force}`, {

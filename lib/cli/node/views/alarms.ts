@@ -2,8 +2,7 @@ import type { Code } from '../../../base/error-codes.ts'
 
 /** The meaning and remedy of each alarm code, as shown by `status`. */
 const descriptions: Partial<Readonly<Record<Code, string>>> = {
-  TRUST_FORK:
-    'two valid trusts conflict: installs are blocked until both sides sign a new trust',
+  TRUST_FORK: 'two valid trusts conflict: installs are blocked until both sides sign a new trust',
   TRUST_EXPIRED: 'the trust has expired: installs are blocked until the signers renew it',
   TRUST_UNSETTLED: 'no trust received yet, or too few sources agree on the latest one',
   EQUIVOCATION: 'two releases have the same number: both are blocked, publish a higher number',

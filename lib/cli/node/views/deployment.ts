@@ -10,10 +10,7 @@ export function deploymentRows(view: DeploymentView): (readonly [string, string]
   const { user, limits, shadow, overridden, configFault = null } = view
   const rows: (readonly [string, string])[] = []
   if (configFault !== null) {
-    rows.push([
-      'config',
-      `not applied, the app uses the previous one: ${escapeText(configFault)}`
-    ])
+    rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }
   if (overridden) rows.push(['command', 'overridden by the operator'])
   rows.push(['isolation', user === null ? 'none: app and daemon share a user' : `user ${user}`])
@@ -53,6 +50,7 @@ function paramsRows(params: ActiveParams | null): (readonly [string, string])[] 
 export function formatParamChanges({ changes, refused }: ParamsChange): readonly string[] {
   if (refused !== null) return [`parameters are refused: ${escapeText(refused)}`]
   return changes.map(
-    ({ name, from, to }) => `parameter ${name} changes from ${escapeText(from)} to ${escapeText(to)}`
+    ({ name, from, to }) =>
+      `parameter ${name} changes from ${escapeText(from)} to ${escapeText(to)}`
   )
 }

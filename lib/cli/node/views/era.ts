@@ -12,13 +12,19 @@ export function formatEra(view: EraView, nowMs: number): string {
     return `${escapeText(name)} ${phaseText}; ${supported === false ? notSupported : next}`
   }
   if (inactivePhases.has(phase)) return `${escapeText(name)} ${phaseText}`
-  const localSupport = supported === null ? 'no release is running' : supported ? 'supported' : notSupported
+  const localSupport =
+    supported === null ? 'no release is running' : supported ? 'supported' : notSupported
   const fleet = `${formatShare(sharePpm)} of ${pluralize(voices, 'node')} support it`
   return `${escapeText(name)} ${phaseText}; ${localSupport}; ${fleet}`
 }
 
 const notSupported = 'NOT supported by the running release: the app stops when the era begins'
-const inactivePhases: ReadonlySet<EraView['phase']> = new Set(['cancelled', 'failed', 'void', 'disputed'])
+const inactivePhases: ReadonlySet<EraView['phase']> = new Set([
+  'cancelled',
+  'failed',
+  'void',
+  'disputed'
+])
 
 function formatPhase({ phase, date, begunMs, waitsForClock }: EraView, nowMs: number): string {
   if (waitsForClock) return 'is scheduled, but the local clock is too inaccurate'

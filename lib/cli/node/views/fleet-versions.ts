@@ -20,10 +20,18 @@ export function formatFleet(view: FleetView): readonly string[] {
   return [`${size}, ${method}${earlier}`, ...formatTable([head, ...rows])]
 }
 
-function sectionRows(heading: string, parts: readonly LabelledShare[]): readonly (readonly string[])[] {
+function sectionRows(
+  heading: string,
+  parts: readonly LabelledShare[]
+): readonly (readonly string[])[] {
   return parts.map(({ name, release, byCount, byWeight }, index) => {
     const id = release === undefined ? '' : `  ${release.slice(0, 8)}`
-    return [index === 0 ? heading : '', `${escapeText(name)}${id}`, percent(byCount), percent(byWeight)]
+    return [
+      index === 0 ? heading : '',
+      `${escapeText(name)}${id}`,
+      percent(byCount),
+      percent(byWeight)
+    ]
   })
 }
 

@@ -10,7 +10,9 @@ export function selfUpdateRows(view: SelfUpdateView): readonly (readonly [string
   const version = running === null ? 'as installed' : formatRelease(running)
   const stateText = state === 'idle' ? '' : `, ${state}`
   const nextText = next === null ? '' : `, next ${formatRelease(next)}`
-  const rows: (readonly [string, string])[] = [['daemon', `${version}, from ${from}${stateText}${nextText}`]]
+  const rows: (readonly [string, string])[] = [
+    ['daemon', `${version}, from ${from}${stateText}${nextText}`]
+  ]
   for (const { release, why, code } of quarantine) {
     rows.push(['', `quarantine ${release.slice(0, 8)} ${why}, ${code}`])
   }

@@ -30,7 +30,8 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
   if (view.previous !== null) rows.push(['rollback', formatRollback(view.previous, view.wayBack)])
   else if (view.running !== null) rows.push(['rollback', 'none: no previous version is kept'])
   if (view.gen !== null) {
-    const digest = view.stateDigest === null ? '' : `, initial digest ${view.stateDigest.slice(0, 16)}`
+    const digest =
+      view.stateDigest === null ? '' : `, initial digest ${view.stateDigest.slice(0, 16)}`
     rows.push(['generation', `${escapeText(view.gen)}${digest}`])
   }
   if (view.rehearsal !== null) {
@@ -82,8 +83,7 @@ function quarantineText(entry: StatusView['quarantine'][number], nowMs: number):
   const { release: id, why, code, reason, text, retryMs } = entry
   const head = `${shortId(id)} ${why}, ${code}`
   if (text !== undefined) return `${head}: ${escapeText(text)}; resumes when space is available`
-  const retry =
-    retryMs === null ? '' : `, retry in ${formatDuration(Math.max(0, retryMs - nowMs))}`
+  const retry = retryMs === null ? '' : `, retry in ${formatDuration(Math.max(0, retryMs - nowMs))}`
   return `${head}${reason === undefined ? '' : `: ${describeFailureReason(reason)}`}${retry}`
 }
 

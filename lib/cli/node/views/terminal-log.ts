@@ -12,7 +12,8 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'client-address-hidden': ({ text }) => `warning: ${text}`,
   'drop-in-ignored': ({ text }) => `warning: ${text}`,
   edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
-  built: ({ release, commit }) => `${shortId(release)} was built here, from commit ${shortId(commit)}`,
+  built: ({ release, commit }) =>
+    `${shortId(release)} was built here, from commit ${shortId(commit)}`,
   'not-built': ({ release, message }) =>
     `${shortId(release)} was not built locally; using the signed build: ${message}`,
   shadowed: ({ release, shadow, inconclusive, why }) =>

@@ -24,8 +24,14 @@ export interface NodeWhy extends WhyView {
 export function formatWhy(view: NodeWhy, { long }: { readonly long: boolean }): readonly string[] {
   const { conditions, params, queued } = view
   const next = queued === undefined ? [] : [`next: ${formatQueuedRelease(queued)}`]
-  const head = [escapeText(view.sentence), ...next, ...(params == null ? [] : formatParamChanges(params))]
-  const shadow = (view.shadow ?? []).map((line, index) => `${index === 0 ? '' : '  '}${printable(line)}`)
+  const head = [
+    escapeText(view.sentence),
+    ...next,
+    ...(params == null ? [] : formatParamChanges(params))
+  ]
+  const shadow = (view.shadow ?? []).map(
+    (line, index) => `${index === 0 ? '' : '  '}${printable(line)}`
+  )
   const causes = [...shadow, ...formatTable(failureRows(view.failures))]
   if (long) return [...head, ...formatConditions(conditions), ...formatPosition(view), ...causes]
   // Unchecked conditions no longer matter once the release is running.

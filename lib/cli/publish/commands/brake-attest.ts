@@ -6,7 +6,11 @@ import { ROLE, type RoleName } from '../../../records/authority/roles.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
 import type { Evidence } from '../../../records/evidence/types.ts'
 import { readEvidenceJournal } from '../../../publish/evidence/journal.ts'
-import { compareBuild, checkAttestIntent, type BuildComparison } from '../../../publish/evidence/attest.ts'
+import {
+  compareBuild,
+  checkAttestIntent,
+  type BuildComparison
+} from '../../../publish/evidence/attest.ts'
 import { checkBrakeTime, parseReason, checkBrakeLimits } from '../../../publish/evidence/brake.ts'
 import { signAttest, signBrake } from '../../../publish/evidence/sign.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
@@ -194,22 +198,18 @@ export async function signAndPublish(
 ): Promise<{ readonly id: Bytes; readonly peers: number; readonly appended: number }> {
   try {
     const network = how.alone ? null : await readNetworkOptions(context, publisher)
-    return await withPeer(
-      context,
-      { desk: publisher, authority, network, feeds },
-      async (peer) => {
-        const evidence = await sign()
-        wipeKey(key)
-        const id = evidenceId(evidence)
-        const what = `${evidence.body.tag} ${toShortZ32(id)}`
-        const sinceSteadyMs = publisher.clock.steadyMs()
-        await publishOrThrow(peer, what, evidence)
-        const appended = feeds ? await peer.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
-        const since = { what, reach: how.reach, sinceSteadyMs }
-        const peers = await waitForPeers(context, publisher, peer, since)
-        return { id, peers, appended }
-      }
-    )
+    return await withPeer(context, { desk: publisher, authority, network, feeds }, async (peer) => {
+      const evidence = await sign()
+      wipeKey(key)
+      const id = evidenceId(evidence)
+      const what = `${evidence.body.tag} ${toShortZ32(id)}`
+      const sinceSteadyMs = publisher.clock.steadyMs()
+      await publishOrThrow(peer, what, evidence)
+      const appended = feeds ? await peer.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
+      const since = { what, reach: how.reach, sinceSteadyMs }
+      const peers = await waitForPeers(context, publisher, peer, since)
+      return { id, peers, appended }
+    })
   } finally {
     wipeKey(key)
   }

@@ -1,11 +1,20 @@
 import { OtaError } from '../../../base/errors.ts'
 import { MINUTE } from '../../../base/units.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
-import { draftAnnounce, draftCancel, draftDate, defaultEraTerms } from '../../../publish/drafts/era.ts'
+import {
+  draftAnnounce,
+  draftCancel,
+  draftDate,
+  defaultEraTerms
+} from '../../../publish/drafts/era.ts'
 import { highestSigned } from '../../../publish/keys/signing-journal.ts'
 import { draftName, encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
 import type { Authority } from '../../../authority/authority.ts'
-import { collectEraReports, eraReadiness, type EraReports } from '../../../rollout/eras/fleet-support.ts'
+import {
+  collectEraReports,
+  eraReadiness,
+  type EraReports
+} from '../../../rollout/eras/fleet-support.ts'
 import { eraPlans, type EraDate } from '../../../rollout/eras/plans.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText, formatTable } from '../../../base/format-text.ts'
@@ -100,7 +109,11 @@ async function write(context: CommandContext, drafter: Drafter): Promise<Command
   const path = flags.text('output') ?? `era-${name}-${seq}.req`
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const data = { era: name, action, seq, bit, statement: draft.id, request: path }
-  out.result(`era-${action}`, data, `${draftName(draft)}: ${action} ${escapeText(name)}, word ${seq}`)
+  out.result(
+    `era-${action}`,
+    data,
+    `${draftName(draft)}: ${action} ${escapeText(name)}, word ${seq}`
+  )
   out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
 }

@@ -9,7 +9,12 @@ import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { absolute, createPublisherContext } from '../io.ts'
 import { withPeer } from '../../../publish/network/with-peer.ts'
-import { buildPatches, buildTree, isTreeAvailable, servedReleases } from '../../../publish/network/release-cores.ts'
+import {
+  buildPatches,
+  buildTree,
+  isTreeAvailable,
+  servedReleases
+} from '../../../publish/network/release-cores.ts'
 import { createExportDeps } from '../../../publish/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
 

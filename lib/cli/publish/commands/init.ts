@@ -55,7 +55,9 @@ async function initMany(context: CommandContext): Promise<CommandResult> {
   const path = flags.text('output') ?? 't1.req'
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const data = reportTrust(context, draft)
-  context.out.note(`${wroteMessage(context, path)}: every key in it signs: ota-publish sign ${path}`)
+  context.out.note(
+    `${wroteMessage(context, path)}: every key in it signs: ota-publish sign ${path}`
+  )
   return { data: { ...data, request: path } }
 }
 
@@ -118,7 +120,11 @@ async function soloKey(context: CommandContext, publisher: PublisherContext): Pr
   }
 }
 
-async function newSoloKey(context: CommandContext, publisher: PublisherContext, label: string): Promise<SigningKey> {
+async function newSoloKey(
+  context: CommandContext,
+  publisher: PublisherContext,
+  label: string
+): Promise<SigningKey> {
   if (context.flags.has('sign-with')) {
     throw new OtaError('USAGE', `there is no key "${label}" that could sign elsewhere`, {
       hint: 'make its file first: ota-publish keys new --label L --sign-with W --public KEY'
@@ -189,7 +195,10 @@ function reportTrust(context: CommandContext, draft: Draft) {
   return data
 }
 
-async function readCards(publisher: PublisherContext, paths: readonly string[]): Promise<readonly Card[]> {
+async function readCards(
+  publisher: PublisherContext,
+  paths: readonly string[]
+): Promise<readonly Card[]> {
   const cards: Card[] = []
   for (const path of paths) cards.push(await readCard(publisher, path))
   return cards

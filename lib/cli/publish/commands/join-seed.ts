@@ -10,7 +10,13 @@ import type { PublisherContext } from '../../../publish/context.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { parseSize } from '../../../base/quantities.ts'
-import { requireAuthority, openAuthorityFor, readJoin, resolveRelease, writeJoin } from '../../../publish/trust-store.ts'
+import {
+  requireAuthority,
+  openAuthorityFor,
+  readJoin,
+  resolveRelease,
+  writeJoin
+} from '../../../publish/trust-store.ts'
 import { absolute, createPublisherContext } from '../io.ts'
 import {
   buildPatches,
@@ -57,7 +63,11 @@ export async function join(context: CommandContext): Promise<CommandResult> {
 }
 
 /** Finding no peers is not an error: the trust can be fetched later. */
-async function fetchTrust(context: CommandContext, publisher: PublisherContext, authority: Authority): Promise<void> {
+async function fetchTrust(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<void> {
   const network = await readNetworkOptions(context, publisher)
   if (network.bootstrap === 'none' && network.peers.length === 0) return
   const request = {
@@ -70,7 +80,10 @@ async function fetchTrust(context: CommandContext, publisher: PublisherContext, 
   })
 }
 
-async function printJoin(context: CommandContext, publisher: PublisherContext): Promise<CommandResult> {
+async function printJoin(
+  context: CommandContext,
+  publisher: PublisherContext
+): Promise<CommandResult> {
   const authority = await requireAuthority(publisher)
   const { network, trust } = authority.trustState
   const stored = await readJoin(publisher)
@@ -161,7 +174,10 @@ function releasesFor(trustState: TrustState, wanted: readonly Bytes[]): readonly
 async function watchPeers(
   context: CommandContext,
   publisher: PublisherContext,
-  { station: peer, mirror }: { readonly station: PublisherPeer; readonly mirror: MirrorUpdater | null }
+  {
+    station: peer,
+    mirror
+  }: { readonly station: PublisherPeer; readonly mirror: MirrorUpdater | null }
 ): Promise<void> {
   let before = ''
   while (!context.signal.aborted) {

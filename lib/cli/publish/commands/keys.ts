@@ -45,7 +45,10 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
   }
 }
 
-async function readExternalKey(context: CommandContext, publisher: PublisherContext): Promise<NewKey['elsewhere']> {
+async function readExternalKey(
+  context: CommandContext,
+  publisher: PublisherContext
+): Promise<NewKey['elsewhere']> {
   const { flags } = context
   const arg = flags.text('public')
   if (flags.has('sign-with') !== (arg !== null)) {
@@ -84,7 +87,11 @@ export async function keysExport(context: CommandContext): Promise<CommandResult
   if ((await publisher.disk.stat(path)) !== null)
     throw new OtaError('USAGE', `${path} exists already`)
   if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)
-  context.out.result('export', { label, file: path }, `${wroteMessage(context, path)}, still encrypted`)
+  context.out.result(
+    'export',
+    { label, file: path },
+    `${wroteMessage(context, path)}, still encrypted`
+  )
   return { data: { label, file: path } }
 }
 

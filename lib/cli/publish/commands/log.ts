@@ -16,7 +16,10 @@ import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { evidenceViews, type EvidenceView } from '../output/evidence.ts'
 
 /** Loads the evidence, which no other offline command needs. */
-async function storedEvidence(publisher: PublisherContext, authority: Authority): Promise<readonly EvidenceView[]> {
+async function storedEvidence(
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<readonly EvidenceView[]> {
   const { loadStoredEvidence } = await import('../../../publish/network/evidence-sync.ts')
   const pool = await loadStoredEvidence(publisher, authority)
   return evidenceViews(authority.trustState, pool.kept(), publisher.clock.wallMs())
@@ -45,7 +48,11 @@ export async function log(context: CommandContext): Promise<CommandResult> {
   return { data: { statements: held.length, acts: acts.length } }
 }
 
-function statementLine({ out }: CommandContext, trustState: TrustState, entry: HeldStatement): Line {
+function statementLine(
+  { out }: CommandContext,
+  trustState: TrustState,
+  entry: HeldStatement
+): Line {
   const { id, statement } = entry.parsed.known
   const data = {
     id,
@@ -61,7 +68,10 @@ function statementLine({ out }: CommandContext, trustState: TrustState, entry: H
   return { issued: data.issued, cells, tell: () => out.result('statement', data, null) }
 }
 
-function actLine({ out }: CommandContext, { id, type, label, issued, standing, text }: EvidenceView): Line {
+function actLine(
+  { out }: CommandContext,
+  { id, type, label, issued, standing, text }: EvidenceView
+): Line {
   const data = { id, type, issued, standing, signer: label, text }
   const who = `by ${escapeText(label)}`
   const cells = [out.id(id), type, formatTime(issued), standing, who, text]
@@ -105,7 +115,11 @@ function showAct({ out }: CommandContext, act: EvidenceView): CommandResult {
   return { data }
 }
 
-function showStatement({ out }: CommandContext, trustState: TrustState, found: HeldStatement): CommandResult {
+function showStatement(
+  { out }: CommandContext,
+  trustState: TrustState,
+  found: HeldStatement
+): CommandResult {
   const { id } = found.parsed.known
   const signers = found.parsed.known.signers.map(
     (key) => signerLabels(trustState, [key])[0] ?? out.id(key)

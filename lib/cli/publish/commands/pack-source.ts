@@ -239,7 +239,10 @@ function bundleFrom({ flags, args }: CommandContext): GitBundleSource {
 }
 
 /** Runs with a temporary folder that is always removed. */
-async function withTempFolder<T>(publisher: PublisherContext, run: (work: string) => Promise<T>): Promise<T> {
+async function withTempFolder<T>(
+  publisher: PublisherContext,
+  run: (work: string) => Promise<T>
+): Promise<T> {
   const random = toHex(publisher.random.fill(alloc(8)))
   const work = `${publisher.places.home}/work/${random}`
   await publisher.disk.makeFolder(work, 0o700)

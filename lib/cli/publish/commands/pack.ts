@@ -3,7 +3,12 @@ import { checkPatchMemory } from '../../../host/workers/make-patches.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import { findLint } from '../../../publish/size-lint.ts'
 import { encodePackFile, cachePack, type Packed } from '../../../publish/pack.ts'
-import { defaultPatchBases, namedBases, type PatchBase, type PatchBaseQuery } from '../../../publish/patches/bases.ts'
+import {
+  defaultPatchBases,
+  namedBases,
+  type PatchBase,
+  type PatchBaseQuery
+} from '../../../publish/patches/bases.ts'
 import { makePatchCore, type PatchCoreResult } from '../../../publish/patches/build-core.ts'
 import type { MissingTree } from '../../../publish/patches/base-trees.ts'
 import { missingProgram } from '../../../publish/missing-program.ts'
@@ -13,7 +18,13 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../base/format-text.ts'
 import { parseSize } from '../../../base/quantities.ts'
 import { requireAuthority, openAuthority, resolveRelease } from '../../../publish/trust-store.ts'
-import { absolute, createPublisherContext, resolveTree, writeOutputFile, wroteMessage } from '../io.ts'
+import {
+  absolute,
+  createPublisherContext,
+  resolveTree,
+  writeOutputFile,
+  wroteMessage
+} from '../io.ts'
 import { lintText, packData, packLines } from '../output/pack.ts'
 import { thisPlatform } from '../../../publish/platform.ts'
 import { findSecrets } from '../../../publish/secrets.ts'

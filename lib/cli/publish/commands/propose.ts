@@ -34,7 +34,9 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   const { trustState } = await requireAuthority(publisher)
   const parsed = context.flags.count('nodes', 1, 100_000_000)
   const { nodes, doubt } =
-    parsed === null ? await estimateFleetSize(publisher, trustState) : { nodes: parsed, doubt: null }
+    parsed === null
+      ? await estimateFleetSize(publisher, trustState)
+      : { nodes: parsed, doubt: null }
   const draft = proposeRelease(
     trustState,
     await proposalOf(context, { desk: publisher, trustState, nodes })
@@ -187,7 +189,9 @@ export function floorOf(trustState: TrustState, arg: string | null): Floor {
 function warnShortTime({ out }: CommandContext, policy: Policy, nowMs: number): void {
   const { startAtMs, endAtMs } = policy.time
   if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
-  out.warn(`nobody starts it after its end, and its stages take ${formatDuration(minPlanDurationMs(policy))}`)
+  out.warn(
+    `nobody starts it after its end, and its stages take ${formatDuration(minPlanDurationMs(policy))}`
+  )
 }
 
 function warnShortBakes(context: CommandContext, bakes: readonly number[]): void {

@@ -17,7 +17,12 @@ import { rehearsalPage } from '../rehearsal/html-report.ts'
 import { adoptionChart, distributionChart } from '../rehearsal/text-charts.ts'
 import { runSimulation } from '../rehearsal/run-simulation.ts'
 import { anyRelease, toSimulatedPolicy } from '../rehearsal/simulated-policy.ts'
-import { formatEffect, readFaults, describeFaults, type InjectedFaults } from '../rehearsal/injected-faults.ts'
+import {
+  formatEffect,
+  readFaults,
+  describeFaults,
+  type InjectedFaults
+} from '../rehearsal/injected-faults.ts'
 import {
   evidenceText,
   restLine,
@@ -45,7 +50,9 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   if (seed + runs - 1 > SEED_MAX) {
     throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} goes past ${SEED_MAX}`)
   }
-  const signed = (await readPlan(context, createPublisherContext(context), requestedNodes, anyRelease)).policy
+  const signed = (
+    await readPlan(context, createPublisherContext(context), requestedNodes, anyRelease)
+  ).policy
   const { policy: played, given } = toSimulatedPolicy(signed)
   const policy = withLatencyMetric(played, faults)
   // With a selector, simulate only the selected nodes.
@@ -102,7 +109,10 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   return { data: { ...summary } }
 }
 
-async function play({ out, signal }: CommandContext, options: SimulationOptions): Promise<SimulationResult | null> {
+async function play(
+  { out, signal }: CommandContext,
+  options: SimulationOptions
+): Promise<SimulationResult | null> {
   const played = (forMs: number): void =>
     out.progress('rehearsing', `seed ${options.seed}, ${formatDuration(forMs)} played`)
   return await runSimulation(options, { signal, played })

@@ -33,7 +33,10 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   const data = targets.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
   if (context.dryRun) return { data: { revoked: data, dryRun: true } }
   const name = escapeText(trust.name)
-  await confirmSigning(context, `you revoke ${names} of ${name}: those nodes are no members. go on?`)
+  await confirmSigning(
+    context,
+    `you revoke ${names} of ${name}: those nodes are no members. go on?`
+  )
   const key = await openRoleKey(context, publisher, actor)
   const signed: { draft: Draft; entry: Awaited<ReturnType<typeof signDraft>> }[] = []
   try {

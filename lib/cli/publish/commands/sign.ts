@@ -7,8 +7,18 @@ import { encodeAnswer } from '../../../records/signer-exchange.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
 import { wipeKey } from '../../../publish/keys/key-store.ts'
-import { draftName, readAnswers, type Answers, type Draft } from '../../../publish/drafts/request.ts'
-import { isEligibleSigner, isNamedDrawer, selectSigningKeys, signDraft } from '../../../publish/sign.ts'
+import {
+  draftName,
+  readAnswers,
+  type Answers,
+  type Draft
+} from '../../../publish/drafts/request.ts'
+import {
+  isEligibleSigner,
+  isNamedDrawer,
+  selectSigningKeys,
+  signDraft
+} from '../../../publish/sign.ts'
 import { requireQuorum, weakestQuorum, tally } from '../../../publish/tally.ts'
 import type { TrustState } from '../../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
@@ -16,7 +26,13 @@ import { findHeldRelease } from '../../../trust/state/derive-state.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
-import { openAuthority, readDraft, resolveRelease, effectiveTrust, referencedTrust } from '../../../publish/trust-store.ts'
+import {
+  openAuthority,
+  readDraft,
+  resolveRelease,
+  effectiveTrust,
+  referencedTrust
+} from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'

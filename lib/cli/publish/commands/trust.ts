@@ -91,7 +91,10 @@ type Moves = Pick<Rotation, 'add' | 'drop' | 'feeds'>
 
 async function draft(
   context: CommandContext,
-  { desk: publisher, trustState }: { readonly desk: PublisherContext; readonly trustState: TrustState },
+  {
+    desk: publisher,
+    trustState
+  }: { readonly desk: PublisherContext; readonly trustState: TrustState },
   moves: Moves
 ): Promise<CommandResult> {
   const { flags, out } = context
@@ -119,7 +122,9 @@ async function draft(
   }
   out.result('propose', data, [...trustChanges(out, before, next), ...explainTrust(next)])
   for (const warning of trustWarnings(next)) out.warn(warning)
-  out.note(`${wroteMessage(context, path)}: ${draftName(request)} needs the root keys of both trusts`)
+  out.note(
+    `${wroteMessage(context, path)}: ${draftName(request)} needs the root keys of both trusts`
+  )
   return { data }
 }
 
@@ -130,7 +135,11 @@ function feedsOf({ flags }: CommandContext): readonly Bytes[] | null {
 }
 
 /** A trust does not record feed owners, so the new feed is added if there is room. */
-function feedsWith({ out }: CommandContext, feeds: readonly Bytes[], card: Card): readonly Bytes[] | null {
+function feedsWith(
+  { out }: CommandContext,
+  feeds: readonly Bytes[],
+  card: Card
+): readonly Bytes[] | null {
   if (feeds.length < FEEDS_MAX) return [...feeds, card.feed]
   out.warn(`the feeds stay as they are, without that of ${card.label}: name them all with --feed`)
   return null
@@ -147,7 +156,10 @@ function needOf(text: string): Rotation['need'][number] {
 }
 
 /** `ROLE=CARD`, and `build=ORG=CARD`: a builder attests for an organisation. */
-async function newcomer(publisher: PublisherContext, text: string): Promise<Rotation['add'][number]> {
+async function newcomer(
+  publisher: PublisherContext,
+  text: string
+): Promise<Rotation['add'][number]> {
   const { role, value } = pair(text, '--add ROLE=CARD')
   if (role !== 'build') return { role, card: await readCard(publisher, value), organisation: null }
   const at = value.indexOf('=')

@@ -5,7 +5,12 @@ import type { Authority } from '../../../authority/authority.ts'
 import { sleep } from '../../../base/sleep.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import { draftControl } from '../../../publish/drafts/control.ts'
-import { draftName, readAnswers, encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
+import {
+  draftName,
+  readAnswers,
+  encodeDraftRequest,
+  type Draft
+} from '../../../publish/drafts/request.ts'
 import { weakestQuorum, tally } from '../../../publish/tally.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../base/format-text.ts'
@@ -15,7 +20,14 @@ import { withPeer } from '../../../publish/network/with-peer.ts'
 import { waitForInitialSync } from '../../../publish/network/evidence-sync.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
-import { abortCommand, rolloutData, haltReason, rolloutLines, freshnessData, freshnessLine } from '../output/rollout.ts'
+import {
+  abortCommand,
+  rolloutData,
+  haltReason,
+  rolloutLines,
+  freshnessData,
+  freshnessLine
+} from '../output/rollout.ts'
 
 const POLL_MS = SECOND
 

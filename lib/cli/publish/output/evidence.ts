@@ -40,7 +40,11 @@ export function evidenceViews(
     .flatMap((one) => viewOf(trustState, one, nowMs) ?? [])
 }
 
-function viewOf(trustState: TrustState, { wire, receivedMs }: PersistedRecord, nowMs: number): EvidenceView | null {
+function viewOf(
+  trustState: TrustState,
+  { wire, receivedMs }: PersistedRecord,
+  nowMs: number
+): EvidenceView | null {
   const evidence = decodeEvidence(wire, trustState.network)
   const { body, signer, tsS, subject } = evidence
   const common = {

@@ -130,7 +130,9 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
 }
 
 /** Shows any shadow results, votes and endorsement. */
-function assentLines({ assent: { shadows, votes, endorsement } }: ChannelStatus): readonly string[] {
+function assentLines({
+  assent: { shadows, votes, endorsement }
+}: ChannelStatus): readonly string[] {
   const lines: string[] = []
   if (shadows !== null) {
     const { ok, failed, unable } = shadows
@@ -156,7 +158,9 @@ function againstLines({ out }: CommandContext, row: ChannelStatus): readonly str
 }
 
 /** Freshness for `--json`. */
-export function freshnessData({ freshness, claim }: BeaconStatus): { readonly [key: string]: OutputValue } {
+export function freshnessData({ freshness, claim }: BeaconStatus): {
+  readonly [key: string]: OutputValue
+} {
   const age = freshness.state === 'none' ? null : freshness.ageMs
   const named =
     claim === null
@@ -166,7 +170,11 @@ export function freshnessData({ freshness, claim }: BeaconStatus): { readonly [k
 }
 
 /** Describes freshness, or trust expiry if there are no beacons. */
-export function freshnessLine({ freshness, claim }: BeaconStatus, trust: Trust | null, nowMs: number): string {
+export function freshnessLine(
+  { freshness, claim }: BeaconStatus,
+  trust: Trust | null,
+  nowMs: number
+): string {
   const days = trust === null ? 0 : Math.floor((trust.expiresMs - nowMs) / DAY)
   const none = `freshness none: no beacon, trust expires in ${pluralize(days, 'day')}`
   if (freshness.state === 'none') return none

@@ -54,7 +54,10 @@ function renderSingleRun(story: SimulationResult): readonly string[] {
   ]
 }
 
-function renderRuns(stories: readonly SimulationResult[], summary: SimulationSummary): readonly string[] {
+function renderRuns(
+  stories: readonly SimulationResult[],
+  summary: SimulationSummary
+): readonly string[] {
   const { endings, exposedPpm, endedMs, failed, runs } = summary
   const halted = stories.filter(({ ending }) => ending === 'halted')
   const drawn = runs > maxPlotLines ? `, the first ${maxPlotLines} of ${runs}` : ''
@@ -87,7 +90,9 @@ function endingsWords({ runs, endings }: SimulationSummary): string {
 }
 
 /** Lists the outcomes that occurred, most frequent first. */
-function endingsOf(endings: SimulationSummary['endings']): readonly (readonly [SimulationEnding, number])[] {
+function endingsOf(
+  endings: SimulationSummary['endings']
+): readonly (readonly [SimulationEnding, number])[] {
   const order: readonly SimulationEnding[] = ['halted', 'completed', 'stalled', 'unfinished']
   return order
     .map((ending) => [ending, endings[ending]] as const)

@@ -18,7 +18,10 @@ export interface Play {
 }
 
 /** Runs one simulation, yielding each simulated hour. Returns null if aborted. */
-export async function runSimulation(options: SimulationOptions, play: Play): Promise<SimulationResult | null> {
+export async function runSimulation(
+  options: SimulationOptions,
+  play: Play
+): Promise<SimulationResult | null> {
   const { signal, played } = play
   if (options.nodes >= (play.largeNodes ?? largeNodes)) {
     const file = join(import.meta.dirname, 'thread.js')

@@ -1,5 +1,8 @@
 import { alloc } from '../../../base/bytes.ts'
-import { endorserOf, withApprovalExtensions } from '../../../records/authority/approval-extensions.ts'
+import {
+  endorserOf,
+  withApprovalExtensions
+} from '../../../records/authority/approval-extensions.ts'
 import type { Policy } from '../../../records/authority/policy.ts'
 import type { FindRelease } from '../../../rollout/plan/read-targeting.ts'
 import { compilePlan } from '../../../rollout/plan/presets.ts'

@@ -89,7 +89,10 @@ export function stageRows({ moments }: SimulationResult): readonly (readonly str
   return [[...head, 'controls failed', 'E', 'then'], ...rows]
 }
 
-export function summaryLines({ runs, endings, exposedPpm, endedMs }: SimulationSummary, effect: Effect) {
+export function summaryLines(
+  { runs, endings, exposedPpm, endedMs }: SimulationSummary,
+  effect: Effect
+) {
   const { halted, completed, stalled, unfinished } = endings
   const counts = `${halted} halted, ${completed} completed, ${stalled} stalled`
   const more = unfinished === 0 ? '' : `, ${unfinished} unfinished`

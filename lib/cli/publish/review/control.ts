@@ -17,7 +17,11 @@ const EFFECTS: Readonly<Record<Control['action'], string>> = {
 }
 
 /** Formats a control statement for review. */
-export function controlLines(out: Output, control: Control, trustState: TrustState | null): string[] {
+export function controlLines(
+  out: Output,
+  control: Control,
+  trustState: TrustState | null
+): string[] {
   const { action, head, reason, exclude, lifts } = control
   const lines = [
     `${action} of ${releaseText(out, control.release, trustState)}`,

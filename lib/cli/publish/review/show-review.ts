@@ -46,7 +46,10 @@ interface RenderedReview {
  * signed and nothing else, and what it changes. Throws `BUILD_MISMATCH` for a `--build` that gives
  * another tree, `UNSUPPORTED` for what this version cannot show.
  */
-export async function showReview(context: CommandContext, input: ReviewInput): Promise<ReviewResult> {
+export async function showReview(
+  context: CommandContext,
+  input: ReviewInput
+): Promise<ReviewResult> {
   const { out } = context
   const { draft, trust } = input
   const builds = await buildsOf(context)

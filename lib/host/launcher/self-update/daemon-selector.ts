@@ -119,7 +119,11 @@ export class DaemonSelector {
     if (this.#release === this.#packaged) return false
     this.#silent = this.#isGreeted ? 0 : this.#silent + 1
     const { length } = this.#exits
-    this.#deps.log('own-daemon-exited', { release: this.#release, silent: this.#silent, exits: length })
+    this.#deps.log('own-daemon-exited', {
+      release: this.#release,
+      silent: this.#silent,
+      exits: length
+    })
     if (!final && this.#silent < silentMax && !isCrashLoop(this.#exits)) return false
     this.#fallBack('does not stay up')
     return true

@@ -28,7 +28,9 @@ function parseRule(text: string): Rule | null {
  * (`*.example.org` matches subdomains, `*` anything); addresses and CIDR blocks match addresses.
  * Unix sockets cannot be declared.
  */
-export function destinationMatcher(lines: readonly string[]): (destination: Destination) => boolean {
+export function destinationMatcher(
+  lines: readonly string[]
+): (destination: Destination) => boolean {
   const rules = lines.flatMap((line) => parseRule(line) ?? [])
   return ({ proto, host, port }) => {
     if (proto === 'unix' || proto === 'ip') return false

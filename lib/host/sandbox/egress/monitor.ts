@@ -48,7 +48,9 @@ export class EgressMonitor {
   private constructor(options: EgressMonitorOptions, onFirst: (destination: Destination) => void) {
     this.#options = options
     this.#onFirst = onFirst
-    this.#resolver = new RecordingResolver((name) => this.#record({ proto: 'dns', host: name, port: 0 }))
+    this.#resolver = new RecordingResolver((name) =>
+      this.#record({ proto: 'dns', host: name, port: 0 })
+    )
   }
 
   /** Null if the requested mode is unavailable. */

@@ -69,7 +69,9 @@ function v4(bytes: Uint8Array, offset: number): string {
 }
 
 function v6(bytes: Uint8Array, offset: number): string {
-  const parts = [0, 2, 4, 6, 8, 10, 12, 14].map((part) => readUint16(bytes, offset + part).toString(16))
+  const parts = [0, 2, 4, 6, 8, 10, 12, 14].map((part) =>
+    readUint16(bytes, offset + part).toString(16)
+  )
   return shortV6(parts.join(':'))
 }
 

@@ -11,7 +11,10 @@ import type { EgressMonitorOptions } from './monitor.ts'
 const timeMs = 20_000
 
 /** Tests with one packet whether this host can monitor a jail's network in the given mode. */
-export async function canMonitorEgress(jail: Jail, mode: EgressMonitorOptions['how']): Promise<boolean> {
+export async function canMonitorEgress(
+  jail: Jail,
+  mode: EgressMonitorOptions['how']
+): Promise<boolean> {
   const scratch = await fs.mkdtemp(join(tmpdir(), 'upswell-watch-'))
   let isSeen = false
   try {

@@ -27,7 +27,8 @@ export async function packageMounts(scratch: string): Promise<readonly Mount[]> 
   if (koffi === null) return mounts
   mounts.push({ path: koffi, at: `${packageMountPoint}/node_modules/koffi` })
   const built = join(dirname(koffi), '@koromix')
-  if (await exists(built)) mounts.push({ path: built, at: `${packageMountPoint}/node_modules/@koromix` })
+  if (await exists(built))
+    mounts.push({ path: built, at: `${packageMountPoint}/node_modules/@koromix` })
   return mounts
 }
 

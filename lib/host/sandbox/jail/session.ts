@@ -31,7 +31,11 @@ export interface SessionExit {
  * Resolves when the program exits or the job's `signal` kills it. Needs an `unshare` jail. Throws
  * `CANNOT_BUILD` if the jail cannot be created.
  */
-export async function runJailSession(jail: Jail, job: SessionJob, handlers: SessionHandlers): Promise<SessionExit> {
+export async function runJailSession(
+  jail: Jail,
+  job: SessionJob,
+  handlers: SessionHandlers
+): Promise<SessionExit> {
   checkJob(job)
   job.signal?.throwIfAborted()
   return await withScratch(async (scratch) => {

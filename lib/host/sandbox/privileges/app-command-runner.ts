@@ -12,7 +12,10 @@ export class AppCommandRunner {
     this.#user = user
   }
 
-  async run(argv: readonly string[], bounds: Omit<RunBounds, 'uid' | 'gid'>): Promise<CommandResult> {
+  async run(
+    argv: readonly string[],
+    bounds: Omit<RunBounds, 'uid' | 'gid'>
+  ): Promise<CommandResult> {
     this.#support ??= detectConfinement({ look: true })
     const want = { user: this.#user, limits: noLimits }
     const { argv: command, uid, gid } = dropPrivileges(argv, want, await this.#support)

@@ -4,7 +4,13 @@ import { access, readFile } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
 import { findProgram, systemPath } from '../jail/system-mounts.ts'
 import { findDelegatedCgroup } from './cgroup.ts'
-import { enforcedLimits, prlimitArgv, type Limits, type LimitsView, type ConfinementSupport } from './limits.ts'
+import {
+  enforcedLimits,
+  prlimitArgv,
+  type Limits,
+  type LimitsView,
+  type ConfinementSupport
+} from './limits.ts'
 import type { AppUser, HomeMount } from './app-user.ts'
 
 export interface UnprivilegedCommand {
@@ -27,7 +33,11 @@ const enter = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
  */
 export function dropPrivileges(
   argv: readonly string[],
-  options: { readonly user: AppUser | null; readonly limits: Limits; readonly group?: string | null },
+  options: {
+    readonly user: AppUser | null
+    readonly limits: Limits
+    readonly group?: string | null
+  },
   support: ConfinementSupport
 ): UnprivilegedCommand {
   const { user, group = null } = options

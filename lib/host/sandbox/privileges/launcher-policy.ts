@@ -45,7 +45,9 @@ export function listenViolation({ addresses }: LauncherPolicy, address: string):
 
 function userViolation({ user }: LauncherPolicy, { uid, gid }: SpawnRequest): string | null {
   if (user === null) {
-    return uid === null && gid === null ? null : 'this launcher cannot start programs as another user'
+    return uid === null && gid === null
+      ? null
+      : 'this launcher cannot start programs as another user'
   }
   // The group must match too: left unchanged, it would be root's.
   if (uid === user.uid && gid === user.gid) return null
@@ -53,7 +55,10 @@ function userViolation({ user }: LauncherPolicy, { uid, gid }: SpawnRequest): st
   return `${who} is not ${user.uid}:${user.gid}, the configured app user`
 }
 
-function commandViolation(argv: readonly string[], env: Readonly<Record<string, string>>): string | null {
+function commandViolation(
+  argv: readonly string[],
+  env: Readonly<Record<string, string>>
+): string | null {
   const [program = ''] = argv
   const values = Object.entries(env)
   if (program === '') return 'no program is named'

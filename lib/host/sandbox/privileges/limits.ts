@@ -42,14 +42,22 @@ const unlimited: EnforcedLimit = { value: null, by: 'nothing' }
  * A cgroup limits memory and processes for the whole app. The fallback, `prlimit`, limits memory
  * per process, and processes only if the app has its own user, since the kernel counts per user.
  */
-export function enforcedLimits(requested: Limits, support: ConfinementSupport, user: AppUser | null): LimitsView {
+export function enforcedLimits(
+  requested: Limits,
+  support: ConfinementSupport,
+  user: AppUser | null
+): LimitsView {
   const { cgroup, prlimit, nofileHard } = support
   const hasCgroup = cgroup !== null
   const hasPrlimit = prlimit !== null
-  const nofile = requested.nofile === null ? null : Math.min(requested.nofile, nofileHard ?? Infinity)
+  const nofile =
+    requested.nofile === null ? null : Math.min(requested.nofile, nofileHard ?? Infinity)
   return {
     memory: enforced(requested.memory, hasCgroup ? 'cgroup' : hasPrlimit ? 'prlimit' : null),
-    pids: enforced(requested.pids, hasCgroup ? 'cgroup' : hasPrlimit && user !== null ? 'prlimit' : null),
+    pids: enforced(
+      requested.pids,
+      hasCgroup ? 'cgroup' : hasPrlimit && user !== null ? 'prlimit' : null
+    ),
     nofile: enforced(nofile, hasPrlimit ? 'prlimit' : null)
   }
 }

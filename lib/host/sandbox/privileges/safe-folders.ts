@@ -14,7 +14,11 @@ const othersWrite = 0o022
  * component must be a real folder, not writable by group or others, and owned by this user or root.
  * The last one may belong to the app user.
  */
-export async function checkPathIsSafe(home: string, path: string, user: AppUser | null): Promise<void> {
+export async function checkPathIsSafe(
+  home: string,
+  path: string,
+  user: AppUser | null
+): Promise<void> {
   const steps = relative(home, path).split(sep)
   if (steps[0] === '..') throw refusal(path, `is outside the home "${home}"`)
   let current = home

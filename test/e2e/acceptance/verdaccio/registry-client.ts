@@ -58,7 +58,11 @@ export class RegistryClient {
     return response.status
   }
 
-  async #put(path: string, body: object, headers: Readonly<Record<string, string>>): Promise<string> {
+  async #put(
+    path: string,
+    body: object,
+    headers: Readonly<Record<string, string>>
+  ): Promise<string> {
     const response = await fetch(`${this.#base}${path}`, {
       method: 'PUT',
       headers: { 'content-type': 'application/json', ...headers },

@@ -69,7 +69,9 @@ async function runScenario(context: ScenarioContext): Promise<void> {
 
 /** Whether the release is quarantined for a failure of its own. */
 function isQuarantined({ status }: Member, release: string): boolean {
-  return status?.quarantine.some((entry) => entry.release === release && entry.why === 'own') === true
+  return (
+    status?.quarantine.some((entry) => entry.release === release && entry.why === 'own') === true
+  )
 }
 
 /** Uses the registry across the upgrades. */
@@ -104,7 +106,10 @@ async function runUpgrades(
   const worse = await ship(unshadowed, isOver, bad)
   check(isQuarantined(member, worse), `${unshadowed.label} took over and was rolled back`)
   check(member.status?.app?.pid !== pid, `${second.label} was restarted`)
-  check((await registry.hasPackage('alpha')) && (await registry.hasPackage('beta')), 'both packages are there')
+  check(
+    (await registry.hasPackage('alpha')) && (await registry.hasPackage('beta')),
+    'both packages are there'
+  )
   await registry.publish('gamma', await registry.login('alice', 'known'))
   check(await registry.hasPackage('gamma'), 'and alice has published gamma')
   // Requests held for more than a minute get a 503.

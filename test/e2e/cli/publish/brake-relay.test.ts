@@ -25,7 +25,13 @@ test(
     const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
     const seeding = await signers.start('a', 'seed', 'seed', ...local)
     try {
-      const peerFlags = ['--peers', String(seeding.line.data['address']), ...local, '--timeout', '8s']
+      const peerFlags = [
+        '--peers',
+        String(seeding.line.data['address']),
+        ...local,
+        '--timeout',
+        '8s'
+      ]
       await signers.must('b', 'join', join, ...peerFlags)
       const watched = await signers.must('b', 'watch', '--once', ...peerFlags)
       const rows = watched['rollouts'] as readonly { braked: boolean; brakes: { note: string }[] }[]

@@ -39,7 +39,15 @@ test('two of three signers create a network and publish a release', async (t) =>
   await signers.sign('a', 'r1.req', 'r1.a.sig')
   const verified = await signers.run('c', 'verify', 'r1.req', 'r1.a.sig', 'r1.b.sig')
   t.is(verified.exit, 0, 'c signed trust 1, so can verify without joining')
-  const committed = await signers.run('a', 'commit', 'r1.req', 'r1.a.sig', 'r1.b.sig', '--alone', '-y')
+  const committed = await signers.run(
+    'a',
+    'commit',
+    'r1.req',
+    'r1.a.sig',
+    'r1.b.sig',
+    '--alone',
+    '-y'
+  )
   t.is(committed.exit, 0)
   t.ok(committed.stdout.startsWith('appended to 1 feed, live; 0 full copies elsewhere: keep'))
   const log = await signers.run('a', 'log')

@@ -25,10 +25,28 @@ test(
     const short = await signers.run('a', 'era', 'date', 'mesh-2', '--at', '8d', ...offline)
     t.is(short.exit, 40)
     t.ok(short.stderr.includes('needs 95 % of the fleet: nobody was heard'))
-    const soon = await signers.run('a', 'era', 'date', 'mesh-2', '--at', '6d', '--force', ...offline)
+    const soon = await signers.run(
+      'a',
+      'era',
+      'date',
+      'mesh-2',
+      '--at',
+      '6d',
+      '--force',
+      ...offline
+    )
     t.is(soon.exit, 40)
     t.ok(soon.stderr.includes('promises 168 hours of notice'))
-    const late = await signers.run('a', 'era', 'date', 'mesh-2', '--at', '400d', '--force', ...offline)
+    const late = await signers.run(
+      'a',
+      'era',
+      'date',
+      'mesh-2',
+      '--at',
+      '400d',
+      '--force',
+      ...offline
+    )
     t.ok(late.stderr.includes('the trust expires before'))
 
     await signers.must(

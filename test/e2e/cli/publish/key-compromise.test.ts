@@ -5,7 +5,13 @@ import test from 'brittle'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Fleet } from '../../../demo/fleet.ts'
-import { writeAppRelease, createFleetEnvironment, plan, runs, until } from '../../../support/fleet/test-fleet.ts'
+import {
+  writeAppRelease,
+  createFleetEnvironment,
+  plan,
+  runs,
+  until
+} from '../../../support/fleet/test-fleet.ts'
 import { TranscriptSigners } from '../../../support/cli/transcript-signers.ts'
 import { useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { errorOf } from '../../../support/cli/signers.ts'
@@ -40,7 +46,11 @@ test(
     await signers.must('ana', 'trust rotate --drop cem --add cem-2.card -o t2.req')
     signers.send('ana', ['ben', 'cem'], 't2.req')
     await signers.must('ben', 'trust review t2.req')
-    const t2 = await collectSignatures(signers, 't2', { ana: ['ana'], ben: ['ben'], cem: ['cem', 'cem-2'] })
+    const t2 = await collectSignatures(signers, 't2', {
+      ana: ['ana'],
+      ben: ['ben'],
+      cem: ['cem', 'cem-2']
+    })
     const rotation = await signers.run(
       'ana',
       `trust commit t2.req ${t2} --seeds 1 --timeout 40s`,
@@ -96,7 +106,8 @@ function secondsSince(startedMs: number): number {
 
 async function createNetwork(signers: TranscriptSigners): Promise<void> {
   signers.comment('Each makes a key and sends the card; any 2 release, all 3 together change keys.')
-  for (const signer of ['ana', 'ben', 'cem']) await signers.must(signer, `keys new --label ${signer}`)
+  for (const signer of ['ana', 'ben', 'cem'])
+    await signers.must(signer, `keys new --label ${signer}`)
   await signers.must('cem', 'keys new --label door')
   signers.send('ben', ['ana'], 'ben.card')
   signers.send('cem', ['ana'], 'cem.card', 'door.card')
@@ -104,7 +115,11 @@ async function createNetwork(signers: TranscriptSigners): Promise<void> {
   await signers.must('ana', `init --name demo ${cards} --root 3 --release 2 -o t1.req`)
   signers.send('ana', ['ben', 'cem'], 't1.req')
   await signers.must('ben', 'review t1.req')
-  const t1 = await collectSignatures(signers, 't1', { ana: ['ana'], ben: ['ben'], cem: ['cem', 'door'] })
+  const t1 = await collectSignatures(signers, 't1', {
+    ana: ['ana'],
+    ben: ['ben'],
+    cem: ['cem', 'door']
+  })
   await signers.must('ana', `commit t1.req ${t1}`)
   signers.comment('Cem joins offline by committing the same trust and answers.')
   signers.send('ana', ['cem'], ...t1.split(' '))
@@ -116,7 +131,10 @@ async function firstRelease(signers: TranscriptSigners, root: string): Promise<v
   const { folder } = await writeAppRelease({ root }, '1.0.0')
   signers.comment('The first release: Ben rebuilds it before he signs.')
   await signers.must('ana', `pack ${folder} -o r1.pack`)
-  await signers.must('ana', 'propose r1.pack --channel stable --kind code --plan quick.json -o r1.req')
+  await signers.must(
+    'ana',
+    'propose r1.pack --channel stable --kind code --plan quick.json -o r1.req'
+  )
   signers.send('ana', ['ben'], 'r1.req')
   await signers.must('ben', `sign r1.req --build ${folder} -o r1.ben.sig`)
   signers.send('ben', ['ana'], 'r1.ben.sig')
@@ -181,7 +199,8 @@ async function collectSignatures(
       await signers.must(signer, `sign ${name}.req --key ${label} -o ${answer}`)
       answers.push(answer)
     }
-    if (signer !== 'ana') signers.send(signer, ['ana'], ...labels.map((label) => `${name}.${label}.sig`))
+    if (signer !== 'ana')
+      signers.send(signer, ['ana'], ...labels.map((label) => `${name}.${label}.sig`))
   }
   return answers.join(' ')
 }

@@ -23,8 +23,20 @@ test('S113 only publishers with a slot can connect', { timeout: 180_000 }, async
   try {
     const peerFlags = ['--peers', String(seeding.line.data['address']), ...local]
     const member = ['--invite', 'b.invite', '--timeout', '60s']
-    t.is((await signers.must('b', 'join', join, ...peerFlags, ...member))['trust'], 1, 'the slot was kept')
-    const nonMember = await signers.run('c', 'join', join, ...peerFlags, '--timeout', '6s', '--json')
+    t.is(
+      (await signers.must('b', 'join', join, ...peerFlags, ...member))['trust'],
+      1,
+      'the slot was kept'
+    )
+    const nonMember = await signers.run(
+      'c',
+      'join',
+      join,
+      ...peerFlags,
+      '--timeout',
+      '6s',
+      '--json'
+    )
     t.not(nonMember.lines.at(-1)?.data['trust'], 1, 'a non-member receives nothing')
   } finally {
     t.is(await seeding.stop(), 143)

@@ -8,7 +8,9 @@ test('a trust that drops a signer is rejected until live releases regain a quoru
   signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('r1.req')
   const short = release.slice(0, 8)
-  await Promise.all(['a', 'b'].map(async (label) => await signers.sign(label, 'r1.req', `r1.${label}.sig`)))
+  await Promise.all(
+    ['a', 'b'].map(async (label) => await signers.sign(label, 'r1.req', `r1.${label}.sig`))
+  )
   await signers.must('a', 'commit', 'r1.req', 'r1.a.sig', 'r1.b.sig', '--alone')
   await signers.newKey('d')
 
@@ -18,7 +20,9 @@ test('a trust that drops a signer is rejected until live releases regain a quoru
   t.is(proposed.exit, 0)
   t.ok(/^ {2}\+ release=d \w{8}$/m.test(proposed.stdout))
   t.ok(/^ {2}- release=b \w{8}$/m.test(proposed.stdout))
-  await Promise.all(['a', 'c'].map(async (label) => await signers.sign(label, 't2.req', `t2.${label}.sig`)))
+  await Promise.all(
+    ['a', 'c'].map(async (label) => await signers.sign(label, 't2.req', `t2.${label}.sig`))
+  )
 
   const t2 = ['commit', 't2.req', 't2.a.sig', 't2.c.sig', '--alone', '-y', '--json']
   const orphans = await signers.run('a', ...t2)

@@ -48,11 +48,16 @@ test('a daemon killed after every kind of edge ends upgraded, the app untouched'
     if (bytes === null) pids = new Set()
     const pointer = bytes === null ? null : decodePointer(bytes)
     const isOver = pointer?.release === releases.better && pointer.phase === 'committed'
-    const crashMarkers = (await listFolder(join(path, 'run'))).filter((name) => name.startsWith('crashed-'))
+    const crashMarkers = (await listFolder(join(path, 'run'))).filter((name) =>
+      name.startsWith('crashed-')
+    )
     if (isOver && crashMarkers.length === edges.length) break
   }
   t.ok(pids.size <= 1, 'the active version kept its process through every kill')
-  const { slots, routed } = (await queryLauncher(path)) ?? { slots: { a: null, b: null }, routed: 'a' }
+  const { slots, routed } = (await queryLauncher(path)) ?? {
+    slots: { a: null, b: null },
+    routed: 'a'
+  }
   t.is(slots[routed ?? 'a']?.release, releases.better)
   t.is(slots[routed ?? 'a']?.pid, pid)
   t.ok((await readFile(join(path, 'journal'), 'utf8')).length > 0)

@@ -190,7 +190,9 @@ test('orphans of a killed launcher are stopped at the next start', async (t) => 
   )
   const pids = join(path, 'run', 'pids')
   for (;;) if ((await names(pids)).some((name) => name === 'a' || name === 'b')) break
-  const recorded = await Promise.all((await names(pids)).map(async (name) => await readPid(pids, name)))
+  const recorded = await Promise.all(
+    (await names(pids)).map(async (name) => await readPid(pids, name))
+  )
   child.kill('SIGKILL')
   await once(child, 'exit')
   t.ok(recorded.length >= 2)

@@ -15,7 +15,11 @@ async function openRig(t: TestContext): Promise<LauncherRig> {
 }
 
 /** Serves `v1` and installs the misbehaving app as `v2`. */
-async function withFaultyApp(t: TestContext, mode: string, change: OtaOverrides = {}): Promise<LauncherRig> {
+async function withFaultyApp(
+  t: TestContext,
+  mode: string,
+  change: OtaOverrides = {}
+): Promise<LauncherRig> {
   const opened = await openRig(t)
   await opened.install(v1, 'steady', { start: ['node', 'server.mjs', 'one'] })
   await opened.serve('a', v1)
@@ -104,7 +108,14 @@ test('a missed watchdog is reported and restarts a committed app', async (t) => 
   await host.perform({ tag: 'keep', slot: 'a', restart: true })
   await host.perform({ tag: 'end', slot: 'a', drain: false })
   await host.waitFor('ended', 'a')
-  await host.perform({ tag: 'start', slot: 'a', release: v1, gen: '0-1', restart: true, mode: 'live' })
+  await host.perform({
+    tag: 'start',
+    slot: 'a',
+    release: v1,
+    gen: '0-1',
+    restart: true,
+    mode: 'live'
+  })
   await host.waitFor('watchdog', 'a')
   await host.waitFor('exited', 'a')
   await host.waitFor('healthy', 'a')

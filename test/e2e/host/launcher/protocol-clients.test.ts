@@ -18,7 +18,11 @@ async function open(t: TestContext): Promise<LauncherRig> {
   return rig
 }
 
-async function installClient(rig: LauncherRig, release: string, start: readonly string[]): Promise<void> {
+async function installClient(
+  rig: LauncherRig,
+  release: string,
+  start: readonly string[]
+): Promise<void> {
   const probe = { alive: 0.1, http: undefined, expect: undefined }
   const change = { start, health: { probe, watchdog: 0 } }
   await rig.install(release, 'steady', change)
@@ -35,30 +39,26 @@ async function paramsFile(
   return path
 }
 
-test(
-  'the Python client hands over without losing a request',
-  { skip: !hasPython },
-  async (t) => {
-    const rig = await open(t)
-    for (const release of [v1, v2]) {
-      await installClient(rig, release, ['python3', 'python.py', release.charAt(0)])
-    }
-    await rig.serve('a', v1)
-    const port = await rig.port()
-    for (;;) if ((await httpGet(port).catch(String)) === '1') break
-    const load = startLoad(port, 10)
-    await rig.overlap('b', v2)
-    await load.answered('2')
-    await rig.perform({ tag: 'end', slot: 'a', drain: true })
-    await rig.waitFor('ended', 'a')
-    await load.stop()
-    t.is(await rig.processes.control.params('b', await paramsFile(t, [['name', 'three']])), null)
-    t.is(await httpGet(port), 'three', 'it takes a parameter while it runs')
-    t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
-    t.is(load.lost(), 0)
-    t.ok((load.answers.get('2') ?? 0) > 0)
+test('the Python client hands over without losing a request', { skip: !hasPython }, async (t) => {
+  const rig = await open(t)
+  for (const release of [v1, v2]) {
+    await installClient(rig, release, ['python3', 'python.py', release.charAt(0)])
   }
-)
+  await rig.serve('a', v1)
+  const port = await rig.port()
+  for (;;) if ((await httpGet(port).catch(String)) === '1') break
+  const load = startLoad(port, 10)
+  await rig.overlap('b', v2)
+  await load.answered('2')
+  await rig.perform({ tag: 'end', slot: 'a', drain: true })
+  await rig.waitFor('ended', 'a')
+  await load.stop()
+  t.is(await rig.processes.control.params('b', await paramsFile(t, [['name', 'three']])), null)
+  t.is(await httpGet(port), 'three', 'it takes a parameter while it runs')
+  t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
+  t.is(load.lost(), 0)
+  t.ok((load.answers.get('2') ?? 0) > 0)
+})
 
 test('the shell client is activated, released and drained', async (t) => {
   const rig = await open(t)

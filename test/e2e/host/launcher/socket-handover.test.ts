@@ -68,7 +68,8 @@ test('an unfinished request gets UPGRADED with the incarnation number', async (t
   const ended = new Promise((resolve) => socket.once('close', resolve))
   await host.perform({ tag: 'end', slot: 'a', drain: true })
   await ended
-  const [, status, incarnation, body] = /(503) .*ota-upgraded: (\d+)\r\n.*\r\n\r\n(.*)$/s.exec(received) ?? []
+  const [, status, incarnation, body] =
+    /(503) .*ota-upgraded: (\d+)\r\n.*\r\n\r\n(.*)$/s.exec(received) ?? []
   t.alike([status, Number(incarnation)], ['503', before], received)
   t.alike(JSON.parse(body ?? '{}'), { code: 'UPGRADED', incarnation: before })
   t.ok(((await host.view()).slots.b?.inc ?? 0) > before, 'the incarnation increases')

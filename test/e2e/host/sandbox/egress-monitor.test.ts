@@ -93,15 +93,11 @@ test(
   }
 )
 
-test(
-  'a delayed connection is reported',
-  { skip: noFull, timeout: 180_000 },
-  async (t) => {
-    const fixture = await ShadowFixture.open(await t.tmp())
-    const { report } = await phone(fixture, 'tcp', { env: { PHONE_DELAY: '700' } })
-    t.alike(report?.unexpected.map(formatDestination), expected['tcp'])
-  }
-)
+test('a delayed connection is reported', { skip: noFull, timeout: 180_000 }, async (t) => {
+  const fixture = await ShadowFixture.open(await t.tmp())
+  const { report } = await phone(fixture, 'tcp', { env: { PHONE_DELAY: '700' } })
+  t.alike(report?.unexpected.map(formatDestination), expected['tcp'])
+})
 
 test(
   'destinations that are declared or used by the previous version are allowed',
@@ -120,7 +116,11 @@ test(
     await fixture.install('next', next)
     const again = await fixture.shadow('next', { from })
     t.is(again.report?.phoneHome, 'pass', 'the version before asked for that name too')
-    t.is((await fixture.shadow('next')).report?.phoneHome, 'fail', 'a first install has no baseline')
+    t.is(
+      (await fixture.shadow('next')).report?.phoneHome,
+      'fail',
+      'a first install has no baseline'
+    )
   }
 )
 

@@ -1,7 +1,12 @@
 // Checks the gate's statistics against published values and the e-value property.
 import test from 'brittle'
 import { log2q } from '../../../../lib/evidence/fixed-point.ts'
-import { metricEvidenceLg, lnBuckets, marginBuckets, countAtQuantiles } from '../../../../lib/rollout/gate/quantile-test.ts'
+import {
+  metricEvidenceLg,
+  lnBuckets,
+  marginBuckets,
+  countAtQuantiles
+} from '../../../../lib/rollout/gate/quantile-test.ts'
 import { combine } from '../../../../lib/rollout/gate/combine.ts'
 import { SeededRandom } from '../../../../lib/sim/random.ts'
 import { bestRho, betaBinomialMixture, mixtureBound } from '../../../support/gate/confseq.ts'

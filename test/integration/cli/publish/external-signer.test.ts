@@ -53,7 +53,16 @@ function rawPublicKey(key: KeyObject): Uint8Array {
 test('an external program signs the exact request bytes, and no seed is stored', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   const token = newToken(signers, 'token')
-  const newKeyArgs = ['keys', 'new', '--label', 'h', '--sign-with', token.command, '--public', token.key]
+  const newKeyArgs = [
+    'keys',
+    'new',
+    '--label',
+    'h',
+    '--sign-with',
+    token.command,
+    '--public',
+    token.key
+  ]
   const info = await signers.must('h', ...newKeyArgs, '-o', 'file:h.card')
   t.is(info['elsewhere'], true)
   t.is(info['key'], token.key)
@@ -85,7 +94,15 @@ test('an external program signs the exact request bytes, and no seed is stored',
 
   signers.writeBuild('build', '1.0.0')
   const release = await signers.propose('a', 'r1', '--draw', 'h')
-  const signed = await signers.run('h', 'sign', 'file:r1.req', ...recording, '-y', '-o', 'file:r1.h.sig')
+  const signed = await signers.run(
+    'h',
+    'sign',
+    'file:r1.req',
+    ...recording,
+    '-y',
+    '-o',
+    'file:r1.h.sig'
+  )
   t.is(signed.exit, 0, errorOf(signed))
   const verified = await signers.run(
     'a',
@@ -124,14 +141,27 @@ test('a signing program that fails, hangs or returns bad output is rejected', as
     ['other', 'BAD_SIGNATURE', 11, 'what signs for "h" gave no signature of that key']
   ]
   for (const [mode, code, exit, message] of cases) {
-    const result = await signers.run('h', ...newKeyArgs, `${token.command} ${mode}`, ...card, '--json')
+    const result = await signers.run(
+      'h',
+      ...newKeyArgs,
+      `${token.command} ${mode}`,
+      ...card,
+      '--json'
+    )
     t.is(result.exit, exit, mode)
     t.is(result.lines.at(-1)?.code, code)
     t.is(errorOf(result), message)
     t.absent(existsSync(signers.file('home-h/keys/h.key')), 'no partial files remain')
     t.absent(existsSync(signers.file('h.card')))
   }
-  const hang = await signers.run('h', ...newKeyArgs, `${token.command} hang`, ...card, '--timeout', '1s')
+  const hang = await signers.run(
+    'h',
+    ...newKeyArgs,
+    `${token.command} hang`,
+    ...card,
+    '--timeout',
+    '1s'
+  )
   t.is(hang.exit, 75)
   t.ok(errorOf(hang).endsWith('gave no signature in 1 s'))
   const none = await signers.run('h', ...newKeyArgs, '/no/such/program', ...card)
@@ -147,7 +177,16 @@ test('a signing program that fails, hangs or returns bad output is rejected', as
 test('the journal also guards external keys, even after a failed signature', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   const token = newToken(signers, 'token')
-  const newKeyArgs = ['keys', 'new', '--label', 'h', '--sign-with', token.command, '--public', token.key]
+  const newKeyArgs = [
+    'keys',
+    'new',
+    '--label',
+    'h',
+    '--sign-with',
+    token.command,
+    '--public',
+    token.key
+  ]
   await signers.must('h', ...newKeyArgs, '-o', 'file:h.card')
   const init = ['init', '--name', 'demo', '--card', 'file:h.card', '--open', '-o', 'file:t1.req']
   await signers.must('h', ...init)
@@ -214,7 +253,16 @@ test('an Ed25519 key in ssh-agent can create a card and sign', async (t) => {
   }
   const key = sshKey(signers.file('id'))
   signers.person('s', { SSH_AUTH_SOCK: agent.socketPath })
-  const newKeyArgs = ['keys', 'new', '--label', 's', '--sign-with', 'ssh-agent', '-o', 'file:s.card']
+  const newKeyArgs = [
+    'keys',
+    'new',
+    '--label',
+    's',
+    '--sign-with',
+    'ssh-agent',
+    '-o',
+    'file:s.card'
+  ]
   const early = await signers.run('s', ...newKeyArgs, '--public', `${key}.pub`)
   t.is(early.exit, 1)
   t.is(errorOf(early), 'ssh-agent does not hold this key; it holds no Ed25519 key')
@@ -237,7 +285,16 @@ test('an Ed25519 key in ssh-agent can create a card and sign', async (t) => {
 test('a missing or misbehaving ssh-agent is reported', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   const token = newToken(signers, 'token')
-  const newKeyArgs = ['keys', 'new', '--label', 's', '--sign-with', 'ssh-agent', '--public', token.key]
+  const newKeyArgs = [
+    'keys',
+    'new',
+    '--label',
+    's',
+    '--sign-with',
+    'ssh-agent',
+    '--public',
+    token.key
+  ]
   const unset = await signers.run('s', ...newKeyArgs)
   t.is(errorOf(unset), 'there is no ssh-agent: SSH_AUTH_SOCK is not set')
   signers.person('gone', { SSH_AUTH_SOCK: signers.file('gone') })

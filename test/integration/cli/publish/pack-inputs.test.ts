@@ -72,7 +72,11 @@ test('detached signatures are added to a reproducible build', longTimeout, async
   const attest = ['attest', String(release).slice(0, 8), '--alone', '--build', 'file:mine']
   t.is((await signers.run('a', ...attest, '-y', '--json')).exit, 15)
   const attested = await signers.must('a', ...attest, ...signatures)
-  t.alike([attested['equal'], attested['treeDigest']], [true, signed], 'reproduced without that key')
+  t.alike(
+    [attested['equal'], attested['treeDigest']],
+    [true, signed],
+    'reproduced without that key'
+  )
 
   cpSync(join(signers.file('build'), 'main.js'), join(signers.file('signatures'), 'main.js'))
   const replaced = await signers.run('a', 'pack', 'file:build', ...signatures, '-o', 'file:x.pack')

@@ -82,10 +82,23 @@ test(
     const { stdout } = await signers.run('b', ...review, ...exclude)
     t.ok(stdout.includes('+ keep.log') && !stdout.includes('.env'))
     writeFileSync(signers.file('build/.git/HEAD'), 'changed after pack')
-    await signers.must('a', 'commit', 'file:r.req', ...(await signers.sign('r', 'a', 'b')), '--alone')
+    await signers.must(
+      'a',
+      'commit',
+      'file:r.req',
+      ...(await signers.sign('r', 'a', 'b')),
+      '--alone'
+    )
     cpSync(signers.file('build'), signers.file('next'), { recursive: true, verbatimSymlinks: true })
     signers.writeBuild('next', '2.0.0')
-    const { updates } = await signers.must('a', 'pack', 'file:next', '-o', 'file:n.pack', ...exclude)
+    const { updates } = await signers.must(
+      'a',
+      'pack',
+      'file:next',
+      '-o',
+      'file:n.pack',
+      ...exclude
+    )
     t.ok(Array.isArray(updates) && updates.length === 1)
   }
 )

@@ -159,7 +159,14 @@ test('S33 pack refuses every hostile name and type with its path', async (t) => 
     signers.writeBuild(name, '1.0.0')
     lay(signers.file(name))
     const flags = platform === undefined ? [] : ['--platform', platform]
-    const refused = await signers.run('a', 'pack', `file:${name}`, ...flags, '-o', `file:${name}.pack`)
+    const refused = await signers.run(
+      'a',
+      'pack',
+      `file:${name}`,
+      ...flags,
+      '-o',
+      `file:${name}.pack`
+    )
     t.is(refused.exit, 15, `${what}: ${errorOf(refused)}`)
     t.ok(errorOf(refused).includes(JSON.stringify(names).slice(1, -1)), 'names the path')
     t.absent(existsSync(signers.file(`${name}.pack`)), 'and writes nothing')
@@ -229,7 +236,14 @@ test('SIGINT stops pack and removes its temporary files', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   signers.writeBuild('build', '1.0.0')
   writeFileSync(signers.file('build/large.txt'), prose(24 * MIB))
-  const args = ['pack', signers.file('build'), '-o', signers.file('r.pack'), '--home', signers.file('home')]
+  const args = [
+    'pack',
+    signers.file('build'),
+    '-o',
+    signers.file('r.pack'),
+    '--home',
+    signers.file('home')
+  ]
   const child = spawn(process.execPath, [bin, ...args], { stdio: ['ignore', 'ignore', 'pipe'] })
   t.teardown(() => child.kill('SIGKILL'))
   let output = ''

@@ -52,7 +52,10 @@ test('a download uses at most eight peers', { timeout }, async (t) => {
     link(t, seed, node)
   }
   const seen: DownloadProgress[] = []
-  const options = { into: `${top}/into`, onProgress: (progress: DownloadProgress) => seen.push(progress) }
+  const options = {
+    into: `${top}/into`,
+    onProgress: (progress: DownloadProgress) => seen.push(progress)
+  }
   await node.store.fetchTree(artifactOf(pack), options)
   await verifyTree(disk, `${top}/into`, artifactOf(pack))
   const max = Math.max(...seen.map(({ peers }) => peers))

@@ -3,7 +3,11 @@ import { once } from 'node:events'
 import { Agent, createServer, request, type RequestListener } from 'node:http'
 import * as net from 'node:net'
 import test, { type TestContext } from 'brittle'
-import { HoldProxy, defaultHoldBounds, type HoldBounds } from '../../../../lib/host/launcher/hold/proxy.ts'
+import {
+  HoldProxy,
+  defaultHoldBounds,
+  type HoldBounds
+} from '../../../../lib/host/launcher/hold/proxy.ts'
 import { waitOf } from '../../../../lib/host/launcher/requests.ts'
 import { startLoad } from '../../../support/host/http-load.ts'
 import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'

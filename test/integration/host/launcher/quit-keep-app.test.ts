@@ -7,7 +7,11 @@ import { later, LauncherRig, type OtaOverrides } from '../../../support/host/lau
 /** `ota-node quit --keep-app` stops the launcher and daemon but leaves the app running. */
 const release = '1'.repeat(52)
 
-async function served(t: TestContext, app: string, change: OtaOverrides = {}): Promise<[string, LauncherRig]> {
+async function served(
+  t: TestContext,
+  app: string,
+  change: OtaOverrides = {}
+): Promise<[string, LauncherRig]> {
   const folder = await t.tmp()
   const rig = await LauncherRig.open(folder)
   t.teardown(async () => await rig.close())

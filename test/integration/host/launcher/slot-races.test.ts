@@ -61,7 +61,9 @@ test('a slot is occupied as soon as a start begins', async (t) => {
 })
 
 test('a failed start leaves the slot free', async (t) => {
-  const { slot } = await createSlot(t, { confine: async () => await Promise.reject(new Error('no')) })
+  const { slot } = await createSlot(t, {
+    confine: async () => await Promise.reject(new Error('no'))
+  })
   await t.exception(slot.start(orderOf('r', idleScript), false), /no/)
   t.alike([slot.view()?.status, slot.isFree], ['down', true])
 })

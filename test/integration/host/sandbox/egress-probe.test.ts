@@ -8,7 +8,9 @@ import { isIsolated } from '../../../../lib/host/sandbox/egress/isolation.ts'
 import { canMonitorEgress } from '../../../../lib/host/sandbox/egress/probe.ts'
 import { skipTest } from '../../../support/skip.ts'
 
-const probe = fileURLToPath(new URL('../../../../lib/host/sandbox/egress/probe-main.js', import.meta.url))
+const probe = fileURLToPath(
+  new URL('../../../../lib/host/sandbox/egress/probe-main.js', import.meta.url)
+)
 
 /** Runs a program in a new network namespace, so that nothing leaves even if a guard is broken. */
 function inNamespace(setup: string, ...argv: string[]): { status: number | null; stderr: string } {

@@ -238,7 +238,9 @@ test('a missing or ineffective jail is reported as unavailable', async (t) => {
   const folder = await t.tmp()
   const log = join(folder, 'ran')
   const failScript = 'echo not here; exit 1'
-  writeFileSync(join(folder, 'unshare'), `#!/bin/sh\ntouch ${log}\n${failScript}\n`, { mode: 0o755 })
+  writeFileSync(join(folder, 'unshare'), `#!/bin/sh\ntouch ${log}\n${failScript}\n`, {
+    mode: 0o755
+  })
   writeFileSync(join(folder, 'setpriv'), '#!/bin/sh\nshift 2\nexec "$@"\n', { mode: 0o755 })
   const refused = await findJail({ path: `${folder}:/usr/bin:/bin`, kinds: ['unshare'] })
   t.is(refused.tag === 'none' && refused.why, 'unshare: cannot create the jail: not here')

@@ -6,11 +6,27 @@ import { promisify } from 'node:util'
 import test from 'brittle'
 import { array, assert, constantFrom, property } from 'fast-check'
 import { isOtaError } from '../../../../lib/base/errors.ts'
-import { listenViolation, spawnViolation, type SpawnRequest } from '../../../../lib/host/sandbox/privileges/launcher-policy.ts'
+import {
+  listenViolation,
+  spawnViolation,
+  type SpawnRequest
+} from '../../../../lib/host/sandbox/privileges/launcher-policy.ts'
 import * as cgroup from '../../../../lib/host/sandbox/privileges/cgroup.ts'
-import { dropPrivileges, detectConfinement, execErrno } from '../../../../lib/host/sandbox/privileges/drop.ts'
-import { checkPathIsSafe, chownFolder } from '../../../../lib/host/sandbox/privileges/safe-folders.ts'
-import { enforcedLimits, noLimits, stricter, type ConfinementSupport } from '../../../../lib/host/sandbox/privileges/limits.ts'
+import {
+  dropPrivileges,
+  detectConfinement,
+  execErrno
+} from '../../../../lib/host/sandbox/privileges/drop.ts'
+import {
+  checkPathIsSafe,
+  chownFolder
+} from '../../../../lib/host/sandbox/privileges/safe-folders.ts'
+import {
+  enforcedLimits,
+  noLimits,
+  stricter,
+  type ConfinementSupport
+} from '../../../../lib/host/sandbox/privileges/limits.ts'
 import { findUser } from '../../../../lib/host/sandbox/privileges/app-user.ts'
 import { skipTest } from '../../../support/skip.ts'
 
@@ -129,7 +145,11 @@ test('each limit names its mechanism, and the stricter of two applies', (t) => {
 
 test('privileges are dropped before limits are set and the program starts', (t) => {
   const limits = { memory: 1_000, pids: 8, nofile: 64 }
-  const { argv, noNewPrivileges } = dropPrivileges(['node', 'x'], { user: app, limits }, capabilities)
+  const { argv, noNewPrivileges } = dropPrivileges(
+    ['node', 'x'],
+    { user: app, limits },
+    capabilities
+  )
   const drop = '/usr/bin/setpriv --reuid=4711 --regid=4712 --clear-groups --inh-caps=-all'
   const bound = '/usr/bin/prlimit --core=0:0 --nofile=64:64 --nproc=8:8 --data=1000:1000'
   t.is(argv.join(' '), `${drop} --no-new-privs -- ${bound} node x`)
@@ -146,9 +166,17 @@ test('privileges are dropped before limits are set and the program starts', (t) 
     '/g/slot-a'
   ])
   t.is(grouped.limits.memory.by, 'cgroup')
-  const bare = dropPrivileges(['node'], { user: app, limits: noLimits }, { ...capabilities, setpriv: null })
+  const bare = dropPrivileges(
+    ['node'],
+    { user: app, limits: noLimits },
+    { ...capabilities, setpriv: null }
+  )
   t.alike([bare.uid, bare.gid, bare.noNewPrivileges], [4711, 4712, false])
-  const nonRoot = dropPrivileges(['node'], { user: app, limits: noLimits }, { ...capabilities, isRoot: false })
+  const nonRoot = dropPrivileges(
+    ['node'],
+    { user: app, limits: noLimits },
+    { ...capabilities, isRoot: false }
+  )
   t.is(nonRoot.uid, undefined, 'only root can switch user')
   t.absent(nonRoot.argv.join(' ').includes('--reuid'))
 })
@@ -174,7 +202,11 @@ test('a started program has no groups or capabilities and has its limits', async
 
 test('the privilege wrappers preserve the pid', async (t) => {
   const real = await detectConfinement()
-  const { argv } = dropPrivileges(['/bin/sh', '-c', 'echo $$'], { user: null, limits: noLimits }, real)
+  const { argv } = dropPrivileges(
+    ['/bin/sh', '-c', 'echo $$'],
+    { user: null, limits: noLimits },
+    real
+  )
   const child = spawn(argv[0] ?? '', argv.slice(1), { stdio: ['ignore', 'pipe', 'ignore'] })
   let text = ''
   for await (const part of child.stdout) text += String(part)

@@ -16,7 +16,14 @@ import { formatJoin } from '../../../../lib/trust/join-string.ts'
 import { sign } from '../../../../lib/trust/keys.ts'
 import { toZ32 } from '../../../../lib/trust/z32.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
-import { foundNetwork, keyOf, nodePair, person, wire, type TestNetwork } from '../../../support/statements.ts'
+import {
+  foundNetwork,
+  keyOf,
+  nodePair,
+  person,
+  wire,
+  type TestNetwork
+} from '../../../support/statements.ts'
 
 const network = foundNetwork()
 const other = foundNetwork({ name: 'other' })
@@ -77,7 +84,15 @@ test('a join string works alone or with --invite', async (t) => {
 test('an invite of another network, and one given twice, are refused', async (t) => {
   const home = await t.tmp()
   const invite = await writeInvite(t)
-  const wrong = await runNodeCli(['join', joinOf(other), '--invite', invite, '--home', home, '--json'])
+  const wrong = await runNodeCli([
+    'join',
+    joinOf(other),
+    '--invite',
+    invite,
+    '--home',
+    home,
+    '--json'
+  ])
   t.alike([wrong.exit, wrong.final?.code], [11, 'WRONG_NETWORK'])
   const twice = await runNodeCli(['join', invite, '--invite', invite, '--home', home, '--json'])
   t.alike([twice.exit, twice.final?.code], [2, 'USAGE'])
@@ -88,7 +103,15 @@ test('an invite of another network, and one given twice, are refused', async (t)
 
 test('a slot the invite does not have is refused before anything is written', async (t) => {
   const home = await t.tmp()
-  const result = await runNodeCli(['join', await writeInvite(t), '--slot', '20', '--home', home, '--json'])
+  const result = await runNodeCli([
+    'join',
+    await writeInvite(t),
+    '--slot',
+    '20',
+    '--home',
+    home,
+    '--json'
+  ])
   t.is(result.exit, 2)
   t.is(result.final?.message, 'slot 20 is outside the invite, which has 20')
   t.is(result.final?.hint, 'choose a slot from 0 to 19')
@@ -136,7 +159,11 @@ test('a home cannot join a second network', async (t) => {
   await mkdir(join(usedHome, 'trusted'))
   await writeFile(join(usedHome, 'trusted', toZ32(network.id)), wire(network.first))
   const conflict = await runNodeCli(['join', joinOf(other), '--home', usedHome, '--json'])
-  t.alike([conflict.exit, conflict.final?.code], [2, 'CONFIG_INVALID'], 'detected from stored statements')
+  t.alike(
+    [conflict.exit, conflict.final?.code],
+    [2, 'CONFIG_INVALID'],
+    'detected from stored statements'
+  )
   t.is((await runNodeCli(['join', joinOf(network), '--home', usedHome])).exit, 0)
 })
 
@@ -150,7 +177,10 @@ test('settings missing from an existing config are reported, not written', async
   t.is(result.final?.code, 'CONFIG_INVALID')
   t.ok(result.final?.message?.includes(`invite = "${invite}"`))
   const withCheckpoint = await runNodeCli(['join', joinOf(network), '--home', home, '--json'])
-  t.ok(withCheckpoint.final?.message?.includes(`network = "${joinOf(network)}"`), 'the checkpoint is suggested')
+  t.ok(
+    withCheckpoint.final?.message?.includes(`network = "${joinOf(network)}"`),
+    'the checkpoint is suggested'
+  )
   t.is((await runNodeCli(['join', toZ32(network.id), '--home', home])).exit, 0)
   t.is(await readFile(file, 'utf8'), text)
   await writeFile(file, 'level = "stage"\n')
@@ -163,7 +193,15 @@ test('a dry run validates its input and writes nothing', async (t) => {
   const result = await runNodeCli(['join', await writeInvite(t), '--home', home, '--dry-run'])
   t.is(result.exit, 0)
   t.ok(result.stdout.startsWith('would write '))
-  const slot = await runNodeCli(['join', await writeInvite(t), '--slot', '99', '--home', home, '--dry-run'])
+  const slot = await runNodeCli([
+    'join',
+    await writeInvite(t),
+    '--slot',
+    '99',
+    '--home',
+    home,
+    '--dry-run'
+  ])
   t.is(slot.exit, 2)
   t.alike(await readdir(join(home, '..')), [])
 })

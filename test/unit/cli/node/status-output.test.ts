@@ -275,7 +275,9 @@ test('a download shows its size, rate, peers and remaining time', (t) => {
   const output = (overrides: Partial<typeof fetch>) =>
     row({ ...fresh, fetch: { ...fetch, ...overrides } }, 'fetching')
   t.is(output({}), '4.5 MB of 12.3 MB by patch, 1.2 MB/s from 3 peers, 7 s left')
-  t.ok(row({ ...fresh, fetch: { ...fetch, rate: 0, msLeft: null } }, 'fetching')?.endsWith('stalled'))
+  t.ok(
+    row({ ...fresh, fetch: { ...fetch, rate: 0, msLeft: null } }, 'fetching')?.endsWith('stalled')
+  )
   t.ok(output({ bytes: 12_300_000 })?.includes('downloaded'))
   t.ok(output({ route: 'index' })?.includes('download method'))
 })

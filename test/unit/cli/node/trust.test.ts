@@ -53,7 +53,8 @@ async function homeWith(
     join: formatJoin(founded.id),
     nowMs: () => testNowMs
   })
-  for (const statement of [founded.first, ...statements]) await authority.intake(wire(statement), 'test')
+  for (const statement of [founded.first, ...statements])
+    await authority.intake(wire(statement), 'test')
   return { home, authority }
 }
 

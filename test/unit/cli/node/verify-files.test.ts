@@ -95,8 +95,16 @@ test('a brake, a beacon and an attestation need a key of their role', async (t) 
     t.alike(firstRow(result)?.['signers'], [`p${n}`], tag)
     const stranger = signEvidence(network.id, person(9), record, tsS).wire
     t.is((await verify(await writeTemp(t, stranger), home)).final?.code, 'BAD_KEY', tag)
-    t.is((await verify(await writeTemp(t, flipped(good, -1)), home)).final?.code, 'BAD_SIGNATURE', tag)
-    t.is((await verify(await writeTemp(t, good))).final?.code, 'TRUST_GAP', `${tag} without a trust`)
+    t.is(
+      (await verify(await writeTemp(t, flipped(good, -1)), home)).final?.code,
+      'BAD_SIGNATURE',
+      tag
+    )
+    t.is(
+      (await verify(await writeTemp(t, good))).final?.code,
+      'TRUST_GAP',
+      `${tag} without a trust`
+    )
     const other = signEvidence(idOf(7), person(n), record, tsS).wire
     t.is((await verify(await writeTemp(t, other), home)).final?.code, 'WRONG_NETWORK', tag)
   }

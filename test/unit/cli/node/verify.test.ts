@@ -47,7 +47,9 @@ async function createFolder(
 
 /** Creates a home with each statement stored under its id. */
 async function createHome(t: TestContext, statements: readonly Statement[]): Promise<string> {
-  const named = statements.map((statement) => [`trusted/${toZ32(idOfStatement(statement))}`, statement] as const)
+  const named = statements.map(
+    (statement) => [`trusted/${toZ32(idOfStatement(statement))}`, statement] as const
+  )
   return await createFolder(t, Object.fromEntries(named))
 }
 
@@ -91,7 +93,12 @@ test('the exit code is that of the first invalid record', async (t) => {
   const lone = signRelease(network.id, makeRelease(network.id, { seq: 2 }), [1])
   const other = foundNetwork({ name: 'other' })
   const otherRelease = signRelease(other.id, makeRelease(other.id, { seq: 3 }))
-  const folder = await createFolder(t, { a: otherRelease, b: lone, c: network.first, d: 'no paper' })
+  const folder = await createFolder(t, {
+    a: otherRelease,
+    b: lone,
+    c: network.first,
+    d: 'no paper'
+  })
   const result = await runNodeCli(['verify', folder, '--network', toZ32(network.id), '--json'])
   t.alike(rowsOf(result), [
     ['trust 1', null],
@@ -152,7 +159,10 @@ test('an answer whose signature covers other bytes is rejected', async (t) => {
 })
 
 test('a single statement needs a trust to verify against', async (t) => {
-  const folder = await createFolder(t, { 'r1.req': toLine(encodeRequest(release)), t1: network.first })
+  const folder = await createFolder(t, {
+    'r1.req': toLine(encodeRequest(release)),
+    t1: network.first
+  })
   const file = join(folder, 'r1.req')
   const alone = await runNodeCli(['verify', file, '--json'])
   t.alike([alone.exit, alone.final?.code], [12, 'TRUST_GAP'])
@@ -197,7 +207,11 @@ test('S17 conflicting trusts fail with TRUST_FORK', async (t) => {
 
 test('S42 two releases with one number are refused together', async (t) => {
   const twin = signRelease(network.id, makeRelease(network.id, { notes: 'twin' }))
-  const result = await runNodeCli(['verify', await createHome(t, [network.first, release, twin]), '--json'])
+  const result = await runNodeCli([
+    'verify',
+    await createHome(t, [network.first, release, twin]),
+    '--json'
+  ])
   t.is(result.exit, 12)
   t.alike(
     rowsOf(result).map(([, code]) => code),
@@ -293,6 +307,10 @@ test('a release that names one trust by the id of another is refused', async (t)
     network.id,
     makeRelease(network.id, { head: headUnder(3, idOfStatement(second)) })
   )
-  const result = await runNodeCli(['verify', await createHome(t, [network.first, second, later]), '--json'])
+  const result = await runNodeCli([
+    'verify',
+    await createHome(t, [network.first, second, later]),
+    '--json'
+  ])
   t.is(result.final?.code, 'BAD_TRUST', 'trust 3 by the id of trust 2')
 })

@@ -50,7 +50,11 @@ test('a signer behind an air gap reviews, rebuilds and signs with the request al
   t.is(verified.exit, 12)
   t.ok(verified.stdout.includes('1 valid signature, trust unknown'))
   t.is(hintOf(verified), 'follow its network first: ota-publish join JOIN')
-  t.alike(readdirSync(signers.file('home-far')).toSorted(), ['keys', 'packs'], 'no store, no network')
+  t.alike(
+    readdirSync(signers.file('home-far')).toSorted(),
+    ['keys', 'packs'],
+    'no store, no network'
+  )
 
   const answers = ['file:usb/r1.sig', ...(await signers.sign('r1', 'a'))]
   const committed = await signers.run('a', 'commit', 'file:r1.req', ...answers, '--alone', '-y')
@@ -76,6 +80,15 @@ test('--key is required with several keys and no trust', async (t) => {
   const unnamed = await signers.run('far', 'sign', 'file:r1.req', '-y')
   t.is(unnamed.exit, 2)
   t.is(errorOf(unnamed), 'there are 2 keys here and the trust is not')
-  const named = await signers.run('far', 'sign', 'file:r1.req', '-y', '--key', 'y', '-o', 'file:y.sig')
+  const named = await signers.run(
+    'far',
+    'sign',
+    'file:r1.req',
+    '-y',
+    '--key',
+    'y',
+    '-o',
+    'file:y.sig'
+  )
   t.is(named.exit, 0, errorOf(named))
 })

@@ -1,7 +1,11 @@
 // A copy of a publisher's store must not be used, because it would fork the feeds.
 import test from 'brittle'
 import { cpSync, rmSync } from 'node:fs'
-import { InProcessCli, InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import {
+  InProcessCli,
+  InProcessSigners,
+  useFastKeyDerivation
+} from '../../../support/cli/in-process-cli.ts'
 import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()

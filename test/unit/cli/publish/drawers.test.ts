@@ -16,7 +16,15 @@ async function proofLength(path: string): Promise<number> {
 
 test("a release cannot be committed without its drawer's value", async (t) => {
   const signers = new InProcessSigners(await t.tmp())
-  await signers.createNetwork(['a', 'b', 'c'], '--root', '2', '--release', '2', '--draw', 'file:c.card')
+  await signers.createNetwork(
+    ['a', 'b', 'c'],
+    '--root',
+    '2',
+    '--release',
+    '2',
+    '--draw',
+    'file:c.card'
+  )
   signers.writeBuild('build', '1.0.0')
   const unknown = await signers.run(
     'a',
@@ -33,7 +41,15 @@ test("a release cannot be committed without its drawer's value", async (t) => {
   t.ok(review.stdout.includes('order drawn by c: draw 0\n'), 'the drawer is shown by label')
   const answers = await signers.sign('r1', 'a', 'b')
   t.is(await proofLength(answers[0]!), 0)
-  const incomplete = await signers.run('a', 'commit', 'file:r1.req', ...answers, '--alone', '-y', '--json')
+  const incomplete = await signers.run(
+    'a',
+    'commit',
+    'file:r1.req',
+    ...answers,
+    '--alone',
+    '-y',
+    '--json'
+  )
   t.is(incomplete.exit, 10, 'S101: the threshold is met but the draw value is missing')
   t.is(incomplete.lines.at(-1)?.code, 'DRAW_INCOMPLETE')
   t.ok(/^release \w{8} lacks the draw value of c$/.test(errorOf(incomplete)))
@@ -41,7 +57,15 @@ test("a release cannot be committed without its drawer's value", async (t) => {
 
   const [value = ''] = await signers.sign('r1', 'c')
   t.is(await proofLength(value), 416, 'a value and twelve hashes')
-  const committed = await signers.run('a', 'commit', 'file:r1.req', ...answers, value, '--alone', '-y')
+  const committed = await signers.run(
+    'a',
+    'commit',
+    'file:r1.req',
+    ...answers,
+    value,
+    '--alone',
+    '-y'
+  )
   t.is(committed.exit, 0, errorOf(committed))
 
   signers.writeBuild('build', '1.1.0')

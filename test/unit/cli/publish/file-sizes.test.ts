@@ -40,5 +40,8 @@ test('cards, requests and answers fit in an email', async (t) => {
 
 test('the largest possible request fits in an email', (t) => {
   t.ok(encodedLength(releaseBytesMax) <= 14 * KIB, 'the largest release, before it is signed')
-  t.ok(encodedLength(statementBytesMax) <= 100 * KIB, 'the largest statement with all its signatures')
+  t.ok(
+    encodedLength(statementBytesMax) <= 100 * KIB,
+    'the largest statement with all its signatures'
+  )
 })

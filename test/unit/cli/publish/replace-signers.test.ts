@@ -28,7 +28,15 @@ test('a whole quorum is swapped without giving up the live release (S91)', async
   const changes = pairs.flatMap(([old, now]) =>
     roles.flatMap((role) => ['--drop', `${role}=${old}`, '--add', `${role}=file:${now}.card`])
   )
-  const propose = ['trust', 'propose', ...changes, '--drop', 'enrol=a', '--add', 'enrol=file:d.card']
+  const propose = [
+    'trust',
+    'propose',
+    ...changes,
+    '--drop',
+    'enrol=a',
+    '--add',
+    'enrol=file:d.card'
+  ]
   await signers.must('a', ...propose, '-o', 'file:t2.req')
   const t2 = await signers.sign('t2', 'a', 'b', 'd', 'e')
   const commit = ['trust', 'commit', 'file:t2.req', ...t2, '--alone', '-y', '--json']
@@ -51,7 +59,10 @@ test('a whole quorum is swapped without giving up the live release (S91)', async
   t.ok(unjoined.stderr.includes('trust unknown here'))
   const partial = await signers.run('a', ...commit.slice(0, 3), 'file:r1.d.sig', ...commit.slice(3))
   t.is(partial.exit, 10)
-  t.ok(hintOf(partial).startsWith(`let e or f run: ota-publish sign ${short}`), 'one more is needed')
+  t.ok(
+    hintOf(partial).startsWith(`let e or f run: ota-publish sign ${short}`),
+    'one more is needed'
+  )
 
   await signers.must('e', 'sign', 'file:r1.req', '-o', 'file:r1.e.sig')
   const extra = ['file:r1.d.sig', 'file:r1.e.sig']
@@ -162,7 +173,14 @@ test('drafts skip numbers already signed, and a higher number can be requested',
   t.is(await seqOf('a'), 2, 'a could not sign 1 again (S98)')
   t.is(await seqOf('a', '--seq', '7'), 7)
   const [answer = ''] = await signers.sign('x', 'a')
-  await signers.must('a', 'commit', 'file:x.req', answer, ...(await signers.sign('x', 'b')), '--alone')
+  await signers.must(
+    'a',
+    'commit',
+    'file:x.req',
+    answer,
+    ...(await signers.sign('x', 'b')),
+    '--alone'
+  )
   const low = ['--channel', 'stable', '--kind', 'code', '--seq', '7']
   const refused = await signers.run('a', 'propose', 'file:x.pack', ...low)
   t.is(errorOf(refused), '--seq 7: stable has a release with seq 7 already')

@@ -6,7 +6,11 @@ import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 
-async function release(signers: InProcessSigners, name: string, ...flags: string[]): Promise<string> {
+async function release(
+  signers: InProcessSigners,
+  name: string,
+  ...flags: string[]
+): Promise<string> {
   const id = await signers.propose('a', name, ...flags)
   const answers = await signers.sign(name, 'a', 'b')
   await signers.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
@@ -96,7 +100,15 @@ test('builds are checked per platform, and unchecked platforms are listed', asyn
     ['linux', 'linux-arm64'],
     ['mac', 'darwin-arm64']
   ] as const) {
-    await signers.must('a', 'pack', `file:${name}`, '--platform', platform, '-o', `file:${name}.pack`)
+    await signers.must(
+      'a',
+      'pack',
+      `file:${name}`,
+      '--platform',
+      platform,
+      '-o',
+      `file:${name}.pack`
+    )
   }
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', 'file:r1.req']
   await signers.must('a', 'propose', 'file:linux.pack', 'file:mac.pack', ...kind)
@@ -109,7 +121,14 @@ test('builds are checked per platform, and unchecked platforms are listed', asyn
   t.ok(errorOf(unnamed).startsWith('the release has nothing for '))
   t.ok(hintOf(unnamed).includes('it has linux-arm64, darwin-arm64'))
 
-  const one = await signers.run('b', ...review, '--build', 'file:my-mac', '--platform', 'darwin-arm64')
+  const one = await signers.run(
+    'b',
+    ...review,
+    '--build',
+    'file:my-mac',
+    '--platform',
+    'darwin-arm64'
+  )
   t.is(one.exit, 0, errorOf(one))
   t.ok(one.stdout.includes("linux-arm64 was not built here: its files are the drafter's"))
   t.ok(one.stdout.includes('  + only-mac  1 B'))
@@ -143,7 +162,15 @@ test('any difference in the build is rejected before signing', async (t) => {
     rmSync(signers.file('mine'), { recursive: true, force: true })
     cpSync(signers.file('build'), signers.file('mine'), { recursive: true })
     change()
-    const result = await signers.run('b', 'sign', 'file:r1.req', '--build', 'file:mine', '-y', '--json')
+    const result = await signers.run(
+      'b',
+      'sign',
+      'file:r1.req',
+      '--build',
+      'file:mine',
+      '-y',
+      '--json'
+    )
     t.is(result.lines.at(-1)?.code, 'BUILD_MISMATCH', name)
     t.absent(result.lines.some(({ tag }) => tag === 'sign'))
   }
@@ -157,7 +184,10 @@ test('a trust review lists added and removed signers and all other changes', asy
   await signers.newKeys('a', 'b', 'c')
   const init = ['init', '--name', 'demo', ...cards, ...beacon, '--enroller', 'file:a.card']
   const created = await signers.run('a', ...init, '-o', 'file:t1.req')
-  t.ok(created.stdout.includes('1 of 1 organisation must attest; fresh by 1 of 1 beacon'), created.stdout)
+  t.ok(
+    created.stdout.includes('1 of 1 organisation must attest; fresh by 1 of 1 beacon'),
+    created.stdout
+  )
   const t1 = await signers.sign('t1', 'a', 'b', 'c', 'n')
   await signers.must('a', 'commit', 'file:t1.req', ...t1)
   const propose = ['trust', 'propose', '--drop', 'release=c', '--add', 'release=file:d.card']

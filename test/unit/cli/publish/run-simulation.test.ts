@@ -13,7 +13,11 @@ test('a worker gives the same result as the main thread', longTimeout, async (t)
     [Infinity, 1].map(async (largeNodes, at) => {
       const progress: number[] = (hours[at] = [])
       const { signal } = new AbortController()
-      return await runSimulation(fleet, { signal, largeNodes, played: (forMs) => progress.push(forMs) })
+      return await runSimulation(fleet, {
+        signal,
+        largeNodes,
+        played: (forMs) => progress.push(forMs)
+      })
     })
   )
   t.ok((hours[0]?.length ?? 0) > 0)

@@ -1,7 +1,11 @@
 // Tests the commands that need only one key (brake, attest, revoke), offline.
 import test from 'brittle'
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
-import { InProcessCli, InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import {
+  InProcessCli,
+  InProcessSigners,
+  useFastKeyDerivation
+} from '../../../support/cli/in-process-cli.ts'
 import { errorOf, hintOf, type PublishCliResult } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()
@@ -102,7 +106,15 @@ test('a key without the role, a wrong pass phrase and a draft are refused', asyn
   t.is(last(unauthorized)?.code, 'BAD_KEY')
   t.is(errorOf(unauthorized), 'key "stranger" may not brake')
   t.ok(hintOf(unauthorized).startsWith('role brake of trust 1 is '))
-  const builder = await desk.run('a', 'attest', short, '--build', 'file:build', '--alone', ...yesJson)
+  const builder = await desk.run(
+    'a',
+    'attest',
+    short,
+    '--build',
+    'file:build',
+    '--alone',
+    ...yesJson
+  )
   t.is(last(builder)?.code, 'BAD_KEY')
   t.ok(hintOf(builder)?.startsWith('trust 1 has no role build'))
   const beacon = await desk.run('a', 'beacon', 'run', '--key', 'stranger', ...yesJson)
@@ -145,7 +157,10 @@ test('a builder attests a matching tree and disputes a different one', async (t)
   const differs = await attest('file:other')
   t.is(differs.exit, 15)
   t.is(last(differs)?.code, 'BUILD_MISMATCH')
-  t.ok(/^digest of \S+ is \w{52}, the release has \w{52}$/.test(errorOf(differs)), 'both full digests')
+  t.ok(
+    /^digest of \S+ is \w{52}, the release has \w{52}$/.test(errorOf(differs)),
+    'both full digests'
+  )
   t.is((await desk.run('a', 'log')).stdout.includes('attest'), false, 'nothing was published')
   const idle = await attest('file:mine', '--dispute')
   t.is(errorOf(idle), `the digest of ${desk.file('mine')} is that of the release`)

@@ -8,7 +8,12 @@ import { Pool } from '../../../../lib/evidence/pool.ts'
 import { readEvidenceJournal } from '../../../../lib/publish/evidence/journal.ts'
 import { compareBuild, checkAttestIntent } from '../../../../lib/publish/evidence/attest.ts'
 import { checkBrakeTime, parseReason } from '../../../../lib/publish/evidence/brake.ts'
-import { highestSeq, signAttest, signBeacon, signBrake } from '../../../../lib/publish/evidence/sign.ts'
+import {
+  highestSeq,
+  signAttest,
+  signBeacon,
+  signBrake
+} from '../../../../lib/publish/evidence/sign.ts'
 import { draftControl, activeBlockers } from '../../../../lib/publish/drafts/control.ts'
 import { requireRelease } from '../../../../lib/publish/drafts/release.ts'
 import type { Evidence } from '../../../../lib/records/evidence/types.ts'
@@ -41,7 +46,9 @@ function setUp() {
   const r1 = signRelease(network.id, makeRelease(network.id))
   const r2 = signRelease(network.id, makeRelease(network.id, { seq: 2 }))
   const believed = trustStateWith(network, r1, r2)
-  const [first, second] = [r1, r2].map((statement) => requireRelease(believed, idOfStatement(statement)))
+  const [first, second] = [r1, r2].map((statement) =>
+    requireRelease(believed, idOfStatement(statement))
+  )
   return { network, trustState: believed, first: first!, second: second! }
 }
 
@@ -65,9 +72,12 @@ test('a key has one live brake per release, three per epoch, across restarts (S1
   const wish = { reason: 'other', note: 'wait', forMs: HOUR } as const
   const signed = [await signBrake(context, trustState, { release: first, wish }, at(testNowMs))]
   t.ok(verifyEvidence(signed[0]!))
-  const again = () => signBrake(context, trustState, { release: first, wish }, at(testNowMs + MINUTE))
+  const again = () =>
+    signBrake(context, trustState, { release: first, wish }, at(testNowMs + MINUTE))
   t.is(await codeOf(again), 'CONTROL_OUT_OF_BOUNDS', 'while the first is live')
-  signed.push(await signBrake(context, trustState, { release: second, wish }, at(testNowMs + MINUTE)))
+  signed.push(
+    await signBrake(context, trustState, { release: second, wish }, at(testNowMs + MINUTE))
+  )
   const restarted = memoryContext(disk.fork())
   const later = at(testNowMs + 2 * HOUR)
   signed.push(await signBrake(restarted, trustState, { release: first, wish }, later))
@@ -118,7 +128,10 @@ test('a builder attests a matching tree, and a different one only as a dispute',
   const other = { ...equals, treeDigest: idOf(77), isEqual: false }
   checkAttestIntent(equals, { folder: 'x', dispute: false })
   checkAttestIntent(other, { folder: 'x', dispute: true })
-  t.is(await codeOf(() => checkAttestIntent(other, { folder: 'x', dispute: false })), 'BUILD_MISMATCH')
+  t.is(
+    await codeOf(() => checkAttestIntent(other, { folder: 'x', dispute: false })),
+    'BUILD_MISMATCH'
+  )
   t.is(await codeOf(() => checkAttestIntent(equals, { folder: 'x', dispute: true })), 'USAGE')
   const windows = { folder: '/b', platform: 'win32-x64', here: 'linux-x64' }
   t.is(await codeOf(() => compareBuild(context, first, windows)), 'USAGE', 'no such artifact')
@@ -132,8 +145,17 @@ test('a builder attests a matching tree, and a different one only as a dispute',
   const hex = hexOf(first.id)
   t.alike(pool.attestations(hex, 0, testNowMs).organisations, ['org-6'])
   const stranger = { key: testSigningKey(9), nowMs: testNowMs }
-  const untrusted = await signAttest(context, network.id, { release: first, compared: equals }, stranger)
-  t.is(pool.offer(untrusted.wire, testNowMs).answer, 'ignored', 'a key the trust does not name (S56)')
+  const untrusted = await signAttest(
+    context,
+    network.id,
+    { release: first, compared: equals },
+    stranger
+  )
+  t.is(
+    pool.offer(untrusted.wire, testNowMs).answer,
+    'ignored',
+    'a key the trust does not name (S56)'
+  )
 })
 
 test('a beacon publishes every ten minutes with 10% jitter until stopped', async (t) => {
@@ -295,7 +317,11 @@ test('a widen stays within the signed plan (S66)', async (t) => {
   for (const to of [0, 1, 4, 64]) {
     t.is(await codeOf(() => drafted(staged, to)), 'CONTROL_OUT_OF_BOUNDS', `stage ${to}`)
   }
-  t.is(await codeOf(() => drafted(small, 2)), 'CONTROL_OUT_OF_BOUNDS', 'a small plan cannot be widened')
+  t.is(
+    await codeOf(() => drafted(small, 2)),
+    'CONTROL_OUT_OF_BOUNDS',
+    'a small plan cannot be widened'
+  )
 })
 
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve))

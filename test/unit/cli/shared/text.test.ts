@@ -52,7 +52,10 @@ test('ambiguous and out-of-range shares are rejected (S57)', (t) => {
   t.is(parseShare('1', 'share'), 10_000)
   t.ok(usageError(() => parseShare('0.1', 'share')).includes('between 0 and 1 is refused'))
   for (const text of ['150', 'NaN', '', '-1', '5%%', '1e1']) {
-    t.ok(usageError(() => parseShare(text, 'share')).includes('must be a percentage from 0 to 100'), text)
+    t.ok(
+      usageError(() => parseShare(text, 'share')).includes('must be a percentage from 0 to 100'),
+      text
+    )
   }
 })
 
@@ -110,7 +113,11 @@ test('an id can be abbreviated to an unambiguous prefix', (t) => {
   )
   const samePrefix = new Uint8Array(ids[1]!)
   samePrefix[31] = 9
-  t.ok(usageError(() => findByIdPrefix(name.slice(0, 8), [...ids, samePrefix], 'release')).includes('is ambiguous: 2 matches'))
+  t.ok(
+    usageError(() => findByIdPrefix(name.slice(0, 8), [...ids, samePrefix], 'release')).includes(
+      'is ambiguous: 2 matches'
+    )
+  )
 })
 
 test('a suggestion is at most two edits away', (t) => {

@@ -40,7 +40,11 @@ test('the rarest block is requested first', (t) => {
   const fellows = [downloader(2, [0, 1, 2, 3]), downloader(3, [0, 1, 2, 5])]
   t.is(pickRarestBlock([0, 1, 2, 3, 5], { id: 1, downloaders: fellows }, part), 3)
   t.is(pickRarestBlock([0, 1, 2, 4], { id: 1, downloaders: fellows }, whole), 4)
-  t.is(pickRarestBlock([0], { id: 1, downloaders: fellows }, whole), 0, 'falls back to common blocks')
+  t.is(
+    pickRarestBlock([0], { id: 1, downloaders: fellows }, whole),
+    0,
+    'falls back to common blocks'
+  )
   t.is(pickRarestBlock([], { id: 1, downloaders: fellows }, whole), null)
 })
 

@@ -2,7 +2,12 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { isSendable } from '../../../../lib/host/launcher/app-channel.ts'
-import { applyAppMessage, emptyAppReport, parseAppMessage, type AppReport } from '../../../../lib/host/launcher/app-messages.ts'
+import {
+  applyAppMessage,
+  emptyAppReport,
+  parseAppMessage,
+  type AppReport
+} from '../../../../lib/host/launcher/app-messages.ts'
 import {
   ControlLines,
   lineBytesMax,

@@ -77,7 +77,11 @@ for (const scenario of channels) {
       channel.play(step)
       for (const [name, expected] of Object.entries(step.is)) {
         const actual = channel.stateOf(name)
-        t.is(actual, expected, `${name} after ${JSON.stringify(step.do ?? step.after ?? step.until)}`)
+        t.is(
+          actual,
+          expected,
+          `${name} after ${JSON.stringify(step.do ?? step.after ?? step.until)}`
+        )
         covered.add(`${before.get(name) ?? 'new'} > ${actual}`)
         before.set(name, actual)
       }

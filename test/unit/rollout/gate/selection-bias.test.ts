@@ -33,7 +33,10 @@ function goodRelease(seed: number, basePpm = 50_000) {
 
 type Recording = ReturnType<typeof goodRelease>
 
-function foldOf({ open, hex }: Recording, list: readonly Evidence[]): { pool: Pool; fold: Aggregate } {
+function foldOf(
+  { open, hex }: Recording,
+  list: readonly Evidence[]
+): { pool: Pool; fold: Aggregate } {
   const pool = open()
   for (const evidence of list) pool.add(evidence, simEpochMs + 12 * 3_600_000)
   return { pool, fold: pool.fold(hex) }
@@ -52,7 +55,9 @@ const isTreated = ({ body }: Evidence) =>
 test('cherry-picked reports cannot halt a node that has the full set', longTimeout, (t) => {
   const recording = goodRelease(seedFor(21), 200_000)
   const bad = new Set(recording.reports.filter(fails).map(({ signer }) => toHex(signer)))
-  const picked = recording.reports.filter((report) => isTreated(report) === bad.has(toHex(report.signer)))
+  const picked = recording.reports.filter(
+    (report) => isTreated(report) === bad.has(toHex(report.signer))
+  )
   t.ok(wouldHalt(recording, foldOf(recording, picked)), 'the picked reports alone would halt')
   const own = foldOf(recording, recording.reports)
   t.absent(wouldHalt(recording, own), 'the whole set does not cross')
@@ -84,7 +89,8 @@ test('aggregation is independent of order and duplicates', longTimeout, (t) => {
   const again = subarray(some)
   const holds = property(order, again, again, (list, first, twice) => {
     const pool = recording.open()
-    for (const report of [...first, ...list, ...twice]) pool.add(report, simEpochMs + 12 * 3_600_000)
+    for (const report of [...first, ...list, ...twice])
+      pool.add(report, simEpochMs + 12 * 3_600_000)
     return JSON.stringify(bits(pool.fold(recording.hex))) === expected
   })
   assert(holds, { numRuns: 40 })

@@ -3,7 +3,11 @@ import test from 'brittle'
 import { bucketOf, Sketch } from '../../../../lib/rollout/gate/quantile-sketch.ts'
 import { SeededRandom } from '../../../../lib/sim/random.ts'
 
-function randomSketch(count: number, seed: number, times = 1): { sketch: Sketch; values: number[] } {
+function randomSketch(
+  count: number,
+  seed: number,
+  times = 1
+): { sketch: Sketch; values: number[] } {
   const random = new SeededRandom(seed)
   const sketch = new Sketch()
   const values = Array.from({ length: count }, () =>

@@ -85,7 +85,9 @@ export function runStagedScenario(scenario: StagedScenario): readonly Run[] {
   const network = createSimNetwork(new SeededRandom(1), policy)
   const hex = toHex(network.release)
   const pool = new Pool(network.trustState)
-  const facts = channelReleases(network.trustState, 'stable').find((release) => release.hex === hex)!
+  const facts = channelReleases(network.trustState, 'stable').find(
+    (release) => release.hex === hex
+  )!
   let run: Run = { ...newRun(0, simEpochMs), away: scenario.away === true }
   let observed: NodeObservations = { settled: true, coverage: 100, census: [0, 0] }
   return scenario.steps.map((step) => {
@@ -110,7 +112,13 @@ interface StepContext {
   readonly network: ReturnType<typeof createSimNetwork>
 }
 
-function inputOf({ story: scenario, sight: observed, nowMs, pool, network }: StepContext): DecideInput {
+function inputOf({
+  story: scenario,
+  sight: observed,
+  nowMs,
+  pool,
+  network
+}: StepContext): DecideInput {
   const open = scenario.open === true
   const fold = fakeFold(observed)
   const [before, nodes] = observed.census ?? [0, 0]
@@ -118,7 +126,8 @@ function inputOf({ story: scenario, sight: observed, nowMs, pool, network }: Ste
     rollout: (hex) => rolloutsOf(network.trustState).get(hex) ?? null,
     fold: () => fold,
     reporters: () => fakeReporters(observed),
-    verdicts: () => (observed.verdict ? { ...observed.verdict, voters: 64 } : { tag: 'none', voters: 0 }),
+    verdicts: () =>
+      observed.verdict ? { ...observed.verdict, voters: 64 } : { tag: 'none', voters: 0 },
     members: () => [],
     census: () => ({ ...pool.census(nowMs), nodes, before }),
     isOpen: open,
