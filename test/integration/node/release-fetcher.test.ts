@@ -96,7 +96,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
       const source = setup.built === undefined ? null : { core: core(200 + n), commit: 'c0ffee' }
       const policy = { time: { downloadMs: 60_000 } }
       const known = { id: id(n), body: { source, policy } } as unknown as KnownRelease
-      return found === undefined ? null : { knownArtifacts: known, artifact: found }
+      return found === undefined ? null : { known, artifact: found }
     },
     knownArtifacts: () => [...all.values()],
     checkRelease: () => ({ tag: 'confirmed' })
