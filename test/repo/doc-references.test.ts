@@ -1,6 +1,8 @@
 /** Checks cross-references between the documentation, the source and the tests. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import test from 'brittle'
+import { manualPages } from '../support/docs/pages.ts'
 import { sourceFiles } from '../support/sources.ts'
 import { attacksPage, rowsOf, filesByScenario } from '../support/scenarios.ts'
 
@@ -33,7 +35,7 @@ function citationExists(
 
 test('scenarios and pages cited in the source exist', (t) => {
   const page = rowsOf(readFileSync(attacksPage, 'utf8'))
-  const citation = /\bS(\d+)\b|\b(docs\/[\w.-]+\.md)\b(?:,? (?:§ ?)?(\d+))?/g
+  const citation = /\bS(\d+)\b|\b(docs\/[\w./-]+\.md)\b(?:,? (?:§ ?)?(\d+))?/g
   let cited = 0
   for (const path of sourceFiles('lib')) {
     for (const match of readFileSync(path, 'utf8').matchAll(citation)) {
@@ -45,32 +47,49 @@ test('scenarios and pages cited in the source exist', (t) => {
   t.ok(cited >= 20, `${cited} citations, at least 20`)
 })
 
-test('files listed in lib/README.md exist', (t) => {
-  let names = 0
-  for (const row of readFileSync('lib/README.md', 'utf8').matchAll(/^\| (`[^|]+?) *\|/gm)) {
-    let folder = ''
-    for (const [, name = ''] of (row[1] ?? '').matchAll(/`([^`]+)`/g)) {
-      names += 1
-      const path = existsSync(`lib/${name}`) ? name : folder + name
-      if (!existsSync(`lib/${path}`)) t.fail(`lib/README.md names ${name}`)
-      folder = path.slice(0, path.lastIndexOf('/') + 1)
-    }
-  }
-  t.comment(`checked ${names} names`)
-  t.ok(names >= 40, `${names} names, at least 40`)
+function subfolders(parent: string): readonly string[] {
+  const entries = readdirSync(parent, { withFileTypes: true })
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => `${parent}/${name}`)
+}
+
+test('lib/README.md lists exactly the modules', (t) => {
+  const rows = readFileSync('lib/README.md', 'utf8').matchAll(/^\| `([^`]+)`/gm)
+  const modules = subfolders('lib').flatMap((path) =>
+    path === 'lib/host' ? subfolders(path) : [path]
+  )
+  t.alike([...rows].map((row) => `lib/${row[1]}`).toSorted(), modules.toSorted())
 })
 
-test('relative links in the documentation resolve', (t) => {
-  const pages = ['README.md', 'SECURITY.md', 'lib/README.md', 'CHANGELOG.md']
-  for (const name of readdirSync('docs')) pages.push(`docs/${name}`)
+/** A page's text without its fenced code blocks. */
+function readProse(page: string): string {
+  return readFileSync(page, 'utf8').replaceAll(/^```[\s\S]*?^```$/gm, '')
+}
+
+/** The anchors that GitHub generates for a page's headings. */
+function anchorsOf(page: string): readonly string[] {
+  return [...readProse(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N}_ -]/gu, '')
+      .replaceAll(' ', '-')
+  )
+}
+
+function linkResolves(page: string, link: string): boolean {
+  const [path = '', anchor] = link.split('#')
+  const target = path === '' ? page : join(dirname(page), path)
+  return existsSync(target) && (anchor === undefined || anchorsOf(target).includes(anchor))
+}
+
+test('relative links and anchors in the documentation resolve', (t) => {
   let links = 0
-  for (const page of pages) {
-    const folder = page.includes('/') ? page.slice(0, page.lastIndexOf('/') + 1) : ''
-    for (const match of readFileSync(page, 'utf8').matchAll(/\]\((?!https?:|#)([^)#]+)[^)]*\)/g)) {
+  for (const page of manualPages()) {
+    for (const [, link = ''] of readProse(page).matchAll(/\]\((?!https?:)([^)]+)\)/g)) {
       links += 1
-      if (!existsSync(folder + match[1])) t.fail(`${page} links to ${match[1]}`)
+      if (!linkResolves(page, link)) t.fail(`${page} links to ${link}`)
     }
   }
-  t.comment(`checked ${links} links on ${pages.length} pages`)
-  t.ok(links >= 10, `${links} links, at least 10`)
+  t.ok(links >= 100, `${links} links, at least 100`)
+  t.absent(linkResolves('README.md', 'docs/missing.md'), 'a missing page is detected')
+  t.absent(linkResolves('README.md', '#missing'), 'a missing anchor is detected')
 })

@@ -47,7 +47,7 @@ test('every code appears in a test', (t) => {
 })
 
 test('the troubleshooting page lists exactly these codes and their exit codes', (t) => {
-  const rows = codeRows(readFileSync('docs/trouble.md', 'utf8'))
+  const rows = codeRows(readFileSync('docs/reference/exit-codes.md', 'utf8'))
   const documented = new Map(rows)
   t.is(documented.size, rows.length, 'no code has two rows')
   t.alike([...documented.keys()].toSorted(), codes.toSorted(), 'the same codes')

@@ -1,8 +1,8 @@
-/** Maps the scenarios in docs/attacks.md to the tests that cover them. */
+/** Maps the scenarios in docs/internals/scenarios.md to the tests that cover them. */
 import type { TestResult } from './run/tap.ts'
 import { readCode, sourceFiles } from './sources.ts'
 
-export const attacksPage = 'docs/attacks.md'
+export const attacksPage = 'docs/internals/scenarios.md'
 
 /** A test's file and title. */
 export interface ScenarioTest {

@@ -1,5 +1,5 @@
 // Statically checks the documentation's examples: commands, flags, JSON files and TypeScript.
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { fromText } from '../../../lib/base/bytes.ts'
 import { COMMON_FLAGS } from '../../../lib/cli/shared/flags.ts'
@@ -10,8 +10,9 @@ import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { compile, install } from '../../support/types/consumer.ts'
 import { readExamples } from '../../support/docs/markdown-examples.ts'
+import { manualPages } from '../../support/docs/pages.ts'
 
-const pages = ['README.md', 'SECURITY.md', ...readdirSync('docs').map((name) => `docs/${name}`)]
+const pages = manualPages()
 const programs = new Map(
   [nodeProgram(), publishProgram()].map((program) => [program.name, program] as const)
 )
@@ -82,7 +83,7 @@ test('documented code compiles against the package', async (t) => {
   const folder = await t.tmp()
   install(folder)
   let checked = 0
-  for (const page of ['README.md', 'docs/embed.md']) {
+  for (const page of ['README.md', 'docs/guides/embedding.md']) {
     for (const part of readExamples(page)) {
       if (part.tag !== 'block' || !part.text.includes("from 'upswell'")) continue
       const { output } = compile(

@@ -1,5 +1,5 @@
-// Runs docs/publish.md as three signers in separate folders, who exchange only the files the page
-// names.
+// Runs docs/guides/publishing.md as three signers in separate folders, who exchange only the files
+// the page names.
 import { cpSync } from 'node:fs'
 import test from 'brittle'
 import { TranscriptSigners, outputLines } from '../../support/cli/transcript-signers.ts'
@@ -15,7 +15,7 @@ test('the publishing guide works as documented', { timeout: 240_000 }, async (t)
     cpSync('fixtures/apps/good', `${signers.folder(signer)}/site`, { recursive: true })
   }
   let count = 0
-  for (const part of readExamples('docs/publish.md')) {
+  for (const part of readExamples('docs/guides/publishing.md')) {
     if (part.tag === 'sent') signers.send(part.from, part.to, ...part.names)
     if (part.tag !== 'shown') continue
     const result = await signers.run(part.by, part.command.replace('ota-publish ', ''))

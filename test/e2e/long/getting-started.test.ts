@@ -1,8 +1,12 @@
-// Follows all of docs/start.md, including the upgrade and rollback.
+// Follows all of docs/guides/getting-started.md, including the upgrade and rollback.
 import test from 'brittle'
 import { followGuide } from '../../support/package/follow-guide.ts'
 
-test('every command in docs/start.md works as documented', { timeout: 900_000 }, async (t) => {
-  const followed = await followGuide(t)
-  t.ok(followed >= 8, 'the commands were found')
-})
+test(
+  'every command in docs/guides/getting-started.md works as documented',
+  { timeout: 900_000 },
+  async (t) => {
+    const followed = await followGuide(t)
+    t.ok(followed >= 8, 'the commands were found')
+  }
+)

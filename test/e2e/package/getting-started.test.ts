@@ -1,5 +1,5 @@
-// Installs the package, runs the README's first example and follows docs/start.md until a node
-// serves. The long suite covers the rest of the page.
+// Installs the package, runs the README's first example and follows docs/guides/getting-started.md
+// until a node serves. The long suite covers the rest of the page.
 import test from 'brittle'
 import { followGuide } from '../../support/package/follow-guide.ts'
 

@@ -7,8 +7,9 @@ import { installPacked } from './install-packed.ts'
 import { GuideShell } from './guide-shell.ts'
 
 /**
- * Installs the packed package, runs the README's first example and follows docs/start.md up to the
- * heading `before`, if given. Returns the number of commands run.
+ * Installs the packed package, runs the README's first example and follows
+ * docs/guides/getting-started.md up to the heading `before`, if given. Returns the number of
+ * commands run.
  */
 export async function followGuide(t: TestContext, before: string | null = null): Promise<number> {
   const startedMs = performance.now()
@@ -30,7 +31,7 @@ export async function followGuide(t: TestContext, before: string | null = null):
   lap('the first example')
 
   let followed = 0
-  for (const part of readExamples('docs/start.md', before)) {
+  for (const part of readExamples('docs/guides/getting-started.md', before)) {
     if (part.tag === 'shown') {
       await shell.expectOutput(part.command, part.expected)
       t.pass(part.command)

@@ -42,4 +42,4 @@ export function describeAlarm(code: string): string {
   return Object.hasOwn(descriptions, code) ? (descriptions[code as Code] ?? fallback) : fallback
 }
 
-const fallback = 'see the table of codes in docs/trouble.md'
+const fallback = 'see the table of codes in docs/reference/exit-codes.md'

@@ -1,5 +1,5 @@
-// Runs each command in docs/operate.md against a real node and control socket, and compares the
-// output. `…` on the page is a wildcard.
+// Runs each command in docs/guides/operating.md against a real node and control socket, and
+// compares the output. `…` on the page is a wildcard.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -52,12 +52,12 @@ async function runCommand(command: string, home: string): Promise<string> {
   return (stdout + stderr).replaceAll(home, '/srv/demo')
 }
 
-test('the commands in docs/operate.md give the documented output', async (t) => {
+test('the commands in docs/guides/operating.md give the documented output', async (t) => {
   const home = await t.tmp()
   const box = await serveNode(t, home)
   const joinString = formatJoin(network.id, { version: 1, id: network.id })
   await writeFile(join(home, 'ota-node.toml'), `network = "${joinString}"\n`)
-  const parts = readPage(await readFile('docs/operate.md', 'utf8'))
+  const parts = readPage(await readFile('docs/guides/operating.md', 'utf8'))
   let count = 0
   for (const part of parts) {
     if ('laterMs' in part) await box.run(part.laterMs)

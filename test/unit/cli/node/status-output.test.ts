@@ -174,7 +174,7 @@ test('the worst state is shown once, with or without an alarm', (t) => {
   t.is(held, `HELD: ${describeAlarm('HELD')}`)
   const once = statusLines({ ...fresh, worst: 'TRUST_FORK', alarms: ['TRUST_FORK'] })
   t.is(once.filter((line) => line.startsWith('alarm')).length, 1)
-  t.ok(describeAlarm('NO_SUCH_CODE').includes('trouble.md'))
+  t.ok(describeAlarm('NO_SUCH_CODE').includes('exit-codes.md'))
 })
 
 test('a rollout shows its phase, its counts and each reason on a line of its own', (t) => {
