@@ -46,7 +46,7 @@ export async function openDaemonContext(
 ): Promise<DaemonContext> {
   compileLess()
   const clock = realClock()
-  const dice = realRandom()
+  const random = realRandom()
   const disk = realDisk()
   await disk.makeFolder(home, 0o711)
   const nowMs = clock.wallMs()
@@ -54,7 +54,7 @@ export async function openDaemonContext(
   await disk.makeFolder(join(home, 'daemon'), 0o700)
   const keys = join(home, 'daemon', 'keys')
   const enrolment = { invite, slot: config.slot }
-  const identity = await openIdentity({ disk, random: dice, nowMs }, keys, enrolment)
+  const identity = await openIdentity({ disk, random, nowMs }, keys, enrolment)
   const authority = await Authority.open(disk, log, {
     folder: home,
     join: networkJoin,
@@ -63,14 +63,14 @@ export async function openDaemonContext(
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
   const { urls } = config.mirrors
   const mirrors = new MirrorSet(
-    { clock, random: dice, disk, log },
+    { clock, random, disk, log },
     { urls, network: networkJoin.network }
   )
   return {
     home,
     config,
     clock,
-    random: dice,
+    random,
     disk,
     log,
     join: networkJoin,

@@ -31,7 +31,7 @@ import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
 
 export interface OpenNodeOptions {
-  readonly own: <T extends { close(): unknown }>(thing: T) => T
+  readonly own: <T extends { close(): unknown }>(resource: T) => T
   readonly local: LocalApp
   readonly onFatal: (error: unknown) => void
   /** The app's user, an extra check for trees, and capability overrides. */
@@ -101,8 +101,8 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const onImported = async (names: readonly string[]) => await node.onImported(names)
   const bundles = new BundleService(storage, { channel: config.channel, onImported })
   const readDeployment = createDeploymentReader(disk, deployer, user)
-  const params: ControlDeps['params'] = async (about, current) =>
-    await previewParamsChange(disk, deployer.home, { about, running: current })
+  const params: ControlDeps['params'] = async (release, current) =>
+    await previewParamsChange(disk, deployer.home, { about: release, running: current })
   const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
   const callbacks = { machine: readDeployment, params, self, quit }
   const controlDeps = { clock, identity, authority, pool, store, wire, mirrors, ...callbacks }

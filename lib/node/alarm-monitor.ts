@@ -36,15 +36,15 @@ export class AlarmMonitor {
     return [...this.#active.keys()]
   }
 
-  update(believed: TrustState, nowMs: number, installed: InstalledReleases): void {
+  update(trustState: TrustState, nowMs: number, installed: InstalledReleases): void {
     const { pool, events } = this.#deps
     const active = new Map<Code, string>()
     const beaconCode = beaconAlarm(pool, nowMs)
     const claim = pool.claim(nowMs)
     if (beaconCode !== null) active.set(beaconCode, 'no recent beacon was received')
     if (claim?.alarm === true) active.set(claim.code, describeClaim(claim))
-    if (isStranded(believed, installed)) active.set('NOTHING_PERMITTED', strandedText)
-    for (const text of this.#conflicts(believed, nowMs)) active.set('ATTEST_CONFLICT', text)
+    if (isStranded(trustState, installed)) active.set('NOTHING_PERMITTED', strandedText)
+    for (const text of this.#conflicts(trustState, nowMs)) active.set('ATTEST_CONFLICT', text)
     for (const [code, text] of active) {
       if (!this.#active.has(code)) events.publish('alarm', { code, text })
     }
@@ -80,9 +80,9 @@ interface InstalledReleases {
 const strandedText = 'the running release was aborted and there is no version to roll back to'
 
 /** Whether the running release was aborted but must keep running for lack of a fallback (S97). */
-function isStranded(believed: TrustState, { running, previous }: InstalledReleases): boolean {
-  if (running === null || refusals(believed, fromZ32(running)).aborted.length === 0) return false
-  return previous === null || refusals(believed, fromZ32(previous)).floor !== null
+function isStranded(trustState: TrustState, { running, previous }: InstalledReleases): boolean {
+  if (running === null || refusals(trustState, fromZ32(running)).aborted.length === 0) return false
+  return previous === null || refusals(trustState, fromZ32(previous)).floor !== null
 }
 
 function describeClaim({ code, by, trustVersion }: WithholdingClaim): string {

@@ -16,22 +16,22 @@ import { refusals } from '../trust/queries/release-permission.ts'
 export function cutoverEvents(
   decision: Decision,
   state: CutoverState,
-  believed: TrustState
+  trustState: TrustState
 ): readonly Event[] {
   // Nothing can be appended to an unusable journal.
-  if (state.fault !== null) return floorEvents(state, believed)
+  if (state.fault !== null) return floorEvents(state, trustState)
   return [
-    ...floorEvents(state, believed),
-    ...haltEvents(decision, state, believed),
-    ...completionEvents(decision, state, believed),
-    ...actionEvents(decision.act, state, believed)
+    ...floorEvents(state, trustState),
+    ...haltEvents(decision, state, trustState),
+    ...completionEvents(decision, state, trustState),
+    ...actionEvents(decision.act, state, trustState)
   ]
 }
 
 /** Bars the previous version as a rollback target if it is now below a floor (S102). */
-function floorEvents(state: CutoverState, believed: TrustState): readonly Event[] {
+function floorEvents(state: CutoverState, trustState: TrustState): readonly Event[] {
   const prev = state.pointer?.prev?.release
-  const restrictions = prev === undefined ? null : refusals(believed, fromZ32(prev))
+  const restrictions = prev === undefined ? null : refusals(trustState, fromZ32(prev))
   // A parked release would be stopped immediately.
   const isParked = prev !== undefined && state.parked.includes(prev)
   const isBelow = restrictions !== null && restrictions.floor !== null
@@ -46,13 +46,13 @@ function floorEvents(state: CutoverState, believed: TrustState): readonly Event[
 function haltEvents(
   { halted }: Decision,
   state: CutoverState,
-  believed: TrustState
+  trustState: TrustState
 ): readonly Event[] {
   const events: Event[] = []
   const names = halted.map((id) => toZ32(id))
   for (const id of halted) {
     const release = toZ32(id)
-    const why = refusals(believed, id).aborted.length > 0 ? 'aborted' : 'halted'
+    const why = refusals(trustState, id).aborted.length > 0 ? 'aborted' : 'halted'
     const isOp = state.op?.release === release && !isControlRestart(state.op)
     const isQuarantined = state.quarantine.some(
       (entry) => entry.active && entry.why === 'fleet' && entry.release === release
@@ -79,7 +79,7 @@ function haltEvents(
 function completionEvents(
   { completed }: Decision,
   state: CutoverState,
-  believed: TrustState
+  trustState: TrustState
 ): readonly Event[] {
   const events: Event[] = []
   for (const id of completed) {
@@ -95,7 +95,7 @@ function completionEvents(
     )
     if (isRunning || mayRetry) events.push({ tag: 'completed', release })
   }
-  for (const release of supersededReleases(believed)) {
+  for (const release of supersededReleases(trustState)) {
     const isOp =
       state.op?.release === release && isBeforeHandover(state) && !isControlRestart(state.op)
     const isPrevious = state.pointer?.release === release && state.pointer.prev !== null
@@ -105,57 +105,61 @@ function completionEvents(
 }
 
 /** Releases that a newer one supersedes or fixes, each once. */
-function supersededReleases(believed: TrustState): ReadonlySet<string> {
+function supersededReleases(trustState: TrustState): ReadonlySet<string> {
   const names = new Set<string>()
-  for (const { body } of believed.releases) {
+  for (const { body } of trustState.releases) {
     const ended = body.supersedes ?? body.fixes
-    const known = ended === null ? null : findHeldRelease(believed, ended)
+    const known = ended === null ? null : findHeldRelease(trustState, ended)
     if (known !== null && compareOrder(body, known.body) > 0) names.add(toZ32(known.id))
   }
   return names
 }
 
 function actionEvents(
-  act: RolloutAction,
+  action: RolloutAction,
   state: CutoverState,
-  believed: TrustState
+  trustState: TrustState
 ): readonly Event[] {
-  switch (act.tag) {
+  switch (action.tag) {
     case 'wait':
       return []
     case 'fetch':
-      return fetchEvents(toZ32(act.release), state, believed)
+      return fetchEvents(toZ32(action.release), state, trustState)
     case 'shadow':
     case 'upgrade': {
-      const release = toZ32(act.release)
+      const release = toZ32(action.release)
       const { op } = state
       const isReady = op?.release === release && op.state === 'waiting' && op.turn === 'no'
       // Blocked until the op's own deadline.
       if (isReady && op.deadline !== null) return []
       return isReady
-        ? [{ tag: act.tag === 'shadow' ? 'shadow' : 'go', release }]
-        : fetchEvents(release, state, believed)
+        ? [{ tag: action.tag === 'shadow' ? 'shadow' : 'go', release }]
+        : fetchEvents(release, state, trustState)
     }
     case 'restart':
       return mayRestart(state) ? [{ tag: 'restart' }] : []
     case 'undo': {
-      const release = toZ32(act.release)
+      const release = toZ32(action.release)
       const isKnown = state.undo?.release === release || state.pointer?.release !== release
       const isRollingBack = state.op?.state === 'back' || state.op?.state === 'stuck'
       return isKnown || isRollingBack
         ? []
-        : [{ tag: 'undo', release, atMs: act.atMs, why: act.why }]
+        : [{ tag: 'undo', release, atMs: action.atMs, why: action.why }]
     }
     default:
       return []
   }
 }
 
-function fetchEvents(release: string, state: CutoverState, believed: TrustState): readonly Event[] {
+function fetchEvents(
+  release: string,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
   const { op, pointer, quarantine } = state
   if (pointer?.release === release || op?.release === release) return []
   if (op !== null && op.state !== 'stuck' && !isBeforeHandover(state)) return []
-  const known = findHeldRelease(believed, fromZ32(release))
+  const known = findHeldRelease(trustState, fromZ32(release))
   if (known === null) return []
   const events: Event[] = []
   // The plan grants one retry after a first failure.

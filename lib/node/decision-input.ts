@@ -36,7 +36,7 @@ export interface DecisionState {
 
 /** Builds the input for a rollout decision. */
 export function buildDecisionInput(
-  parts: Pick<NodeDeps, 'pool' | 'wire' | 'readings' | 'responsibility'>,
+  services: Pick<NodeDeps, 'pool' | 'wire' | 'readings' | 'responsibility'>,
   options: NodeOptions,
   current: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }
@@ -49,14 +49,14 @@ export function buildDecisionInput(
   return {
     nowMs: time.nowMs,
     trustState,
-    pool: parts.pool,
+    pool: services.pool,
     memory,
     self: {
       nodeKey: options.pair.key,
-      member: parts.pool.seatOf(options.pair.key) !== null,
+      member: services.pool.seatOf(options.pair.key) !== null,
       platform: options.platform,
       channel: options.channel,
-      tier: effectiveTier(options.tier, parts.responsibility?.() ?? 0),
+      tier: effectiveTier(options.tier, services.responsibility?.() ?? 0),
       level: options.level,
       hold: state.held,
       pinned: toId(overrides.pinned ?? undefined),
@@ -93,14 +93,14 @@ export function buildDecisionInput(
       health: appHealth(state),
       // Computed lazily: needed only at enrolment and at the end of a bake.
       get metrics() {
-        return localMetrics(parts.readings, options.channel, current)
+        return localMetrics(services.readings, options.channel, current)
       }
     },
     network: {
-      peers: parts.wire.peers().length,
-      settledSince: (sinceMs) => parts.wire.settled(time.steadyMs - (time.nowMs - sinceMs)),
-      coverage: (release, resume) => parts.wire.coverage(release, resume),
-      clockSkewMs: parts.wire.clockSkewMs(),
+      peers: services.wire.peers().length,
+      settledSince: (sinceMs) => services.wire.settled(time.steadyMs - (time.nowMs - sinceMs)),
+      coverage: (release, resume) => services.wire.coverage(release, resume),
+      clockSkewMs: services.wire.clockSkewMs(),
       trustSettled: current.trustSettled
     }
   }

@@ -46,7 +46,7 @@ import { resolveRelease } from './operator/overrides.ts'
  */
 export class Node extends Resource {
   readonly #ports: NodePorts
-  readonly #parts: NodeDeps
+  readonly #services: NodeDeps
   readonly #options: NodeOptions
   readonly #queue: FailStopQueue
   readonly #events: EventPublisher
@@ -66,7 +66,7 @@ export class Node extends Resource {
   ) {
     super()
     this.#ports = ports
-    this.#parts = parts
+    this.#services = parts
     this.#options = options
     const queue = (this.#queue = new FailStopQueue(onFatal))
     const events = (this.#events = new EventPublisher(ports.log))
@@ -128,7 +128,7 @@ export class Node extends Resource {
   /** Recovers and starts the app, without using the network. */
   protected async start(): Promise<void> {
     const { disk, log } = this.#ports
-    const { authority, machine, pool } = this.#parts
+    const { authority, machine, pool } = this.#services
     this.own({
       close: async () => {
         this.#controller.close()
@@ -149,7 +149,7 @@ export class Node extends Resource {
 
   /** Joins the network. The store and the gossip network must be open. */
   async attach(): Promise<void> {
-    const { authority, pool, store, wire } = this.#parts
+    const { authority, pool, store, wire } = this.#services
     this.own({ close: store.onAlarm(({ code, text }) => this.#events.alarm(code, text)) })
     const replication = new Replication(
       { clock: this.#ports.clock, authority, pool, store, wire },
@@ -168,14 +168,14 @@ export class Node extends Resource {
     this.#controller.scheduleReconcile()
     this.#executor.open()
     const alarm = (code: Code, text: string): void => this.#events.alarm(code, text)
-    const checkDeps = { verify: this.#parts.verify, runs: () => this.runs(), alarm }
+    const checkDeps = { verify: this.#services.verify, runs: () => this.runs(), alarm }
     this.own({ close: scheduleIntegrityCheck(this.#ports.clock, checkDeps) })
   }
 
   async status(): Promise<StatusView> {
     const snapshot = await this.#snapshot()
     const gen = snapshot.state.pointer?.gen
-    const { gens } = this.#parts.machine.home
+    const { gens } = this.#services.machine.home
     return buildStatus({
       ...snapshot,
       stateDigest: gen === undefined ? null : await gens.digestOf(gen)
@@ -184,8 +184,8 @@ export class Node extends Resource {
 
   /** Explains why a release is not installed. An id prefix of six characters is enough. */
   async why(release: string | null): Promise<WhyView> {
-    const about = release === null ? null : this.#resolveRelease(release)
-    return explainRelease(await this.#snapshot(), about)
+    const id = release === null ? null : this.#resolveRelease(release)
+    return explainRelease(await this.#snapshot(), id)
   }
 
   /** The current, previous and incoming releases, whose statements must not be evicted. */
@@ -322,16 +322,16 @@ export class Node extends Resource {
   }
 
   #resolveRelease(text: string): Bytes {
-    return resolveRelease(this.#parts.authority.trustState, text)
+    return resolveRelease(this.#services.authority.trustState, text)
   }
 
   #nowMs(): number {
     // Never earlier than the newest quorum-signed date (S47).
-    return Math.max(this.#ports.clock.wallMs(), signedDateMs(this.#parts.authority.trustState))
+    return Math.max(this.#ports.clock.wallMs(), signedDateMs(this.#services.authority.trustState))
   }
 
-  #moment(): AuthorityCheckInput {
-    const { authority, pool, wire } = this.#parts
+  #authorityInput(): AuthorityCheckInput {
+    const { authority, pool, wire } = this.#services
     return {
       trustState: authority.trustState,
       pool,
@@ -352,7 +352,8 @@ export class Node extends Resource {
   /** Checks eras and release guards and, just before a handover, the operator's policy. */
   #checkRelease(known: KnownRelease): GuardResult {
     const era = this.#eras.checkRelease(toZ32(known.id))
-    const result = era ?? evaluateGuards(this.#moment(), known, this.#guardContext(known.id))
+    const result =
+      era ?? evaluateGuards(this.#authorityInput(), known, this.#guardContext(known.id))
     const { op } = this.#executor.state
     const isHandoverNext = op?.turn === 'go' && op.release === toZ32(known.id)
     const blocker =
@@ -362,11 +363,11 @@ export class Node extends Resource {
   }
 
   async #snapshot(): Promise<NodeSnapshot> {
-    const { machine, wire, pool } = this.#parts
+    const { machine, wire, pool } = this.#services
     const { state, persisted } = this.#executor
     return {
       options: this.#options,
-      moment: this.#moment(),
+      moment: this.#authorityInput(),
       state,
       persisted,
       overrides: this.#operator.overrides,

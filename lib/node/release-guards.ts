@@ -19,14 +19,14 @@ export type GuardResult =
  * a withheld release again. Rollbacks are not guarded.
  */
 export function evaluateGuards(
-  moment: AuthorityCheckInput,
+  input: AuthorityCheckInput,
   release: KnownRelease,
   context: { readonly first: boolean; readonly halted: boolean }
 ): GuardResult {
-  const status = releaseAuthorization(moment.trustState, release)
+  const status = releaseAuthorization(input.trustState, release)
   if (status.aborted) return { tag: 'halted', why: 'aborted' }
   if (context.halted) return { tag: 'halted', why: 'halted' }
-  const blocker = firstFailedCheck(runAuthorityChecks(moment, status, context))
+  const blocker = firstFailedCheck(runAuthorityChecks(input, status, context))
   if (blocker === null) return { tag: 'confirmed' }
   const { text, code = 'NOT_ELIGIBLE' } = blocker
   return { tag: 'withhold', why: text, code }
@@ -35,6 +35,6 @@ export function evaluateGuards(
 /** The result for a release whose statement is no longer known. */
 export const unknownReleaseResult: GuardResult = {
   tag: 'withhold',
-  why: 'it is not known here',
+  why: 'the release is unknown to this node',
   code: 'NOT_ELIGIBLE'
 }

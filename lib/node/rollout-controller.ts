@@ -96,8 +96,8 @@ export class RolloutController {
 
   /** The final check before a control restart. */
   checkRestart(): GuardResult {
-    const why = findRestartBlock(this.#input())
-    return why === null ? { tag: 'confirmed' } : { tag: 'withhold', why, code: 'HELD' }
+    const reason = findRestartBlock(this.#input())
+    return reason === null ? { tag: 'confirmed' } : { tag: 'withhold', why: reason, code: 'HELD' }
   }
 
   /** Whether downtime may exceed the release's limit. */

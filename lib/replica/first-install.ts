@@ -30,11 +30,11 @@ export class FirstInstallCheck {
 
   /** Time left until the check passes: 0 if it does now, null if waiting is not enough. */
   leftMs(
-    believed: TrustState,
+    trustState: TrustState,
     { peers, isInstalled }: Observation,
     steadyMs: number
   ): number | null {
-    const { trust, checkpoint, fork } = believed
+    const { trust, checkpoint, fork } = trustState
     if (trust === null || fork.length > 0) return null
     if (isInstalled) return 0
     const { version } = trust.body

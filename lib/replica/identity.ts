@@ -79,12 +79,12 @@ export async function openIdentity(
 /** Loads the key pair whose seed is at `path`, creating it on first use. */
 export async function openKeyPair(
   disk: Disk,
-  dice: Random,
+  random: Random,
   path: string,
   format: Format = formats.text
 ): Promise<KeyPair> {
   const stored = await disk.read(path)
-  const seed = stored === null ? dice.fill(alloc(seedBytes)) : format.decode(stored, path)
+  const seed = stored === null ? random.fill(alloc(seedBytes)) : format.decode(stored, path)
   if (seed.byteLength !== seedBytes) {
     const text = `${path} has ${seed.byteLength} bytes, a node key has ${seedBytes}`
     throw new OtaError('CONFIG_INVALID', text, { hint: 'remove the file to get a new key' })

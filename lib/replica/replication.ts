@@ -36,7 +36,7 @@ interface ReplicationHooks {
 export function trackAuthority(pool: Pool, authority: Authority): Closable {
   const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
   pool.setContext({ trustState: authority.trustState, hadDigest })
-  return { close: authority.onChange((believed) => pool.setContext({ trustState: believed })) }
+  return { close: authority.onChange((trustState) => pool.setContext({ trustState })) }
 }
 
 /**

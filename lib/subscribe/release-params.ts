@@ -28,10 +28,12 @@ export async function readParams(
   if (declared === null) return null
   const { params } = decodeOtaJson(declared)
   if (params.size === 0) return null
-  const own = await disk.read(`${folder}/params.json`)
+  const paramsFile = await disk.read(`${folder}/params.json`)
   const current = currentText === null ? null : fromText(currentText)
   return toText(
-    encodeParams(own === null ? keepParams(current, params) : decodeParams(own, params))
+    encodeParams(
+      paramsFile === null ? keepParams(current, params) : decodeParams(paramsFile, params)
+    )
   )
 }
 
@@ -41,8 +43,8 @@ export function withParams(
   text: string | null
 ): ParamsByRelease {
   const others = Object.entries(cache).filter(([name]) => name !== release)
-  const own = text === null ? [] : [[release, text] as const]
-  return Object.fromEntries([...others, ...own].slice(-releasesKept))
+  const entry = text === null ? [] : [[release, text] as const]
+  return Object.fromEntries([...others, ...entry].slice(-releasesKept))
 }
 
 /** The text was validated before it was stored. */

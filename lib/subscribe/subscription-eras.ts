@@ -43,19 +43,19 @@ export class SubscriptionEras {
 
   /** Advances the eras. Returns the decision inputs and the time of the next update (unix ms). */
   update(
-    memory: SubscriptionStateFile,
+    stateFile: SubscriptionStateFile,
     context: EraContext
   ): { readonly facts: EraFacts; readonly untilMs: number | null } {
     const { trustState, pool, clockSkewMs, isSettled, nowMs } = context
     const step = stepEras({
       plans: trustState.trust === null ? null : eraPlans(trustState),
-      memory: memory.value.eras,
+      memory: stateFile.value.eras,
       nowMs,
       isClockOff: isClockOff(clockSkewMs),
       counters: this.#counters,
       backing: (plan) => (isSettled ? eraBacking(pool, plan, nowMs) : noBacking)
     })
-    memory.set({ eras: step.memory })
+    stateFile.set({ eras: step.memory })
     const before = new Map(this.#states.map((state) => [state.plan.name, this.#describe(state)]))
     this.#states = step.eras
     for (const era of this.list) {
@@ -63,17 +63,17 @@ export class SubscriptionEras {
       const hasChanged = previous?.phase !== era.phase || previous.date !== era.date
       if (hasChanged) this.#events.emit({ tag: 'era', era })
     }
-    return { facts: this.#facts(memory, nowMs), untilMs: step.untilMs }
+    return { facts: this.#facts(stateFile, nowMs), untilMs: step.untilMs }
   }
 
-  #facts(memory: SubscriptionStateFile, nowMs: number): EraFacts {
+  #facts(stateFile: SubscriptionStateFile, nowMs: number): EraFacts {
     const supports = (name: string): boolean => this.#supported.includes(name)
     const inactive = this.#states.filter(({ phase }) => phase !== 'active')
     const dates = inactive.flatMap(({ plan: { name, date } }) =>
       date?.source === 'time' && date.atMs > nowMs && supports(name) ? [date.atMs] : []
     )
     return {
-      bits: eraBitsOf(this.#states, memory.value.eras, { nowMs, supports }),
+      bits: eraBitsOf(this.#states, stateFile.value.eras, { nowMs, supports }),
       ahead: inactive.some(({ phase }) => phase !== 'cancelled' && phase !== 'lapsed'),
       active: this.#states.filter(({ phase }) => phase === 'active').map(({ plan }) => plan.name),
       nextMs: dates.length === 0 ? null : Math.min(...dates)

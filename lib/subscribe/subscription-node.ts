@@ -123,7 +123,7 @@ export class SubscriptionNode extends Resource {
     const replica = { authority, pool, identity, running: () => memory.value.running }
     const wire = this.own(createSubscriptionNetwork(this.#io, this.#options, replica))
     const { pair } = identity
-    const said = await OwnEvidenceLog.open(disk, `${folder}/said`, {
+    const ownEvidence = await OwnEvidenceLog.open(disk, `${folder}/said`, {
       network: authority.trustState.network,
       pair
     })
@@ -131,7 +131,14 @@ export class SubscriptionNode extends Resource {
       memory.set({ rollout })
       await Promise.all([evidence.write(), memory.flush()])
     }
-    const participant = new Participant({ authority, pool, said, wire, nodeKey: pair.key, persist })
+    const participant = new Participant({
+      authority,
+      pool,
+      said: ownEvidence,
+      wire,
+      nodeKey: pair.key,
+      persist
+    })
     this.own(participant).republish()
     const search = new SearchTrigger(pool, wire)
     this.#components = { identity, memory, authority, pool, store, wire, participant, search }

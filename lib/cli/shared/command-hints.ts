@@ -21,8 +21,8 @@ export function formatHomeFlags(argv: readonly string[]): string {
 }
 
 /**
- * Inserts `place` after each command of `program` in `text`, replacing a `--home DIR` placeholder.
- * Commands that already name an absolute home are left unchanged.
+ * Inserts `homeFlags` after each command of `program` in `text`, replacing a `--home DIR`
+ * placeholder. Commands that already name an absolute home are left unchanged.
  */
 export function insertHomeFlags(
   text: string,

@@ -244,11 +244,11 @@ function createOutput(program: Program, terminal: Terminal): Output {
   const end = terminal.argv.indexOf('--')
   const words = end < 0 ? terminal.argv : terminal.argv.slice(0, end)
   const has = (...names: readonly string[]): boolean => names.some((name) => words.includes(name))
-  const place = program.hasHomes === true ? formatHomeFlags(terminal.argv) : ''
+  const homeFlags = program.hasHomes === true ? formatHomeFlags(terminal.argv) : ''
   const names = program.commands.map(({ name }) => name)
   return new Output(terminal.stdout, terminal.stderr, {
     program: program.name,
-    hinted: (text) => insertHomeFlags(text, { program: program.name, names, place }),
+    hinted: (text) => insertHomeFlags(text, { program: program.name, names, place: homeFlags }),
     json: has('--json'),
     long: has('--long'),
     quiet: has('-q', '--quiet'),

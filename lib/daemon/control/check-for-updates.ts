@@ -81,8 +81,8 @@ function readyPeers(wire: ControlDeps['wire']): ReturnType<ControlDeps['wire']['
   return wire.peers().filter((peer) => peer.ready)
 }
 
-function countAgreeing(wire: ControlDeps['wire'], believed: TrustState): number {
-  const digest = authorityDigest(believed)
+function countAgreeing(wire: ControlDeps['wire'], trustState: TrustState): number {
+  const digest = authorityDigest(trustState)
   return readyPeers(wire).filter((peer) => peer.digest !== null && equal(peer.digest, digest))
     .length
 }
@@ -104,19 +104,19 @@ function newlyAdmitted(before: TrustState, after: TrustState): UpdateCheckResult
   return [...after.held.values()].flatMap(({ parsed, status }) => {
     const previous = before.held.get(toHex(parsed.known.id))?.status.tag
     const isNew = status.tag === 'admitted' && previous !== 'admitted'
-    return isNew ? [{ id: toZ32(parsed.known.id), type: typeOf(parsed) }] : []
+    return isNew ? [{ id: toZ32(parsed.known.id), type: statementType(parsed) }] : []
   })
 }
 
-function typeOf(any: ParsedStatement): string {
-  return any.tag === 'other' ? `type ${any.known.body.type}` : any.tag
+function statementType(statement: ParsedStatement): string {
+  return statement.tag === 'other' ? `type ${statement.known.body.type}` : statement.tag
 }
 
 function findNewerRelease(
-  believed: TrustState,
+  trustState: TrustState,
   { channel, running }: Awaited<ReturnType<Node['status']>>
 ): Uint8Array | null {
-  const [newest] = admittedReleases(believed, channel)
+  const [newest] = admittedReleases(trustState, channel)
   if (newest === undefined) return null
   return running === null || compareOrder(newest.body, running) > 0 ? newest.id : null
 }

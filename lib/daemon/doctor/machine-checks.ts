@@ -47,8 +47,8 @@ export function finding(
   return { id, state, text, next }
 }
 
-function checkPermissions({ modes: found, home, uid }: MachineFacts): Finding {
-  const bad = found
+function checkPermissions({ modes, home, uid }: MachineFacts): Finding {
+  const bad = modes
     .map((entry) => ({ entry, fault: permissionProblem(entry, uid) }))
     .find(({ fault }) => fault)
   if (bad === undefined) return finding('modes', 'ok', 'keys and folders have safe permissions')
@@ -79,13 +79,10 @@ function megabytes(bytes: number): string {
   return `${Math.ceil(bytes / 1_000_000)} MB`
 }
 
-function checkJail(
-  { capabilities: { jail: found, why } }: MachineFacts,
-  policy: DoctorPolicy
-): Finding {
-  if (found !== null)
-    return finding('jail', 'ok', `new versions are tested in a jail (${found.kind})`)
-  const text = `no jail: ${why === '' ? 'none can be made here' : why}`
+function checkJail({ capabilities: { jail, why } }: MachineFacts, policy: DoctorPolicy): Finding {
+  if (jail !== null)
+    return finding('jail', 'ok', `new versions are tested in a jail (${jail.kind})`)
+  const text = `no jail: ${why === '' ? 'not supported on this machine' : why}`
   if (policy.shadow === 'off') return finding('jail', 'ok', `${text}; shadow is off`)
   const next = 'allow user namespaces, or install bubblewrap and util-linux'
   return finding('jail', policy.shadow === 'require' ? 'fail' : 'warn', text, next)
@@ -125,8 +122,8 @@ function checkSnapshot({ capabilities: { has } }: MachineFacts): Finding {
 
 function checkIsolation({ means }: MachineFacts, { user }: DoctorPolicy): Finding {
   if (user !== null && means.isRoot) {
-    const rights = means.setpriv === null ? '' : ', and cannot gain privileges'
-    return finding('isolation', 'ok', `the app runs as ${user}${rights}`)
+    const privilegeNote = means.setpriv === null ? '' : ', and cannot gain privileges'
+    return finding('isolation', 'ok', `the app runs as ${user}${privilegeNote}`)
   }
   const text = 'isolation: none, the app is the same user as the daemon and can read its keys'
   const next = means.isRoot
@@ -146,31 +143,31 @@ function checkLimits({ means, isGrouped }: MachineFacts): Finding {
 
 function checkService({ systemd, launcherPid }: MachineFacts): Finding {
   if (systemd.unit !== null) return finding('service', 'ok', `${systemd.unit} starts this home`)
-  const by = launcherPid === null ? '' : `, process ${launcherPid} runs it`
-  const text = `no service starts this home after a reboot${by}`
+  const launcherNote = launcherPid === null ? '' : `, process ${launcherPid} runs it`
+  const text = `no service starts this home after a reboot${launcherNote}`
   const next = systemd.runs
     ? 'run: ota-node install'
     : 'systemd not found; run this at boot: ota-node run'
   return finding('service', 'warn', text, next)
 }
 
-function checkOpenFiles({ openFiles: value }: MachineFacts): Finding {
-  if (value === null) return finding('open-files', 'ok', 'no limit on open files')
-  const text = `${value} open files at most`
-  if (value >= recommendedOpenFiles) return finding('open-files', 'ok', text)
-  const state = value >= minOpenFiles ? 'warn' : 'fail'
+function checkOpenFiles({ openFiles }: MachineFacts): Finding {
+  if (openFiles === null) return finding('open-files', 'ok', 'no limit on open files')
+  const text = `${openFiles} open files at most`
+  if (openFiles >= recommendedOpenFiles) return finding('open-files', 'ok', text)
+  const state = openFiles >= minOpenFiles ? 'warn' : 'fail'
   return finding('open-files', state, text, 'raise it: LimitNOFILE=65536 in the unit, or ulimit -n')
 }
 
-function checkRollback({ previous: found, running }: MachineFacts): Finding {
+function checkRollback({ previous, running }: MachineFacts): Finding {
   if (running === null) return finding('way-back', 'ok', 'nothing is installed yet')
-  if (found === null) {
+  if (previous === null) {
     return finding('way-back', 'ok', 'no previous version is kept')
   }
-  const name = found.release.slice(0, 8)
-  if (found.fault === null)
+  const name = previous.release.slice(0, 8)
+  if (previous.fault === null)
     return finding('way-back', 'ok', `the previous version, ${name}, can start`)
-  const text = `the previous version, ${name}, cannot start: ${found.fault}`
+  const text = `the previous version, ${name}, cannot start: ${previous.fault}`
   return finding(
     'way-back',
     'fail',

@@ -13,11 +13,11 @@ import type { NodeStatus } from '../status/node-status.ts'
 /** Gathered from the daemon, or from the home's files if none is running. */
 export interface NetworkFacts {
   readonly nowMs: number
-  /** Null: no daemon answers. */
+  /** Null if the daemon is unreachable. */
   readonly status: NodeStatus | null
   /** Empty if no daemon is running. */
   readonly feeds: readonly { readonly key: string; readonly state: string }[]
-  /** Null: the home holds no statements. */
+  /** Null if the home contains no statements. */
   readonly trustState: TrustState | null
   readonly config: NodeConfig
 }
@@ -42,7 +42,7 @@ export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
 
 function checkDaemon({ status }: NetworkFacts): Finding {
   if (status === null) {
-    const text = 'no daemon answers: checks that need one were skipped'
+    const text = 'the daemon is unreachable: checks that need it were skipped'
     return finding('daemon', 'warn', text, 'start it with: ota-node run')
   }
   const { self = null } = status
@@ -108,21 +108,18 @@ function checkFreshness({ freshness: { state, ageMs } }: NodeStatus): Finding {
   return finding('freshness', severity, `${state}: ${age}`, 'look for other peers: ota-node check')
 }
 
-function checkFeeds({ feeds: list }: NetworkFacts): Finding {
-  const live = list.filter(({ state }) => state === 'reading')
-  const text = `${live.length} of ${list.length} feeds are readable`
-  if (list.length === 0) return finding('feeds', 'ok', 'the trust names no feed')
-  if (live.length === list.length) return finding('feeds', 'ok', text)
+function checkFeeds({ feeds }: NetworkFacts): Finding {
+  const live = feeds.filter(({ state }) => state === 'reading')
+  const text = `${live.length} of ${feeds.length} feeds are readable`
+  if (feeds.length === 0) return finding('feeds', 'ok', 'the trust lists no feeds')
+  if (live.length === feeds.length) return finding('feeds', 'ok', text)
   const state = live.length === 0 ? 'fail' : 'warn'
   return finding('feeds', state, text, 'ask the signers to name another feed in the next trust')
 }
 
-function checkPeers(
-  { peers: count, mirrors: all = [] }: NodeStatus,
-  { config }: NetworkFacts
-): Finding {
+function checkPeers({ peers: count, mirrors = [] }: NodeStatus, { config }: NetworkFacts): Finding {
   if (count > 0) return finding('peers', 'ok', `${count} connected`)
-  if (all.some(({ dropped }) => dropped === null)) {
+  if (mirrors.some(({ dropped }) => dropped === null)) {
     const text = 'no peers connected: a mirror provides releases, but no turn in a rollout'
     return finding('peers', 'warn', text, 'install releases manually: ota-node apply --now')
   }
@@ -136,8 +133,8 @@ function checkPeers(
   return finding('peers', 'fail', 'no peers connected', remedy)
 }
 
-function checkMirrors({ mirrors: all = [] }: NodeStatus): readonly Finding[] {
-  return all.map(({ url, dropped }) => {
+function checkMirrors({ mirrors = [] }: NodeStatus): readonly Finding[] {
+  return mirrors.map(({ url, dropped }) => {
     if (dropped === null) return finding('mirror', 'ok', url)
     const remedy = 'check its address, or export it again: ota-publish export --mirror DIR'
     return finding('mirror', 'warn', `${url}: ${dropped.text}`, remedy)

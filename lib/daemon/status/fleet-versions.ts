@@ -45,11 +45,11 @@ export function fleetView({
 }
 
 /** Replaces the census codes of releases, platforms and eras with readable names. */
-export function labelFleet(fleet: FleetSummary, believed: TrustState): FleetView {
-  const eras = new Map(believed.eras.map(({ body }) => [`${body.bit}`, body.name]))
+export function labelFleet(fleet: FleetSummary, trustState: TrustState): FleetView {
+  const eras = new Map(trustState.eras.map(({ body }) => [`${body.bit}`, body.name]))
   return {
     ...fleet,
-    versions: fleet.versions.map((part) => ({ ...part, ...labelRelease(part, believed) })),
+    versions: fleet.versions.map((part) => ({ ...part, ...labelRelease(part, trustState) })),
     platforms: fleet.platforms.map((part) => ({
       ...part,
       name: censusPlatforms[Number(part.name) - 1] ?? 'other'
@@ -65,10 +65,10 @@ export function labelFleet(fleet: FleetSummary, believed: TrustState): FleetView
 
 function labelRelease(
   { name }: FleetGroup,
-  believed: TrustState
+  trustState: TrustState
 ): Pick<LabelledShare, 'name' | 'release'> {
   if (/^0*$/.test(name)) return { name: 'nothing installed' }
-  const known = believed.releases.find(({ id }) => toHex(id).startsWith(name))
+  const known = trustState.releases.find(({ id }) => toHex(id).startsWith(name))
   if (known === undefined) return { name: `not admitted here (${name})` }
   return { name: known.body.label, release: toZ32(known.id) }
 }

@@ -114,15 +114,15 @@ function dumpWaiting({ held }: TrustState): Pick<TrustDump, 'pending' | 'kept'> 
   for (const { parsed, status } of held.values()) {
     if (status.tag !== 'pending' && status.tag !== 'kept') continue
     const { code, message: reason } = status
-    const entry = { id: toZ32(parsed.known.id), type: typeOf(parsed), code, reason }
+    const entry = { id: toZ32(parsed.known.id), type: statementType(parsed), code, reason }
     if (status.tag === 'kept') kept.push(entry)
     else pending.push({ ...entry, have: status.have, need: status.need })
   }
   return { pending, kept }
 }
 
-function typeOf(any: ParsedStatement): string {
-  return any.tag === 'other' ? `type ${any.known.body.type}` : any.tag
+function statementType(statement: ParsedStatement): string {
+  return statement.tag === 'other' ? `type ${statement.known.body.type}` : statement.tag
 }
 
 function dumpFeeds({ trustState, feeds }: DumpInput): readonly FeedState[] {

@@ -15,33 +15,33 @@ import {
 import type { ControlState, ReleaseState, TrustDump } from './types.ts'
 
 /** Lists admitted releases by channel, newest first, with anything that blocks them. */
-export function dumpChannels(believed: TrustState): TrustDump['channels'] {
+export function dumpChannels(trustState: TrustState): TrustDump['channels'] {
   const byChannel = new Map<string, ReleaseState[]>()
-  for (const known of believed.releases) {
+  for (const known of trustState.releases) {
     const { channel } = known.body
-    byChannel.set(channel, [...(byChannel.get(channel) ?? []), dumpRelease(believed, known)])
+    byChannel.set(channel, [...(byChannel.get(channel) ?? []), dumpRelease(trustState, known)])
   }
   return [...byChannel].map(([channel, releases]) => ({ channel, releases }))
 }
 
-function dumpRelease(believed: TrustState, known: KnownRelease): ReleaseState {
+function dumpRelease(trustState: TrustState, known: KnownRelease): ReleaseState {
   const { id, body } = known
   const { label, kind, epoch, seq, head, artifacts } = body
-  const { paused, aborted, floor } = refusals(believed, id)
+  const { paused, aborted, floor } = refusals(trustState, id)
   return {
     release: toZ32(id),
     label,
     kind,
     epoch,
     seq,
-    ...permission(believed, known),
+    ...permission(trustState, known),
     trustVersion: head.trustVersion,
-    resume: resumeNumber(believed, id),
-    widenedTo: widenedTo(believed, id),
+    resume: resumeNumber(trustState, id),
+    widenedTo: widenedTo(trustState, id),
     paused: paused.map(toZ32),
     aborted: aborted.map(toZ32),
     below: floor && toZ32(floor.release),
-    equals: conflictingReleases(believed, known).map((other) => toZ32(other.id)),
+    equals: conflictingReleases(trustState, known).map((other) => toZ32(other.id)),
     artifacts: artifacts.map(({ component, platform, treeDigest, entries, bytes }) => {
       return { component, platform, treeDigest: toZ32(treeDigest), entries, bytes }
     })
@@ -49,13 +49,13 @@ function dumpRelease(believed: TrustState, known: KnownRelease): ReleaseState {
 }
 
 /** Lists all admitted controls, including lifted ones. */
-export function dumpControls(believed: TrustState): readonly ControlState[] {
-  const live = liveIds(believed)
-  return believed.controls.map((control) => dumpControl(believed, control, live))
+export function dumpControls(trustState: TrustState): readonly ControlState[] {
+  const live = liveIds(trustState)
+  return trustState.controls.map((control) => dumpControl(trustState, control, live))
 }
 
 function dumpControl(
-  believed: TrustState,
+  trustState: TrustState,
   { id, body }: KnownControl,
   live: readonly Bytes[]
 ): ControlState {
@@ -69,18 +69,18 @@ function dumpControl(
     trustVersion: head.trustVersion,
     issuedMs: head.issuedMs,
     reason,
-    lifted: isLifted(believed, id),
+    lifted: isLifted(trustState, id),
     live: live.some((other) => equal(other, id)),
     lifts: lifts.map(toZ32)
   }
 }
 
 /** Lists the floors that exclude at least one known release. */
-export function dumpFloors(believed: TrustState): TrustDump['floors'] {
+export function dumpFloors(trustState: TrustState): TrustDump['floors'] {
   const floors = new Map<string, TrustDump['floors'][number]>()
-  for (const { parsed } of believed.held.values()) {
+  for (const { parsed } of trustState.held.values()) {
     if (parsed.tag !== 'release') continue
-    const { floor } = refusals(believed, parsed.known.id)
+    const { floor } = refusals(trustState, parsed.known.id)
     if (floor === null) continue
     const { by, release } = floor
     floors.set(toHex(by), { by: toZ32(by), release: toZ32(release) })

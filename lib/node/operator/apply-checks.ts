@@ -15,11 +15,11 @@ export interface ApplyContext {
  * The error for the first unmet condition that neither approval nor waiting resolves, or null.
  * Waiting for a turn, a bake, the gate or a window is not an error.
  */
-export function applyRefusal(why: WhyView, context: ApplyContext): OtaError | null {
-  for (const condition of why.conditions) {
+export function applyRefusal(explanation: WhyView, context: ApplyContext): OtaError | null {
+  for (const condition of explanation.conditions) {
     if (condition.ok !== false) continue
     const code = refusalCode(condition, context)
-    if (code !== null) return refusalError(why, code, condition.text)
+    if (code !== null) return refusalError(explanation, code, condition.text)
   }
   return null
 }
@@ -33,7 +33,7 @@ const waivedConditions = {
 
 /** Describes what an approved release still waits for; null if it starts once downloaded. */
 export function remainingWait(
-  why: WhyView,
+  explanation: WhyView,
   options: { readonly now: boolean; readonly skipWindow: boolean }
 ): string | null {
   const waived: readonly string[] = [
@@ -41,7 +41,9 @@ export function remainingWait(
     ...(options.now ? waivedConditions.now : []),
     ...(options.skipWindow ? waivedConditions.skipWindow : [])
   ]
-  return why.conditions.find(({ id, ok }) => ok === false && !waived.includes(id))?.text ?? null
+  return (
+    explanation.conditions.find(({ id, ok }) => ok === false && !waived.includes(id))?.text ?? null
+  )
 }
 
 function refusalError({ release, label }: WhyView, code: Code, text: string): OtaError {

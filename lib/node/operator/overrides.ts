@@ -59,15 +59,15 @@ const minPrefixLength = 6
 /**
  * Resolves an id prefix or an admitted release's label. Throws `USAGE` unless exactly one matches.
  */
-export function resolveRelease(believed: TrustState, text: string): Bytes {
-  const known = [...believed.held.values()].flatMap(({ parsed }) =>
+export function resolveRelease(trustState: TrustState, text: string): Bytes {
+  const known = [...trustState.held.values()].flatMap(({ parsed }) =>
     parsed.tag === 'release' ? [parsed.known] : []
   )
   const byId = known.filter(
     ({ id }) => text.length >= minPrefixLength && toZ32(id).startsWith(text)
   )
   // Match labels only among admitted releases, whose text a quorum signed.
-  const byLabel = believed.releases.filter(({ body }) => text !== '' && body.label === text)
+  const byLabel = trustState.releases.filter(({ body }) => text !== '' && body.label === text)
   const matches = byId.length > 0 ? byId : byLabel
   const [match, ...others] = matches
   if (match !== undefined && others.length === 0) return match.id

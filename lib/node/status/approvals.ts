@@ -8,18 +8,18 @@ import type { ApprovalsView } from './views.ts'
 
 /** Summarizes a release's shadow results, votes and endorsement for `status`. */
 export function approvalsView(
-  moment: Pick<AuthorityCheckInput, 'pool' | 'trustState' | 'nowMs'>,
+  input: Pick<AuthorityCheckInput, 'pool' | 'trustState' | 'nowMs'>,
   release: Bytes
 ): ApprovalsView {
-  const { pool, trustState } = moment
+  const { pool, trustState } = input
   const hex = toHex(release)
   const policy = findHeldRelease(trustState, release)?.body.policy
   const { ok, failed, unable } = pool.shadows(hex)
   const shadows = ok + failed + unable === 0 ? null : { ok, failed, unable }
   if (policy === undefined) return { shadows, votes: null, endorsement: null }
   const tally = policy.others.votesNeedPpm === 0 ? null : pool.votes(hex)
-  const vote = checkVotes(moment, hex, policy)
-  const endorsed = checkEndorsement(moment, hex, policy)
+  const vote = checkVotes(input, hex, policy)
+  const endorsed = checkEndorsement(input, hex, policy)
   const hasEndorser = endorserOf(policy.ext) !== 'none'
   return {
     shadows,

@@ -80,9 +80,9 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
   }
 }
 
-function releaseView(believed: TrustState, name: string | null): ReleaseView | null {
+function releaseView(trustState: TrustState, name: string | null): ReleaseView | null {
   if (name === null) return null
-  const known = findHeldRelease(believed, fromZ32(name))
+  const known = findHeldRelease(trustState, fromZ32(name))
   // The installed release may predate every retained statement.
   if (known === null) return { release: name, label: '', epoch: 0, seq: 0 }
   const { label, epoch, seq } = known.body
@@ -125,11 +125,11 @@ function appHealth({ slots, live }: CutoverState, nowMs: number): NonNullable<Ap
   return status === 'healthy' ? 'well' : 'starting'
 }
 
-function rolloutView(moment: AuthorityCheckInput, { view }: Decision): RolloutStatus | null {
+function rolloutView(input: AuthorityCheckInput, { view }: Decision): RolloutStatus | null {
   if (view.release === null) return null
   return {
     release: toZ32(view.release),
-    label: findHeldRelease(moment.trustState, view.release)?.body.label ?? '',
+    label: findHeldRelease(input.trustState, view.release)?.body.label ?? '',
     phase: view.phase,
     stage: view.stage,
     stages: view.stages,
@@ -140,7 +140,7 @@ function rolloutView(moment: AuthorityCheckInput, { view }: Decision): RolloutSt
     controls: view.controls,
     e: view.e,
     reasons: view.reasons,
-    ...approvalsView(moment, view.release)
+    ...approvalsView(input, view.release)
   }
 }
 

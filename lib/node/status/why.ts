@@ -156,8 +156,8 @@ function withDowntimeBlock(
   return conditions.map((item) => (item.id === 'window' ? { id: item.id, ok: false, text } : item))
 }
 
-function explainNoRelease(believed: TrustState): WhyView {
-  const hasTrust = believed.trust !== null
+function explainNoRelease(trustState: TrustState): WhyView {
+  const hasTrust = trustState.trust !== null
   const sentence = hasTrust ? 'there is no release' : 'waiting for the first trust of the network'
   const none = { release: null, label: '', first: null, conditions: [], place: null }
   return { ...none, nextAtMs: null, state: 'waiting', sentence }

@@ -47,12 +47,12 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const machine = diagnoseMachine(facts, { user, shadow, phoneHome })
   const builds = config.policy.build ? [await checkBuildTools()] : []
   const { status, feeds } = await queryDaemon(context)
-  const believed = (await readHomeAuthority(disk, home))?.trustState ?? null
+  const trustState = (await readHomeAuthority(disk, home))?.trustState ?? null
   const network = diagnoseNetwork({
     nowMs: Date.now(),
     status,
     feeds,
-    trustState: believed,
+    trustState,
     config
   })
   const ignored = (await dropInWarnings(file)).map((text) =>

@@ -76,7 +76,7 @@ export async function exportFile(context: CommandContext): Promise<CommandResult
   const mirror = flags.text('mirror')
   if (mirror !== null && flags.text('output') !== null) {
     throw new OtaError('USAGE', 'cannot export a file and a mirror at the same time', {
-      hint: 'give either -o FILE or --mirror DIR'
+      hint: 'pass either -o FILE or --mirror DIR'
     })
   }
   const file = mirror === null ? resolveBundleOutput(flags.text('output')) : resolve(mirror)

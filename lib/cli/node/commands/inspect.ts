@@ -77,7 +77,7 @@ async function loadLabels(home: string): Promise<(release: string | null) => str
   const { readHomeAuthority } = await import('../../../offline/read-trust-state.ts')
   const { fromZ32 } = await import('../../../trust/z32.ts')
   const { findHeldRelease } = await import('../../../trust/state/derive-state.ts')
-  const believed = await readHomeAuthority(realDisk(), home).then(
+  const trustState = await readHomeAuthority(realDisk(), home).then(
     (authority) => authority?.trustState ?? null,
     (error: unknown) => {
       // The history is still useful without labels.
@@ -86,8 +86,8 @@ async function loadLabels(home: string): Promise<(release: string | null) => str
     }
   )
   return (release) => {
-    if (release === null || believed === null) return ''
-    return findHeldRelease(believed, fromZ32(release))?.body.label ?? ''
+    if (release === null || trustState === null) return ''
+    return findHeldRelease(trustState, fromZ32(release))?.body.label ?? ''
   }
 }
 

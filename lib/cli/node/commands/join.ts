@@ -64,19 +64,19 @@ function runCommandLine({ home }: CommandContext): string {
 
 async function parseRequest(context: CommandContext, disk: Disk): Promise<JoinRequest> {
   const argument = context.args[0] ?? ''
-  const named = context.flags.text('invite')
+  const inviteFlag = context.flags.text('invite')
   const isFile = (await disk.stat(resolve(argument)))?.type === 'file'
-  if (isFile && named !== null) {
+  if (isFile && inviteFlag !== null) {
     throw new OtaError('USAGE', 'an invite file is given twice', {
-      hint: 'give the file alone, or a join string and --invite FILE'
+      hint: 'pass the file alone, or a join string and --invite FILE'
     })
   }
-  const path = isFile ? resolve(argument) : named === null ? null : resolve(named)
+  const path = isFile ? resolve(argument) : inviteFlag === null ? null : resolve(inviteFlag)
   const slot = context.flags.count('slot', 0, 65_535)
   if (path === null) {
     if (slot === null) return { requested: parseJoinArgument(argument), invite: null, slot }
     throw new OtaError('USAGE', '--slot needs an invite', {
-      hint: 'give the invite file in place of the join string, or with --invite FILE'
+      hint: 'pass the invite file in place of the join string, or with --invite FILE'
     })
   }
   const file = await readInvite(disk, path)

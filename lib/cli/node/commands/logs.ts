@@ -19,7 +19,7 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
   const home = resolveHome(context)
   if ((await realDisk().stat(home))?.type !== 'folder') {
     throw new OtaError('NOTHING_TO_DO', `there is no node home at ${home}`, {
-      hint: 'name the home with --home DIR'
+      hint: 'specify the home with --home DIR'
     })
   }
   let printed = 0

@@ -52,7 +52,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const { config } = await loadConfig(context)
   if (config.network === null && config.invite === null) {
     throw new OtaError('CONFIG_INVALID', 'no network is configured', {
-      hint: 'give --network JOIN or --invite FILE, or run: ota-node join JOIN'
+      hint: 'pass --network JOIN or --invite FILE, or run: ota-node join JOIN'
     })
   }
   if (context.dryRun) return { message: `would run the home ${home}` }

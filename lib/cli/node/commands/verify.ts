@@ -56,8 +56,8 @@ async function trustStateFromFlags(
   }
   const authority = await readHomeAuthority(disk, resolveHome(context), join)
   if (authority !== null) return authority.trustState
-  throw new OtaError('USAGE', `"${resolveHome(context)}" holds no statements`, {
-    hint: 'give --network JOIN, or the home of a node that has run'
+  throw new OtaError('USAGE', `"${resolveHome(context)}" contains no statements`, {
+    hint: 'pass --network JOIN, or the home of a node that has run'
   })
 }
 
@@ -99,9 +99,9 @@ function rowData(row: VerificationRow): OutputValue {
   return { source, what, id, verdict, code, reason, have, need, signers, hint }
 }
 
-function networkData(believed: TrustState | null): { readonly [key: string]: OutputValue } {
-  if (believed === null) return { network: null, trust: null, join: null }
-  const { network, trust } = believed
+function networkData(trustState: TrustState | null): { readonly [key: string]: OutputValue } {
+  if (trustState === null) return { network: null, trust: null, join: null }
+  const { network, trust } = trustState
   const newest = trust && { version: trust.body.version, id: trust.id }
   return {
     network,
@@ -110,9 +110,9 @@ function networkData(believed: TrustState | null): { readonly [key: string]: Out
   }
 }
 
-function formatNetwork(out: Output, believed: TrustState | null): string {
-  if (believed === null) return 'no network'
-  const { network, trust } = believed
+function formatNetwork(out: Output, trustState: TrustState | null): string {
+  if (trustState === null) return 'no network'
+  const { network, trust } = trustState
   if (trust === null) return `network ${out.id(network)}, no trust available`
   const { name, version, expiresMs } = trust.body
   const until = `trust ${version} until ${formatTime(expiresMs)}`
@@ -120,8 +120,8 @@ function formatNetwork(out: Output, believed: TrustState | null): string {
 }
 
 /** Expiry is only a warning: an expired trust still identifies the signers. */
-function warnExpired(out: Output, believed: TrustState | null): void {
-  const trust = believed?.trust
+function warnExpired(out: Output, trustState: TrustState | null): void {
+  const trust = trustState?.trust
   if (!trust || trust.body.expiresMs > Date.now()) return
   out.warn(`trust ${trust.body.version} expired on ${formatTime(trust.body.expiresMs)}`)
 }
@@ -140,7 +140,7 @@ async function verifyTree(
   const authority = await readHomeAuthority(disk, home, join)
   if (authority === null) {
     throw new OtaError('USAGE', 'found no home with releases to compare against', {
-      hint: 'give the --home of a node that follows the network of this version folder'
+      hint: 'pass the --home of a node that follows the network of this version folder'
     })
   }
   out.progress('hashing', path)
@@ -160,8 +160,8 @@ async function verifyTree(
 
 function formatArtifacts(artifacts: readonly IncludedArtifact[]): readonly string[] {
   return artifacts.map(({ label, platform, bytes, hasPatches }) => {
-    const what = hasPatches ? 'tree and patches' : 'tree'
-    return `holds "${escapeText(label)}" for ${platform}: ${what}, ${formatSize(bytes)}`
+    const contents = hasPatches ? 'tree and patches' : 'tree'
+    return `holds "${escapeText(label)}" for ${platform}: ${contents}, ${formatSize(bytes)}`
   })
 }
 

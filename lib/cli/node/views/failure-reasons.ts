@@ -18,7 +18,7 @@ const descriptions: Readonly<Record<Reason, string>> = {
   pause: 'service was interrupted for too long',
   'tree-rule': 'it contains files that are not allowed in a release',
   unreproducible: 'its source does not reproduce the signed build',
-  'rehearsal-loop': 'it took the machine down three times',
+  'rehearsal-loop': 'the machine went down three times during its rehearsal',
   operator: 'an operator rolled it back',
   disk: 'the disk was full',
   denied: 'the disk could not be written',

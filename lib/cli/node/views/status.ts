@@ -52,7 +52,7 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
     const counts = `${treated} treated, ${good} good, ${failed} failed, ${controls} controls`
     rows.push(['rollout', `${escapeText(label)} ${phase}: ${counts}`])
     for (const reason of reasons) rows.push(['', escapeText(reason)])
-    rows.push(...assentRows(view.rollout))
+    rows.push(...approvalRows(view.rollout))
   }
   if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
@@ -102,7 +102,7 @@ function appText({ pid, restarts, lost, health }: NonNullable<StatusView['app']>
 }
 
 /** Rows for the shadow results, votes and endorsements of the release being rolled out. */
-function assentRows({ shadows, votes, endorsement }: Partial<ApprovalsView>) {
+function approvalRows({ shadows, votes, endorsement }: Partial<ApprovalsView>) {
   const rows: (readonly [string, string])[] = []
   if (shadows) {
     const { ok, failed, unable } = shadows
