@@ -91,19 +91,19 @@ export function newestJoin({ network, trust, checkpoint }: TrustState): string {
  * Finds an admitted release by label or id prefix. Returns null for an empty query, which selects
  * the latest releases. Throws `USAGE` unless exactly one matches.
  */
-export function selectExportRelease(believed: TrustState, query: string): KnownRelease | null {
+export function selectExportRelease(trustState: TrustState, query: string): KnownRelease | null {
   if (query === '') return null
-  const id = resolveRelease(believed, query)
-  const release = believed.releases.find((candidate) => equal(candidate.id, id))
+  const id = resolveRelease(trustState, query)
+  const release = trustState.releases.find((candidate) => equal(candidate.id, id))
   if (release !== undefined) return release
   throw new OtaError('USAGE', `release ${toShortZ32(id)} is not in force and cannot be exported`, {
     hint: 'it lacks signatures from current keys, or its number is duplicated: see ota-node why'
   })
 }
 
-function latestReleases(believed: TrustState, channel: string | null): readonly KnownRelease[] {
-  const all = channel === null ? believed.releases.map(({ body }) => body.channel) : [channel]
-  return [...new Set(all)].flatMap((name) => admittedReleases(believed, name).slice(0, 1))
+function latestReleases(trustState: TrustState, channel: string | null): readonly KnownRelease[] {
+  const all = channel === null ? trustState.releases.map(({ body }) => body.channel) : [channel]
+  return [...new Set(all)].flatMap((name) => admittedReleases(trustState, name).slice(0, 1))
 }
 
 /**

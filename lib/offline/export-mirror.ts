@@ -42,14 +42,14 @@ const maxReleases = 10
 
 /** Selects the releases a node exports: the given one, or the latest of its channel. */
 export function selectMirrorReleases(
-  believed: TrustState,
+  trustState: TrustState,
   options: {
     readonly folder: string
     readonly release: KnownRelease | null
     readonly channel: string
   }
 ): MirrorExportOptions {
-  const kept = admittedReleases(believed, options.channel).slice(0, maxReleases)
+  const kept = admittedReleases(trustState, options.channel).slice(0, maxReleases)
   const releases = options.release === null ? kept : [options.release]
   return { folder: options.folder, releases, kept: [...kept, ...releases] }
 }

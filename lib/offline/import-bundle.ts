@@ -89,17 +89,17 @@ function simulateAdmission(
   const statements = records.flatMap(({ tag, bytes }) =>
     tag === 'statement' ? [decodeStatement(bytes)] : []
   )
-  let believed = start
+  let trustState = start
   for (let round = 0; round < maxRounds; round++) {
-    const before = believed
+    const before = trustState
     for (const statement of statements) {
-      const verdict = admit(believed, statement, nowMs)
-      if ('trustState' in verdict && verdict.trustState !== null) believed = verdict.trustState
+      const verdict = admit(trustState, statement, nowMs)
+      if ('trustState' in verdict && verdict.trustState !== null) trustState = verdict.trustState
     }
-    believed = advanceChain(believed) ?? believed
-    if (believed === before) break
+    trustState = advanceChain(trustState) ?? trustState
+    if (trustState === before) break
   }
-  return believed
+  return trustState
 }
 
 interface SelectedCore {
@@ -219,7 +219,7 @@ interface ImportResults {
   readonly releases: readonly KnownRelease[]
 }
 
-function summarize(believed: TrustState, results: ImportResults): ImportSummary {
+function summarize(trustState: TrustState, results: ImportResults): ImportSummary {
   const { verdicts, evidence, cores, left } = results
   const refused = verdicts.flatMap(toRejection)
   const known = verdicts.filter(({ tag }) => tag === 'known' || tag === 'improved').length
@@ -235,8 +235,8 @@ function summarize(believed: TrustState, results: ImportResults): ImportSummary 
     })
   }
   return {
-    network: toZ32(believed.network),
-    join: newestJoin(believed),
+    network: toZ32(trustState.network),
+    join: newestJoin(trustState),
     statements: { new: fresh, known, refused: refused.length },
     evidence,
     cores: { new: stored, known: cores.known, left },

@@ -3,7 +3,7 @@ import type { Policy } from '../records/authority/policy.ts'
 import { strataOf } from '../records/authority/strata-extension.ts'
 import { metricsOf, stopsOf } from '../rollout/plan/gate-extensions.ts'
 
-const unreadable = 'a list that cannot be read: every node holds'
+const unreadable = 'unreadable list: no node will install this release'
 
 /** Decodes a policy's extensions for review. Votes and the endorser are displayed separately. */
 export function expandPolicy(policy: Policy): object {

@@ -26,18 +26,18 @@ export async function estimateFleetSize(
   const bytes = await disk.read(`${places.home}/census`)
   const match = /^(\d+) (\d+)\n$/.exec(bytes === null ? '' : toText(bytes))
   const ageMs = clock.wallMs() - Number(match?.[2] ?? 0)
-  const how = 'say --nodes, or count them: ota-publish watch --once'
+  const remedy = 'pass --nodes, or count them: ota-publish watch --once'
   if (match !== null) {
     const nodes = Number(match[1])
     if (ageMs <= FRESH_MS) return { nodes, doubt: null }
     const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
-    return { nodes, doubt: `the plan is for ${seen}; if there are others now, ${how}` }
+    return { nodes, doubt: `the plan is for ${seen}; if the fleet has changed, ${remedy}` }
   }
   const [newest] = releases.toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
   if (newest === undefined) return { nodes: 0, doubt: null }
   const { nodes } = newest.body.policy.plan
-  const what = `${pluralize(nodes, 'node')}, as the last one`
-  return { nodes, doubt: `the fleet has not been counted, and the plan is for ${what}: ${how}` }
+  const size = `${pluralize(nodes, 'node')}, like the last one`
+  return { nodes, doubt: `the fleet has not been counted, and the plan is for ${size}: ${remedy}` }
 }
 
 /** Saves the count for `propose`, which runs offline. */

@@ -25,7 +25,7 @@ export interface Packed {
   readonly pack: Pack
 }
 
-/** Values of parameters, beside `ota.json`. */
+/** The file of parameter values, next to `ota.json`. */
 export const paramsFile = 'params.json'
 const HEAD = 'upswell/pack/1'
 const PLATFORM = /^[a-z0-9]+-[a-z0-9]+$/
@@ -62,12 +62,12 @@ function checkProgram(program: string, entries: Pack['manifest']['entries']): vo
   )
   if (isBehindLink) return
   if (found === undefined) {
-    const words = JSON.stringify(program.split(' '))
-    const hint = program.includes(' ') ? `write each word apart: ${words}` : 'was it built?'
+    const argv = JSON.stringify(program.split(' '))
+    const hint = program.includes(' ') ? `list the arguments separately: ${argv}` : 'was it built?'
     throw badStart(`the tree has no program "${program}"`, hint)
   }
   if (found.tag === 'file' && !found.exec) {
-    throw badStart(`"${program}" may not be run`, `chmod +x ${program}, where it was built`)
+    throw badStart(`"${program}" is not executable`, `run chmod +x ${program} in the build folder`)
   }
 }
 
@@ -75,7 +75,7 @@ function badStart(reason: string, hint: string): OtaError {
   return new OtaError('BAD_TREE', `ota.json: start: ${reason}`, { hint, facts: { path: 'start' } })
 }
 
-/** Remembers a packed folder, so that `review` can list files and `commit` can build the core. */
+/** Caches a pack's metadata, so that `review` can list files and `commit` can build the core. */
 export async function cachePack(
   publisher: PublisherContext,
   { artifact, folder }: PackFile,
@@ -164,13 +164,13 @@ export async function matchBuild(
     const have = toShortZ32(pack.treeDigest)
     const need = toShortZ32(artifact.treeDigest)
     throw new OtaError('BUILD_MISMATCH', `digest of ${name} is ${have}, the release has ${need}`, {
-      hint: 'do not sign: build the same source again, or ask the drafter what differs',
+      hint: 'do not sign: rebuild the same source, or ask the release author what differs',
       facts: { have: toZ32(pack.treeDigest), need: toZ32(artifact.treeDigest) }
     })
   }
   if (!equal(pack.core.key, artifact.tree.key)) {
-    throw new OtaError('BUILD_MISMATCH', `the core key made from ${name} is not the release's`, {
-      hint: 'the files are the same, their encoding is not: ask the drafter to pack again'
+    throw new OtaError('BUILD_MISMATCH', `the core key of ${name} does not match the release`, {
+      hint: 'the files match but their encoding differs: ask the release author to pack again'
     })
   }
   return pack
@@ -181,12 +181,12 @@ export async function readOtaJson(publisher: PublisherContext, folder: string): 
   const path = `${folder}/ota.json`
   // A symlink would be followed here but hidden from review.
   if ((await publisher.disk.stat(path))?.type === 'link') {
-    throw new OtaError('BAD_TREE', '"ota.json" is a link, it must be a file of the tree')
+    throw new OtaError('BAD_TREE', '"ota.json" is a link, but must be a regular file')
   }
   const bytes = await publisher.disk.read(path)
   if (bytes === null) {
-    throw new OtaError('BAD_TREE', `${folder} has no ota.json at its top`, {
-      hint: 'it says how to start and probe the program: see docs/ota-json.md'
+    throw new OtaError('BAD_TREE', `${folder} has no ota.json at its top level`, {
+      hint: 'it defines how to start and probe the program: see docs/ota-json.md'
     })
   }
   return decodeOtaJson(bytes)
@@ -232,7 +232,7 @@ export function encodePackFile({ artifact, folder }: PackFile): Bytes {
 export function decodePackFile(bytes: Bytes, path: string): PackFile {
   const { folder, ...artifact } = json.parseOr(packFormat, toText(bytes), (problem): never => {
     throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
-      hint: 'make one: ota-publish pack DIR -o FILE'
+      hint: 'create one: ota-publish pack DIR -o FILE'
     })
   })
   return { folder, artifact }
@@ -253,6 +253,6 @@ function artifactOf(pack: Pack, platform: string): Artifact {
 function checkPlatform(platform: string): void {
   if (PLATFORM.test(platform)) return
   throw new OtaError('USAGE', `"${platform}" is not a valid platform`, {
-    hint: 'write it as linux-x64'
+    hint: 'expected OS-ARCH, such as linux-x64'
   })
 }

@@ -40,7 +40,7 @@ function valuesIn({ otaJson: { params }, bytes }: TreeParams): ParamValues {
   return bytes === null ? keepParams(null, params) : decodeParams(bytes, params)
 }
 
-/** Null where the app takes no parameters. */
+/** Returns null if the app declares no parameters. */
 export function reviewParams(last: TreeParams | null, now: TreeParams): ParamsReview | null {
   const { params } = now.otaJson
   if (params.size === 0) return null
@@ -80,7 +80,7 @@ export async function checkParamsOnly(
     }
     const other = changedCodeFile(old, now)
     if (other === null) continue
-    const text = `--kind params: "${other}" is not as in release ${toShortZ32(last.id)}`
+    const text = `--kind params: "${other}" differs from release ${toShortZ32(last.id)}`
     throw new OtaError('USAGE', text, { hint: 'propose it as --kind code' })
   }
   return true

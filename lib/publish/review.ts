@@ -40,9 +40,9 @@ export interface ArtifactReview {
   readonly artifact: Artifact
   /** Name of the signer's matching build, or null. */
   readonly ownBuild: string | null
-  /** Null: neither `--build` nor an earlier pack shows the files. */
+  /** Null if the files are available from neither `--build` nor an earlier pack. */
   readonly files: FileChanges | null
-  /** In the whole tree, changed or not; null as `files`. */
+  /** Suspected secrets in the whole tree. Null when `files` is null. */
   readonly secrets: readonly SuspectedSecret[] | null
   /** True if the previous release's files for this platform are unavailable. */
   readonly isUncompared: boolean
@@ -71,11 +71,11 @@ export interface ReleaseReview {
   readonly attest: number | null
   /** True without drawers: the drafter could vary the body to choose the rollout order. */
   readonly isSteerable: boolean
-  /** Labels of the named drawers, `?` for one that the trust here does not list. */
+  /** Labels of the named drawers; `?` if the local trust does not list one. */
   readonly drawers: readonly string[]
 }
 
-/** A folder with the signer's own build; `platform` null: of this machine, or the only one. */
+/** The signer's own build. A null `platform` selects the local platform, or the only one. */
 export interface OwnBuild {
   /** Absolute path. */
   readonly folder: string
@@ -152,16 +152,16 @@ export function listHooks(otaJson: OtaJson): readonly string[] {
   return hooks.flatMap(([name, run]) => (run === null ? [] : [`${name}: ${run.join(' ')}`]))
 }
 
-/** The artifact a build is compared with: the platform named, this machine's, else the only one. */
+/** Selects the artifact for a build: the given platform, the local one, or the only one. */
 function artifactFor(release: Release, { platform }: OwnBuild, here: string): Artifact {
   const wanted = platform ?? here
-  const own = release.artifacts.find((artifact) => artifact.platform === wanted)
+  const match = release.artifacts.find((artifact) => artifact.platform === wanted)
   const [only] = release.artifacts
-  if (own !== undefined) return own
+  if (match !== undefined) return match
   if (only !== undefined && release.artifacts.length === 1 && platform === null) return only
-  const has = release.artifacts.map((artifact) => artifact.platform).join(', ')
-  throw new OtaError('USAGE', `the release has nothing for ${wanted}`, {
-    hint: `it has ${has}: say which of them you built, as --build ${only?.platform ?? 'P'}=DIR`
+  const platforms = release.artifacts.map((artifact) => artifact.platform).join(', ')
+  throw new OtaError('USAGE', `the release has no build for ${wanted}`, {
+    hint: `it has ${platforms}: select the one you built, as in --build ${only?.platform ?? 'P'}=DIR`
   })
 }
 
@@ -213,7 +213,7 @@ async function reviewArtifact(
     otaJson,
     changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
     params: otaJson && reviewParams(lastParams, { otaJson, bytes }),
-    stateFaults: otaJson === null || oldJson === null ? [] : faultsBetween(oldJson, otaJson),
+    stateFaults: otaJson === null || oldJson === null ? [] : findStateErrors(oldJson, otaJson),
     downloads: await readDownloadSizes(publisher, artifact, trustState)
   }
 }
@@ -244,7 +244,7 @@ async function secretsIn(
   return await findSecrets(publisher.disk, folder, manifest)
 }
 
-function faultsBetween({ state }: OtaJson, next: OtaJson): readonly string[] {
+function findStateErrors({ state }: OtaJson, next: OtaJson): readonly string[] {
   return stateIncompatibilities({ schema: state.schema, rules: state }, next.state)
 }
 

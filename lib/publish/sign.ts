@@ -25,19 +25,19 @@ export async function selectSigningKeys(
   options: { readonly trust: Trust | null; readonly label: string | null }
 ): Promise<readonly KeyInfo[]> {
   const local = await listKeys(publisher)
-  const named =
+  const candidates =
     options.label === null ? local : local.filter(({ label }) => label === options.label)
-  if (named.length === 0) {
-    const what =
-      options.label === null ? 'there is no key here' : `there is no key "${options.label}"`
-    throw new OtaError('USAGE', what, { hint: 'see: ota-publish keys list' })
+  if (candidates.length === 0) {
+    const message =
+      options.label === null ? 'no local keys found' : `there is no key "${options.label}"`
+    throw new OtaError('USAGE', message, { hint: 'see: ota-publish keys list' })
   }
   const signers = eligibleSigners(draft, options.trust)
   // Eligibility is unknown without the trust, and an extra signature is harmless.
-  if (signers.length === 0) return onlyOne(named)
-  const eligible = named.filter((key) => isEligibleSigner(draft, options.trust, key.key))
+  if (signers.length === 0) return requireSingleKey(candidates)
+  const eligible = candidates.filter((key) => isEligibleSigner(draft, options.trust, key.key))
   if (eligible.length > 0) return eligible
-  if (draft.body.tag === 'release' && named.length === 1) return named
+  if (draft.body.tag === 'release' && candidates.length === 1) return candidates
   throw ineligibleKeyError(draft, signers, options.label)
 }
 
@@ -60,9 +60,9 @@ export function isNamedDrawer({ body }: Draft, key: Bytes): boolean {
 export async function signDraft(
   publisher: PublisherContext,
   draft: Draft,
-  { key, trust: named }: { readonly key: SigningKey; readonly trust: Trust | null }
+  { key, trust }: { readonly key: SigningKey; readonly trust: Trust | null }
 ): Promise<Entry> {
-  const proof = proofFor(draft, key, named)
+  const proof = proofFor(draft, key, trust)
   const places = signingSlots(draft.network, draft.body)
   await journalSignature(publisher, key.label, { id: draft.id, places })
   if (draft.body.tag === 'trust') await saveTrustDraft(publisher, draft)
@@ -95,19 +95,19 @@ async function saveTrustDraft(publisher: PublisherContext, draft: Draft): Promis
   await publisher.disk.writeDurable(`${publisher.places.drafts}/${toZ32(draft.id)}`, bytes)
 }
 
-function proofFor(draft: Draft, key: SigningKey, named: Trust | null): Bytes | null {
+function proofFor(draft: Draft, key: SigningKey, trust: Trust | null): Bytes | null {
   if (draft.body.tag !== 'release' || !isNamedDrawer(draft, key.key)) return null
   const { drawNumber } = draft.body.release
   if (drawNumber === null) return null
   if (key.drawSecret === null) {
-    throw new OtaError('DRAW_INVALID', `"${key.label}" is named as drawer, its key file is locked`)
+    throw new OtaError('DRAW_INVALID', `"${key.label}" is a drawer, but its key file is locked`)
   }
-  const { root, first } = anchorOf(key, named)
+  const { root, first } = anchorOf(key, trust)
   const index = drawNumber - first
   if (index < 0 || index >= drawValues) {
     throw new OtaError(
       'DRAW_INVALID',
-      `draw ${drawNumber} lies outside the anchor of "${key.label}"`
+      `draw ${drawNumber} is out of range for the anchor of "${key.label}"`
     )
   }
   const built = buildAnchor(key.key, key.drawSecret)
@@ -116,14 +116,14 @@ function proofFor(draft: Draft, key: SigningKey, named: Trust | null): Bytes | n
 }
 
 /** Returns the anchor in the trust, or the key's own if the trust is unknown. */
-function anchorOf(key: SigningKey, named: Trust | null): { root: Bytes; first: number } {
-  if (named === null) return { root: key.drawRoot, first: 0 }
-  const listed = named.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
+function anchorOf(key: SigningKey, trust: Trust | null): { root: Bytes; first: number } {
+  if (trust === null) return { root: key.drawRoot, first: 0 }
+  const listed = trust.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
   const anchor = listed.find((member) => equal(member.key, key.key))?.draw
   if (anchor !== undefined && anchor !== null) return anchor
   throw new OtaError(
     'DRAW_INVALID',
-    `"${key.label}" is named as drawer, trust ${named.version} lists no anchor for it`
+    `"${key.label}" is a drawer, but trust ${trust.version} lists no anchor for it`
   )
 }
 
@@ -132,17 +132,17 @@ function ineligibleKeyError(
   signers: readonly Member[],
   label: string | null
 ): OtaError {
-  const what = draftName(draft)
-  const sentence =
-    label === null ? `no key here has a part in ${what}` : `key "${label}" has no part in ${what}`
-  return new OtaError('BAD_KEY', sentence, {
-    hint: `it is for ${signers.map((member) => member.label).join(', ')}`
+  const name = draftName(draft)
+  const message =
+    label === null ? `no local key may sign ${name}` : `key "${label}" may not sign ${name}`
+  return new OtaError('BAD_KEY', message, {
+    hint: `eligible signers: ${signers.map((member) => member.label).join(', ')}`
   })
 }
 
-function onlyOne(keys: readonly KeyInfo[]): readonly KeyInfo[] {
+function requireSingleKey(keys: readonly KeyInfo[]): readonly KeyInfo[] {
   if (keys.length === 1) return keys
-  throw new OtaError('USAGE', `there are ${keys.length} keys here and the trust is not`, {
-    hint: 'name one with --key LABEL, or join the network first'
+  throw new OtaError('USAGE', `cannot choose among ${keys.length} local keys without the trust`, {
+    hint: 'select one with --key LABEL, or join the network first'
   })
 }

@@ -7,10 +7,10 @@ import { toZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
 import { fromLine, toLine } from './z32-file.ts'
 
-/** First word of a source file; a pack file begins with a brace. */
+/** Distinguishes a source file from a pack file, which is JSON. */
 const HEAD = 'upswell/source/1'
 
-/** Remembers bundle and recipe, for `review`, `commit`, `seed` and `attest --recipe` here. */
+/** Caches the bundle and recipe for `review`, `commit`, `seed` and `attest --recipe`. */
 export async function cacheSource(
   publisher: PublisherContext,
   source: Source,

@@ -14,8 +14,8 @@ import { bundlePath } from './source-cache.ts'
 export async function requireJail(): Promise<Jail> {
   const found = await findJail()
   if (found.tag === 'jail') return found.jail
-  throw new OtaError('CANNOT_BUILD', `this machine makes no jail: ${found.why}`, {
-    hint: 'a source is opened and built in a jail only: Linux with bubblewrap or user namespaces'
+  throw new OtaError('CANNOT_BUILD', `no sandbox is available: ${found.why}`, {
+    hint: 'source builds need a sandbox: Linux with bubblewrap or user namespaces'
   })
 }
 
@@ -46,7 +46,7 @@ export async function cachedBundle(
   return equal(await hashBundle(publisher.disk, path), source.bundleHash) ? path : null
 }
 
-/** Returns the cached bundle as input for `Store.buildTreeCore`. */
+/** Returns the cached bundle as input for `ReleaseStore.buildTreeCore`. */
 export async function sourceCore(
   publisher: PublisherContext,
   source: Source

@@ -76,13 +76,13 @@ export function weakestQuorum({ sides }: Tally): QuorumProgress | null {
  * command-line name.
  */
 export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
-  const short = weakestQuorum(count)
-  if (short === null) {
-    throw new OtaError('TRUST_GAP', `${draftName(draft)} names a trust that is not here`, {
-      hint: 'follow its network first: ota-publish join JOIN'
+  const quorum = weakestQuorum(count)
+  if (quorum === null) {
+    throw new OtaError('TRUST_GAP', `${draftName(draft)} refers to an unknown trust`, {
+      hint: 'join its network first: ota-publish join JOIN'
     })
   }
-  if (short.have < short.need) throw thresholdError(draft, short, arg)
+  if (quorum.have < quorum.need) throw thresholdError(draft, quorum, arg)
   const drawer = count.drawers[0]
   if (drawer === undefined) return
   throw new OtaError(
@@ -94,19 +94,19 @@ export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
   )
 }
 
-function thresholdError(draft: Draft, short: QuorumProgress, arg: string): OtaError {
-  const who = short.signers.length === 0 ? '' : ` (${labels(short.signers, ', ')})`
-  const of = short.of === '' ? '' : ` ${short.of}`
-  const have = `${short.have} of ${short.need} signatures${of}`
-  return new OtaError('THRESHOLD_NOT_MET', `${draftName(draft)} has ${have}${who}`, {
-    hint: `ask ${labels(short.missing, ' or ')} to run: ota-publish sign ${arg}`,
-    facts: { have: short.have, need: short.need }
+function thresholdError(draft: Draft, quorum: QuorumProgress, arg: string): OtaError {
+  const signedBy = quorum.signers.length === 0 ? '' : ` (${labels(quorum.signers, ', ')})`
+  const of = quorum.of === '' ? '' : ` ${quorum.of}`
+  const have = `${quorum.have} of ${quorum.need} signatures${of}`
+  return new OtaError('THRESHOLD_NOT_MET', `${draftName(draft)} has ${have}${signedBy}`, {
+    hint: `ask ${labels(quorum.missing, ' or ')} to run: ota-publish sign ${arg}`,
+    facts: { have: quorum.have, need: quorum.need }
   })
 }
 
 /** Lists the members that may sign a draft. */
 export function eligibleSigners(draft: Draft, trust: Trust | null): readonly Member[] {
-  const members = requiredQuorums(draft, trust).flatMap((side) => side.members)
+  const members = requiredQuorums(draft, trust).flatMap((quorum) => quorum.members)
   members.push(...namedDrawers(draft, trust))
   return [...new Map(members.map((member) => [hexKey(member), member])).values()]
 }
@@ -155,7 +155,7 @@ function namedDrawers(draft: Draft, trust: Trust | null): readonly Member[] {
   return listed.filter(({ key }) => drawers.some((named) => equal(named, key)))
 }
 
-/** A value counts only beside that key's valid signature over the same release (S100). */
+/** A draw value counts only with the same key's valid signature on the release (S100). */
 function hasValue(draft: Draft, drawer: Member, signatures: readonly Signature[]): boolean {
   if (draft.body.tag !== 'release' || drawer.draw === null) return false
   const { drawNumber } = draft.body.release
@@ -185,6 +185,6 @@ function byLabel(a: Member, b: Member): number {
   return a.label < b.label ? -1 : Number(a.label > b.label)
 }
 
-function labels(members: readonly Member[], between: string): string {
-  return members.map(({ label }) => label).join(between)
+function labels(members: readonly Member[], separator: string): string {
+  return members.map(({ label }) => label).join(separator)
 }

@@ -12,13 +12,13 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 import { formatJoin, parseJoin, type Join } from '../trust/join-string.ts'
 import { findByIdPrefix } from '../trust/find-by-id-prefix.ts'
 
-/** The join string this home follows, or null before `init` or `join`. */
+/** Reads this home's join string. Returns null before `init` or `join`. */
 export async function readJoin({ disk, places }: PublisherContext): Promise<Join | null> {
   const bytes = await disk.read(`${places.home}/network`)
   return bytes === null ? null : parseJoin(toText(bytes))
 }
 
-/** Follows `join` from now on; `USAGE` when this home follows another network. */
+/** Stores the join string. Throws `USAGE` if this home belongs to another network. */
 export async function writeJoin(publisher: PublisherContext, join: Join): Promise<void> {
   await refuseOtherNetwork(publisher, join.network)
   await publisher.disk.makeFolder(publisher.places.home, 0o700)
@@ -35,22 +35,22 @@ export async function refuseOtherNetwork(
   if (before === null || (network !== null && equal(before.network, network))) return
   const other = formatJoin(before.network).slice(0, 8)
   throw new OtaError('USAGE', `${publisher.places.home} follows network ${other}`, {
-    hint: 'give each network a home of its own with --home'
+    hint: 'use a separate --home for each network'
   })
 }
 
-/** The statements of this home; null before it follows a network. */
+/** Opens this home's statements. Returns null if it has not joined a network. */
 export async function openAuthority(publisher: PublisherContext): Promise<Authority | null> {
   const join = await readJoin(publisher)
   return join === null ? null : await openAuthorityFor(publisher, join)
 }
 
-/** As `openAuthority`, for a home that must follow a network. */
+/** Like `openAuthority`, but throws `TRUST_GAP` instead of returning null. */
 export async function requireAuthority(publisher: PublisherContext): Promise<Authority> {
   const authority = await openAuthority(publisher)
   if (authority !== null) return authority
-  throw new OtaError('TRUST_GAP', 'this home follows no network yet', {
-    hint: 'begin one with ota-publish init, or follow one with ota-publish join JOIN'
+  throw new OtaError('TRUST_GAP', 'this home has not joined a network', {
+    hint: 'create one with ota-publish init, or join one with ota-publish join JOIN'
   })
 }
 
@@ -69,7 +69,7 @@ export async function openAuthorityFor(
   })
 }
 
-/** A request file, or the id of a statement this home holds. */
+/** Loads a draft from a request file or by the id of a stored statement. */
 export async function readDraft(
   publisher: PublisherContext,
   arg: string,
@@ -80,10 +80,10 @@ export async function readDraft(
     return await readRequest(publisher.disk, arg)
   }
   if (trustState === null) throw new OtaError('USAGE', `there is no file ${arg}`)
-  return draftFromStatement(heldStatement(trustState, arg))
+  return draftFromStatement(findStatement(trustState, arg))
 }
 
-function heldStatement(trustState: TrustState, arg: string) {
+function findStatement(trustState: TrustState, arg: string) {
   const all = [...trustState.held.values()].map(({ parsed }) => parsed.known)
   try {
     const id = findByIdPrefix(
@@ -95,7 +95,7 @@ function heldStatement(trustState: TrustState, arg: string) {
     if (found !== undefined) return found.statement
   } catch (error) {
     if (!isOtaError(error, 'USAGE')) throw error
-    throw new OtaError('USAGE', `"${arg}" is neither a file nor the id of a statement here`, {
+    throw new OtaError('USAGE', `"${arg}" is neither a file nor the id of a known statement`, {
       hint: 'see: ota-publish log'
     })
   }
@@ -130,17 +130,17 @@ export async function referencedTrust(
   draft: Draft,
   trustState: TrustState | null
 ): Promise<Trust | null> {
-  const named = namedTrust(draft)
-  if (named === null) return null
-  const known = trustState?.trusts.find(({ id }) => equal(id, named))
+  const trustId = referencedTrustId(draft)
+  if (trustId === null) return null
+  const known = trustState?.trusts.find(({ id }) => equal(id, trustId))
   if (known !== undefined) return known.body
-  const bytes = await readTrustDraft(publisher, named)
+  const bytes = await readTrustDraft(publisher, trustId)
   if (bytes === null) return null
   const { body } = draftFromStatement(decodeStatement(bytes))
   return body.tag === 'trust' ? body.trust : null
 }
 
-function namedTrust({ body }: Draft): Bytes | null {
+function referencedTrustId({ body }: Draft): Bytes | null {
   switch (body.tag) {
     case 'trust':
       return null

@@ -19,7 +19,7 @@ export function fromLine(line: Bytes, fileName: string): Bytes {
   const bytes = tryDecodeZ32(toText(line))
   if (bytes !== null) return bytes
   throw new OtaError('NOT_CANONICAL', `${fileName} is not a line of z-base-32`, {
-    hint: 'it was cut or changed on its way, or it is another kind of file'
+    hint: 'it was truncated or modified in transit, or is another kind of file'
   })
 }
 

@@ -14,7 +14,7 @@ export interface IncludedArtifact {
 
 /** Lists the artifacts of admitted releases that can be installed from `cores`. */
 export function findIncludedArtifacts(
-  believed: TrustState | null,
+  trustState: TrustState | null,
   cores: readonly CoreRef[]
 ): readonly IncludedArtifact[] {
   const has = (item: CoreRef | null): item is CoreRef =>
@@ -24,7 +24,7 @@ export function findIncludedArtifacts(
     const hasPatches = has(patch)
     return [{ platform, hasPatches, bytes: tree.bytes + (hasPatches ? patch.bytes : 0) }]
   }
-  return (believed?.releases ?? []).flatMap(({ id, body }) =>
+  return (trustState?.releases ?? []).flatMap(({ id, body }) =>
     body.artifacts.flatMap(describe).map((item) => ({ release: id, label: body.label, ...item }))
   )
 }

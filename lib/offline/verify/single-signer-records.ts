@@ -30,12 +30,12 @@ type CheckResult = Pick<VerificationRow, 'what' | 'code' | 'reason'> &
 /** Returns no rows for statements and answers, which `verifyRecords` handles. */
 export function verifySingleSigner(
   record: InputRecord,
-  believed: TrustState | null
+  trustState: TrustState | null
 ): readonly VerificationRow[] {
   if (record.tag === 'statement' || record.tag === 'answer') return []
   const { source } = record
   const result =
-    record.tag === 'unreadable' ? unreadableResult(record) : checkRecord(record, believed)
+    record.tag === 'unreadable' ? unreadableResult(record) : checkRecord(record, trustState)
   const have = result.code === null ? 1 : 0
   const verdict = result.code === null ? 'admitted' : 'refused'
   return [{ source, verdict, have, need: 1, id: null, signers: [], hint: null, ...result }]
@@ -51,12 +51,12 @@ function unreadableResult({
 
 type DecodableRecord = Exclude<InputRecord, { readonly tag: 'answer' | 'unreadable' }>
 
-function checkRecord({ tag, bytes }: DecodableRecord, believed: TrustState | null): CheckResult {
+function checkRecord({ tag, bytes }: DecodableRecord, trustState: TrustState | null): CheckResult {
   try {
     if (tag === 'card') return checkCard(bytes)
-    if (tag === 'invite') return checkInviteFile(decodeInviteFile(bytes), believed)
-    if (tag === 'membership') return checkMembership(bytes, believed)
-    return checkEvidence(bytes, believed)
+    if (tag === 'invite') return checkInviteFile(decodeInviteFile(bytes), trustState)
+    if (tag === 'membership') return checkMembership(bytes, trustState)
+    return checkEvidence(bytes, trustState)
   } catch (error) {
     if (!isOtaError(error)) throw error
     return { what: tag, code: error.code, reason: error.message }
@@ -76,15 +76,15 @@ function checkCard(bytes: Bytes): CheckResult {
  * Checks the enrol key's signature and that the seed matches the invite's key. Given a trust state,
  * also checks that the invite is valid in that network.
  */
-function checkInviteFile(file: InviteFile, believed: TrustState | null): CheckResult {
+function checkInviteFile(file: InviteFile, trustState: TrustState | null): CheckResult {
   const { invite } = file
   const what = `invite for ${invite.slots} slots`
   const id = invite.invite
   const error = findInviteError(file)
   if (error !== null) return { what, id, code: error.code, reason: error.message }
-  const rejection = believed === null ? null : checkInviteAgainstTrust(invite, believed)
+  const rejection = trustState === null ? null : checkInviteAgainstTrust(invite, trustState)
   if (rejection !== null) return { what, id, ...rejection }
-  const signers = believed?.trust ? signerLabels(believed, 'enrol', invite.enrol) : []
+  const signers = trustState?.trust ? signerLabels(trustState, 'enrol', invite.enrol) : []
   return { what, id, code: null, reason: 'signed by an enrol key', signers }
 }
 
@@ -104,12 +104,12 @@ function checkInviteAgainstTrust(
   return isRevoked ? { code: 'NOT_ELIGIBLE', reason: 'the invite is revoked' } : null
 }
 
-function checkMembership(bytes: Bytes, believed: TrustState | null): CheckResult {
+function checkMembership(bytes: Bytes, trustState: TrustState | null): CheckResult {
   const membership = decodeMembership(bytes)
   const { slot, node, issuedMs } = membership.certificate
   const what = `certificate of slot ${slot}`
-  if (believed === null) return { what, id: node, ...noTrust }
-  const seat = verifyMembership(believed, membership, issuedMs)
+  if (trustState === null) return { what, id: node, ...noTrust }
+  const seat = verifyMembership(trustState, membership, issuedMs)
   if (seat.tag === 'refused') return { what, id: node, code: seat.code, reason: seat.message }
   return { what, id: node, code: null, reason: `node ${toShortZ32(node)} holds slot ${slot}` }
 }
@@ -121,9 +121,9 @@ const roles: Partial<Record<Evidence['body']['tag'], RoleName>> = {
   beacon: 'beacon'
 }
 
-function checkEvidence(bytes: Bytes, believed: TrustState | null): CheckResult {
-  if (believed === null) return { what: 'evidence', ...noTrust }
-  const evidence = decodeEvidence(bytes, believed.network)
+function checkEvidence(bytes: Bytes, trustState: TrustState | null): CheckResult {
+  if (trustState === null) return { what: 'evidence', ...noTrust }
+  const evidence = decodeEvidence(bytes, trustState.network)
   const { body, signer, canonical } = evidence
   const what = body.tag
   const id = statementId(canonical)
@@ -132,7 +132,7 @@ function checkEvidence(bytes: Bytes, believed: TrustState | null): CheckResult {
   }
   const role = roles[body.tag]
   if (role === undefined) return { what, id, code: null, reason: 'signed by its node' }
-  const signers = signerLabels(believed, role, signer)
+  const signers = signerLabels(trustState, role, signer)
   if (signers.length === 0) {
     const reason = `key ${toShortZ32(signer)} does not have role ${role}`
     return { what, id, code: 'BAD_KEY', reason }
@@ -152,8 +152,8 @@ function signerLabels({ trust }: TrustState, role: RoleName, key: Bytes): readon
 }
 
 /** Returns a key's label in any known trust, or null. */
-export function findKeyLabel(believed: TrustState | null, key: Bytes): string | null {
-  const trusts = [...(believed?.held.values() ?? [])].flatMap(({ parsed }) =>
+export function findKeyLabel(trustState: TrustState | null, key: Bytes): string | null {
+  const trusts = [...(trustState?.held.values() ?? [])].flatMap(({ parsed }) =>
     parsed.tag === 'trust' ? [parsed.known.body] : []
   )
   for (const { roles: all } of trusts.toReversed()) {

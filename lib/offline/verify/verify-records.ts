@@ -38,16 +38,16 @@ export function verifyRecords(
 ): VerificationReport {
   const parsed = parseStatements(records)
   const start = initial ?? inferInitialState(parsed)
-  const believed = start === null ? null : admitAll(parsed, start)
-  const rows = parsed.map((item) => ({ order: sortKey(item), row: statementRow(item, believed) }))
+  const trustState = start === null ? null : admitAll(parsed, start)
+  const rows = parsed.map((item) => ({ order: sortKey(item), row: statementRow(item, trustState) }))
   const answers = records.flatMap((record) =>
-    record.tag === 'answer' ? [answerRow(record, parsed, believed)] : []
+    record.tag === 'answer' ? [answerRow(record, parsed, trustState)] : []
   )
-  const others = records.flatMap((record) => verifySingleSigner(record, believed))
+  const others = records.flatMap((record) => verifySingleSigner(record, trustState))
   const statements = rows.toSorted((a, b) => compareSortKeys(a.order, b.order))
   return {
     rows: [...statements.map(({ row }) => row), ...answers, ...others],
-    trustState: believed
+    trustState
   }
 }
 
@@ -134,15 +134,15 @@ function tryDecodeBody(statement: Statement): Body | null {
 
 /** Infers the network from a first trust, preferring one that other statements refer to. */
 function inferInitialState(parsed: readonly ParsedStatement[]): TrustState | null {
-  const firsts = parsed.flatMap(({ statement }) =>
+  const networkIds = parsed.flatMap(({ statement }) =>
     statement !== null && statement.type === STATEMENT.trust && isZero(statement.network)
       ? [networkIdOf(statement)]
       : []
   )
-  const named = firsts.find((id) =>
+  const named = networkIds.find((id) =>
     parsed.some(({ statement }) => statement !== null && equal(statement.network, id))
   )
-  const network = named ?? firsts.toSorted(compare)[0]
+  const network = named ?? networkIds.toSorted(compare)[0]
   return network === undefined ? null : emptyTrustState(network)
 }
 
@@ -151,14 +151,14 @@ const maxRounds = 8
 
 function admitAll(parsed: readonly ParsedStatement[], start: TrustState): TrustState {
   const ordered = parsed.toSorted((a, b) => compareSortKeys(sortKey(a), sortKey(b)))
-  let believed = start
+  let trustState = start
   for (let round = 0; round < maxRounds; round++) {
-    const before = believed
+    const before = trustState
     for (const { bytes } of ordered)
-      believed = verifyOffline(bytes, believed).trustState ?? believed
-    if (believed === before || statusFingerprint(believed) === statusFingerprint(before)) break
+      trustState = verifyOffline(bytes, trustState).trustState ?? trustState
+    if (trustState === before || statusFingerprint(trustState) === statusFingerprint(before)) break
   }
-  return believed
+  return trustState
 }
 
 function statusFingerprint({ held }: TrustState): string {
@@ -193,8 +193,8 @@ function compareSortKeys(a: SortKey, b: SortKey): number {
   return a[0] - b[0] || a[1] - b[1] || a[2] - b[2] || compare(a[3], b[3])
 }
 
-function statementRow(item: ParsedStatement, believed: TrustState | null): VerificationRow {
-  const result = verifyOffline(item.bytes, believed)
+function statementRow(item: ParsedStatement, trustState: TrustState | null): VerificationRow {
+  const result = verifyOffline(item.bytes, trustState)
   const { have, need, signers, id } = result
   const base = {
     source: item.source,
@@ -208,7 +208,7 @@ function statementRow(item: ParsedStatement, believed: TrustState | null): Verif
     const reason = 'the file name does not match the statement id'
     return { ...base, verdict: 'refused', code: 'NOT_CANONICAL', reason, hint: null }
   }
-  const hint = result.code === 'TRUST_GAP' && believed === null ? noTrustHint : null
+  const hint = result.code === 'TRUST_GAP' && trustState === null ? noTrustHint : null
   return { ...base, verdict: verdictOf(result), code: result.code, reason: result.message, hint }
 }
 
@@ -216,8 +216,8 @@ const noTrustHint = 'pass --network JOIN, --home DIR, or a folder that also cont
 
 function verdictOf({ code, id, trustState }: OfflineVerification): VerificationRow['verdict'] {
   if (code === null) return 'admitted'
-  const standing = id === null ? null : trustState?.held.get(toHex(id))?.status.tag
-  return standing === 'pending' || standing === 'kept' ? standing : 'refused'
+  const status = id === null ? null : trustState?.held.get(toHex(id))?.status.tag
+  return status === 'pending' || status === 'kept' ? status : 'refused'
 }
 
 function describeStatement({ body, statement }: ParsedStatement): string {
@@ -245,13 +245,13 @@ function describeStatement({ body, statement }: ParsedStatement): string {
 function answerRow(
   { source, answer }: Extract<InputRecord, { readonly tag: 'answer' }>,
   parsed: readonly ParsedStatement[],
-  believed: TrustState | null
+  trustState: TrustState | null
 ): VerificationRow {
   const what = `answer to ${toShortZ32(answer.statement)}`
   const base = { source, what, id: answer.statement, have: 0, need: 1, signers: [], hint: null }
   const canonical =
     parsed.find(({ id }) => id !== null && equal(id, answer.statement))?.statement?.canonical ??
-    believed?.held.get(toHex(answer.statement))?.parsed.known.statement.canonical
+    trustState?.held.get(toHex(answer.statement))?.parsed.known.statement.canonical
   if (canonical === undefined) {
     const hint = 'verify a folder that contains both the request and the answer'
     const reason = 'the request for this answer is missing'
@@ -262,7 +262,7 @@ function answerRow(
     const reason = 'the signature does not verify'
     return { ...base, verdict: 'refused', code: 'BAD_SIGNATURE', reason }
   }
-  const label = findKeyLabel(believed, signature.key)
+  const label = findKeyLabel(trustState, signature.key)
   if (label === null) {
     const reason = `key ${toShortZ32(signature.key)} is not listed in any known trust`
     return { ...base, verdict: 'refused', code: 'BAD_KEY', reason }

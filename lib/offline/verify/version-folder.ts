@@ -30,12 +30,12 @@ export async function isVersionFolder(disk: Disk, folder: string): Promise<boole
 export async function verifyVersionFolder(
   disk: Disk,
   folder: string,
-  believed: TrustState
+  trustState: TrustState
 ): Promise<VerifiedFolder> {
   const manifest = await scanTree(disk, folder)
   const entries = manifest.entries.length
   const digest = treeDigest(encodeManifest(manifest))
-  const artifacts = listArtifacts(believed)
+  const artifacts = listArtifacts(trustState)
   const releases = artifacts
     .filter(({ artifact }) => equal(artifact.treeDigest, digest))
     .map(({ known, artifact }) => ({ known, platform: artifact.platform }))

@@ -116,17 +116,17 @@ function toBlocker(
   id: Bytes,
   what: ReleaseBlocker['what']
 ): ReleaseBlocker {
-  const any = trustState.held.get(toHex(id))?.parsed
+  const parsed = trustState.held.get(toHex(id))?.parsed
   const untilMs = null
-  if (any?.tag === 'control') {
-    const by = signerLabels(trustState, any.known.signers)
-    return { id, what, by, reason: any.known.body.reason, untilMs }
+  if (parsed?.tag === 'control') {
+    const by = signerLabels(trustState, parsed.known.signers)
+    return { id, what, by, reason: parsed.known.body.reason, untilMs }
   }
   // A floor set by a release has no reason text.
   return {
     id,
     what,
-    by: any === undefined ? [] : signerLabels(trustState, any.known.signers),
+    by: parsed === undefined ? [] : signerLabels(trustState, parsed.known.signers),
     reason: '',
     untilMs
   }
@@ -147,8 +147,8 @@ export function signerLabels({ trusts }: TrustState, keys: readonly Bytes[]): re
 /** Throws `TRUST_GAP` if there is no trust yet. */
 export function currentTrust({ trust }: TrustState): KnownTrust {
   if (trust !== null) return trust
-  throw new OtaError('TRUST_GAP', 'no trust is here yet', {
-    hint: 'follow a network first: ota-publish join JOIN'
+  throw new OtaError('TRUST_GAP', 'this home has no trust yet', {
+    hint: 'join a network first: ota-publish join JOIN'
   })
 }
 
@@ -170,7 +170,7 @@ function checkWidenStage({ id, body }: KnownRelease, stage: number): void {
   if (!plan.small && stage >= 2 && stage <= last) return
   const what = `release ${toShortZ32(id)}`
   if (plan.small || last < 2) {
-    const reason = plan.small ? 'goes node by node' : 'has one stage'
+    const reason = plan.small ? 'rolls out node by node' : 'has one stage'
     throw new OtaError('CONTROL_OUT_OF_BOUNDS', `${what} ${reason}: there is no stage to widen to`)
   }
   throw new OtaError(

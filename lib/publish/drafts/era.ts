@@ -11,13 +11,13 @@ import { currentTrust, statementHead } from './control.ts'
 /** Long enough for a node that is offline over a weekend to learn the date. */
 const noticeMsMin = 72 * HOUR
 /** A date is frozen this long before it arrives, since a change might not reach every node. */
-const fixedMs = 48 * HOUR
+const freezeMs = 48 * HOUR
 /** Bits available to eras. Higher bits signal lock-in of the same eras. */
 const bitsMax = 16
 /** A bit stays reserved this long after its era begins, for nodes that were offline. */
-const bitStaysMs = 7 * DAY
+const bitReservedMs = 7 * DAY
 /** The start of a counter-based era is unknown, so its bit is reserved longer. */
-const countedBitStaysMs = 365 * DAY
+const counterBitReservedMs = 365 * DAY
 
 export const defaultEraTerms: EraTerms = { noticeMs: 7 * DAY, thresholdPpm: 950_000, censuses: 3 }
 
@@ -44,18 +44,18 @@ export function draftAnnounce(
 ): Draft {
   if (!/^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) {
     throw new OtaError('USAGE', `"${name}" is not a valid era name`, {
-      hint: 'write it in small letters, digits, dots and dashes, at most 32'
+      hint: 'use at most 32 lowercase letters, digits, dots and dashes'
     })
   }
   if (terms.noticeMs < noticeMsMin) {
-    throw new OtaError('ERA_TOO_SOON', 'the notice of an era is 72 hours or more', {
-      hint: 'nodes that are switched off over a weekend must hear of it in time'
+    throw new OtaError('ERA_TOO_SOON', 'an era needs at least 72 hours of notice', {
+      hint: 'nodes that are offline over a weekend must receive the date in time'
     })
   }
   const plans = eraPlans(trustState)
   const existing = plans.find((plan) => plan.name === name)
   if (existing !== undefined && existing.stand !== 'cancelled') {
-    throw new OtaError('USAGE', `era "${name}" is ${existing.stand} already`, {
+    throw new OtaError('USAGE', `era "${name}" is already ${existing.stand}`, {
       hint: `see: ota-publish era show`
     })
   }
@@ -95,7 +95,7 @@ export function draftDate(
   checkNotFrozen(plan, nowMs, 'moved')
   if (date.source === 'time') checkDateRange(trustState, plan, date.atMs, nowMs)
   if (date.source === 'counter' && onShort !== 'force') {
-    throw new OtaError('USAGE', 'only a date by time can be left to the fleet', {
+    throw new OtaError('USAGE', 'only a time-based date can be confirmed by the fleet', {
       hint: 'a counter gives nodes no deadline to agree by'
     })
   }
@@ -153,8 +153,8 @@ function draftEraStatement(
 function requireActiveEra(trustState: TrustState, name: string): EraPlan {
   const plan = eraPlans(trustState).find((era) => era.name === name)
   if (plan !== undefined && plan.stand !== 'cancelled') return plan
-  const what = plan === undefined ? 'is not announced' : 'is cancelled'
-  throw new OtaError('USAGE', `era "${name}" ${what}`, {
+  const status = plan === undefined ? 'is not announced' : 'is cancelled'
+  throw new OtaError('USAGE', `era "${name}" ${status}`, {
     hint: `announce it first: ota-publish era announce ${name}`
   })
 }
@@ -162,18 +162,18 @@ function requireActiveEra(trustState: TrustState, name: string): EraPlan {
 function checkNotFrozen(
   { name, date }: EraPlan,
   nowMs: number,
-  what: 'moved' | 'cancelled' | 'begun'
+  change: 'moved' | 'cancelled' | 'begun'
 ): void {
   if (date?.source !== 'time') return
   if (date.atMs <= nowMs) {
     throw new OtaError('ERA_TOO_SOON', `era "${name}" has begun and cannot be changed`, {
-      hint: 'undo what it changed with an era of its own'
+      hint: 'announce a new era to revert its changes'
     })
   }
-  if (what === 'begun' || date.atMs - nowMs >= fixedMs) return
+  if (change === 'begun' || date.atMs - nowMs >= freezeMs) return
   const hint = 'disconnected nodes would still begin it'
-  throw new OtaError('ERA_TOO_SOON', `era "${name}" is not ${what} in its last 48 hours`, {
-    hint: what === 'cancelled' ? `${hint}; --force accepts that` : hint
+  throw new OtaError('ERA_TOO_SOON', `era "${name}" cannot be ${change} in the last 48 hours`, {
+    hint: change === 'cancelled' ? `${hint}; use --force to cancel anyway` : hint
   })
 }
 
@@ -181,8 +181,8 @@ function checkDateRange({ trust }: TrustState, plan: EraPlan, atMs: number, nowM
   const { noticeMs, name } = plan
   if (atMs < nowMs + noticeMs) {
     const hours = Math.round(noticeMs / HOUR)
-    throw new OtaError('ERA_TOO_SOON', `era "${name}" promises ${hours} hours of notice`, {
-      hint: 'give signers time too: the notice counts from this draft',
+    throw new OtaError('ERA_TOO_SOON', `era "${name}" requires ${hours} hours of notice`, {
+      hint: 'allow time for signing: the notice period starts with this draft',
       facts: { earliest: nowMs + noticeMs }
     })
   }
@@ -197,14 +197,14 @@ function checkDateRange({ trust }: TrustState, plan: EraPlan, atMs: number, nowM
 function checkSupport({ name, thresholdPpm, censuses }: EraPlan, readiness: Readiness): void {
   if (readiness.ready) return
   const { share, inRow } = readiness
-  const have = share.voices === 0 ? 'nobody was heard' : `${percent(share.ppm)} support it`
+  const have = share.voices === 0 ? 'no node has reported' : `${percent(share.ppm)} support it`
   const rows = inRow > 0 ? `, in ${inRow} of ${censuses} hourly censuses in a row` : ''
   const text = `era "${name}" needs ${percent(thresholdPpm)} of the fleet: ${have}${rows}`
   throw new OtaError('ERA_SHARE_LOW', text, {
     hint:
       share.voices === 0
-        ? 'say how peers are reached: --peers or --bootstrap'
-        : 'upgrade the others first, or let the quorum sign it with --force',
+        ? 'connect to peers with --peers or --bootstrap'
+        : 'upgrade the remaining nodes first, or use --force',
     facts: { sharePpm: share.ppm, needPpm: thresholdPpm, voices: share.voices }
   })
 }
@@ -216,11 +216,14 @@ function percent(ppm: number): string {
 /** Returns the lowest unused bit. Eras sharing a bit would count each other's support. */
 function freeBit(plans: readonly EraPlan[], nowMs: number): number {
   const isOver = ({ stand, date, issuedMs }: EraPlan): boolean => {
-    if (date?.source === 'time') return date.atMs + bitStaysMs <= nowMs
-    return stand === 'cancelled' || (date !== null && issuedMs + countedBitStaysMs <= nowMs)
+    if (date?.source === 'time') return date.atMs + bitReservedMs <= nowMs
+    return stand === 'cancelled' || (date !== null && issuedMs + counterBitReservedMs <= nowMs)
   }
   const taken = new Set(plans.filter((plan) => !isOver(plan)).map(({ bit }) => bit))
   const free = Array.from({ length: bitsMax }, (_, bit) => bit).find((bit) => !taken.has(bit))
   if (free !== undefined) return free
-  throw new OtaError('OVER_LIMIT', `${bitsMax} eras are under way: one of them has to end first`)
+  throw new OtaError(
+    'OVER_LIMIT',
+    `the limit of ${bitsMax} active eras is reached: wait for one to end`
+  )
 }

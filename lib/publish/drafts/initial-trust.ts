@@ -75,7 +75,7 @@ function optionalRoles(options: InitialTrustOptions): readonly Role[] {
   const { beacons, drawers, builders, enrollers } = options
   if (builders.length === 0 && options.attest !== null) {
     throw new OtaError('USAGE', '--attest needs builders', {
-      hint: 'name them: --builder ORG=CARD'
+      hint: 'add them with --builder ORG=CARD'
     })
   }
   const all: readonly Role[] = [
@@ -104,7 +104,7 @@ export function checkThresholds(
     if (need < 1 || need > size) {
       throw new OtaError('USAGE', `role ${name} needs ${need} of ${size} keys`, {
         hint:
-          size === 0 ? `role ${name} needs a key` : `give ${flag(name)}K with K from 1 to ${size}`
+          size === 0 ? `role ${name} needs a key` : `use ${flag(name)}K with K from 1 to ${size}`
       })
     }
     if (name === 'brake' || need * 2 > size || allowSplit) continue
@@ -112,7 +112,7 @@ export function checkThresholds(
       'SPLIT_QUORUM',
       `role ${name} needs ${need} of ${size}: two groups without a common signer could sign twice`,
       {
-        hint: `use at least ${Math.floor(size / 2) + 1}, or say --allow-split`,
+        hint: `use at least ${Math.floor(size / 2) + 1}, or pass --allow-split`,
         facts: { role: name, need, size }
       }
     )
@@ -126,7 +126,7 @@ function checkUniqueLabels({ roles }: Trust): void {
     const hex = toHex(key)
     if ((keys.get(label) ?? hex) !== hex) {
       throw new OtaError('USAGE', `two keys have the label "${label}"`, {
-        hint: 'make one of them anew under a label of its own: ota-publish keys new --label L'
+        hint: 'recreate one of them with a unique label: ota-publish keys new --label L'
       })
     }
     keys.set(label, hex)
@@ -141,7 +141,7 @@ export function explainTrust(trust: Trust): readonly string[] {
   }
   const [root, release, brake] = [quorum('root'), quorum('release'), quorum('brake')]
   const days = Math.floor((trust.expiresMs - trust.issuedMs) / DAY)
-  const again = Math.max(0, days - 60)
+  const renewalDay = Math.max(0, days - 60)
   const sentences = [
     `any ${root.k} of ${root.n} may change keys`,
     `any ${release.k} of ${release.n} may release`,
@@ -153,7 +153,7 @@ export function explainTrust(trust: Trust): readonly string[] {
     [describeKeyLoss(release, root), ...describeAttestation(trust), describeBeacons(trust)].join(
       '; '
     ),
-    `trust ${trust.version} expires in ${days} days, re-sign from day ${again}`
+    `trust ${trust.version} expires in ${days} days, re-sign from day ${renewalDay}`
   ]
 }
 
@@ -163,9 +163,9 @@ export function trustWarnings(trust: Trust): readonly string[] {
   for (const name of ['root', 'release'] as const) {
     const role = trust.roles.find((entry) => entry.role === ROLE[name])
     const [need, size] = [role?.threshold ?? 0, role?.members.length ?? 0]
-    if (size === 1) warnings.push(`role ${name} is one key: whoever has it decides alone`)
+    if (size === 1) warnings.push(`role ${name} has a single key: its holder can sign alone`)
     else if (need === size) {
-      warnings.push(`role ${name} needs all ${size} keys: lose one and it can never act again`)
+      warnings.push(`role ${name} needs all ${size} keys: losing one disables it permanently`)
     }
   }
   return warnings
@@ -203,9 +203,9 @@ function describeAttestation(trust: Trust): readonly string[] {
 
 function describeBeacons(trust: Trust): string {
   const beacon = trust.roles.find(({ role }) => role === ROLE.beacon)
-  if (beacon === undefined) return 'no beacon, freshness is trust expiry'
+  if (beacon === undefined) return 'no beacon: only trust expiry limits staleness'
   const { threshold, members } = beacon
-  return `fresh by ${threshold} of ${members.length} beacon${members.length === 1 ? '' : 's'}`
+  return `freshness needs ${threshold} of ${members.length} beacon${members.length === 1 ? '' : 's'}`
 }
 
 type Quorum = { readonly k: number; readonly n: number }

@@ -49,17 +49,17 @@ export async function makeInvite(
 ): Promise<Bytes> {
   const trust = currentTrust(trustState)
   if (trust.body.membership === 'open') {
-    throw new OtaError('USAGE', `${trust.body.name} is open: nobody needs an invite`)
+    throw new OtaError('USAGE', `${trust.body.name} is an open network and needs no invites`)
   }
   if (!hasKey(trust.body, 'enrol', key.key)) {
     throw new OtaError('BAD_KEY', `"${key.label}" may not invite`, {
-      hint: 'ask a key of role enrol: see ota-publish trust show'
+      hint: 'use a key with the enrol role: see ota-publish trust show'
     })
   }
   checkLabels(options.labels)
   if (options.notAfterMs !== 0 && options.notAfterMs <= options.nowMs) {
     throw new OtaError('USAGE', 'the invite would expire immediately', {
-      hint: 'give --until a duration from now, as 14d'
+      hint: 'pass a duration from now, such as --until 14d'
     })
   }
   const seed = publisher.random.fill(alloc(32))
@@ -100,7 +100,7 @@ export async function writeInvite(
   file: Bytes
 ): Promise<void> {
   if ((await publisher.disk.stat(path)) !== null) {
-    throw new OtaError('USAGE', `${path} exists already`, { hint: 'name another file with -o' })
+    throw new OtaError('USAGE', `${path} already exists`, { hint: 'choose another file with -o' })
   }
   const { invite } = decodeInviteFile(file)
   const line = `${toZ32(invite.network)} ${toZ32(invite.invite)} ${invite.slots}\n`
@@ -128,7 +128,7 @@ export async function listIssuedInvites(
   })
 }
 
-/** The invite in a file, without its secret. `WRONG_TYPE` when the file is something else. */
+/** Reads an invite file and discards its secret. Throws `WRONG_TYPE` for other files. */
 export async function readInvite(disk: Disk, path: string): Promise<Invite> {
   const bytes = await readLineFile(disk, path)
   checkFileKind(bytes, 'invite', path)
@@ -149,7 +149,7 @@ function checkLabels(labels: readonly Label[]): void {
   const duplicate = names.find((name, index) => names.indexOf(name) !== index)
   if (duplicate === undefined) return
   throw new OtaError('USAGE', `label "${duplicate}" is given twice`, {
-    hint: 'a node has one value of each: make an invite for each value'
+    hint: 'a node has one value per label: create a separate invite for each value'
   })
 }
 
@@ -165,8 +165,8 @@ function checkMembershipSize(
   const certificate = encodeCertificate(slot).byteLength
   const size = canonical.byteLength + certificate + 2 * SIGNATURE_BYTES
   if (size <= membershipBytesMax) return
-  throw new OtaError('OVER_LIMIT', `the labels make a membership of ${size} bytes`, {
-    hint: `use fewer or shorter ones: ${membershipBytesMax} bytes is all that travels`,
+  throw new OtaError('OVER_LIMIT', `the labels increase the membership size to ${size} bytes`, {
+    hint: `use fewer or shorter labels: the limit is ${membershipBytesMax} bytes`,
     facts: { have: size, max: membershipBytesMax }
   })
 }
@@ -180,6 +180,6 @@ export function parseLabel(text: string): Label {
   const isText = /^[^\p{Cc}]*$/u.test(value) && value === value.normalize('NFC')
   if (isName && isText && fromText(value).byteLength <= 64) return { name, value }
   throw new OtaError('USAGE', `"${text}" is not a valid label`, {
-    hint: 'write it as operator=demo'
+    hint: 'expected NAME=VALUE, such as operator=demo'
   })
 }

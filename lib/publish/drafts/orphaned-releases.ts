@@ -56,16 +56,16 @@ export function checkNoOrphans(
   next: Trust,
   carryover: TrustCarryover
 ): void {
-  const left = orphans(trustState, next, carryover)
-  if (left.length === 0) return
-  const names = left.map(({ release }) => nameOfRelease(release)).join(', ')
-  const asked = left.map((orphan) => signingHint(next, orphan)).join('; ')
-  const first = toShortZ32(left[0]?.release.id ?? new Uint8Array(32))
+  const orphaned = findOrphans(trustState, next, carryover)
+  if (orphaned.length === 0) return
+  const names = orphaned.map(({ release }) => nameOfRelease(release)).join(', ')
+  const instructions = orphaned.map((orphan) => signingHint(next, orphan)).join('; ')
+  const first = toShortZ32(orphaned[0]?.release.id ?? new Uint8Array(32))
   throw new OtaError('ORPHANS_RELEASE', `trust ${next.version} leaves ${names} without quorum`, {
-    hint: `let ${asked}; give their answers to this commit too, or give up with --drop ${first}`,
+    hint: `have ${instructions}; add their answers to this commit, or abandon the release with --drop ${first}`,
     facts: {
-      releases: left.length,
-      ids: left.map(({ release }) => toZ32(release.id)).join(' ')
+      releases: orphaned.length,
+      ids: orphaned.map(({ release }) => toZ32(release.id)).join(' ')
     }
   })
 }
@@ -95,7 +95,7 @@ export function countUnlistedAnswers(next: Trust, answers: readonly ReleaseAnswe
   return answers.filter(({ entry }) => !listed.has(signerOf(entry))).length
 }
 
-function orphans(
+function findOrphans(
   trustState: TrustState,
   next: Trust,
   { givenUp, answers }: TrustCarryover
@@ -126,15 +126,15 @@ function inUse(trustState: TrustState, channel: string): readonly KnownRelease[]
   return last < 0 ? admitted : admitted.slice(0, last + 2)
 }
 
-/** `c or d run: ota-publish sign cque4cxk`. */
+/** Formats a hint such as `c or d run: ota-publish sign cque4cxk`. */
 function signingHint(next: Trust, { release, count }: Orphan): string {
   const missing = roleMembers(next, 'release').filter((member) => !count.signers.includes(member))
   const names = missing.map(({ label }: Member) => label).toSorted()
-  const more = count.need - count.have
-  const all = more >= names.length
-  const who =
-    all || more === 1 ? names.join(all ? ' and ' : ' or ') : `${more} of ${names.join(', ')}`
-  return `${who} run: ota-publish sign ${toShortZ32(release.id)}`
+  const needed = count.need - count.have
+  const all = needed >= names.length
+  const signers =
+    all || needed === 1 ? names.join(all ? ' and ' : ' or ') : `${needed} of ${names.join(', ')}`
+  return `${signers} run: ota-publish sign ${toShortZ32(release.id)}`
 }
 
 function nameOfRelease({ id, body }: KnownRelease): string {

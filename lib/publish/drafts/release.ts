@@ -22,7 +22,7 @@ export interface Proposal {
   readonly source: Source | null
   readonly channel: string
   readonly kind: Release['kind']
-  /** Version string; null takes the one of `ota.json`. */
+  /** Version string; null uses the version in `ota.json`. */
   readonly label: string | null
   readonly notes: string
   readonly policy: Policy
@@ -96,8 +96,8 @@ function seqFor(
   const seen = highestSeq(trustState, { channel, epoch })
   if (seq === null) return Math.max(seen, signed.seq) + 1
   if (seq > seen) return seq
-  throw new OtaError('USAGE', `--seq ${seq}: ${channel} has a release with seq ${seen} already`, {
-    hint: `take ${seen + 1}, or omit --seq`
+  throw new OtaError('USAGE', `--seq ${seq}: ${channel} already has a release with seq ${seen}`, {
+    hint: `use ${seen + 1}, or omit --seq`
   })
 }
 
@@ -145,12 +145,12 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const schemas = [...(all[0]?.state.from ?? [])]
   for (const otaJson of all) {
     if (otaJson.requires.daemon === daemon && sameNumbers(otaJson.state.from, schemas)) continue
-    throw new OtaError('USAGE', 'the packs ask for different daemons or state schemas', {
-      hint: 'make requires.daemon and state.from of every ota.json the same'
+    throw new OtaError('USAGE', 'the packs require different daemon versions or state schemas', {
+      hint: 'use the same requires.daemon and state.from in every ota.json'
     })
   }
   if (requires.daemon !== '' && requires.daemon !== daemon) {
-    const message = `requires.daemon: ota.json says "${daemon}", the policy "${requires.daemon}"`
+    const message = `requires.daemon: "${daemon}" in ota.json, "${requires.daemon}" in the policy`
     throw new OtaError('POLICY_INVALID', message)
   }
   const who = { ...policy.who, requires: { ...requires, daemon, schemas } }
@@ -159,7 +159,8 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
 
 /** Extends the policy's timeouts to cover those in `ota.json`. */
 function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['time'] {
-  const longest = (least: number, of: (ota: OtaJson) => number) => Math.max(least, ...all.map(of))
+  const longest = (min: number, select: (ota: OtaJson) => number) =>
+    Math.max(min, ...all.map(select))
   return {
     ...time,
     migrateMs: longest(time.migrateMs, ({ migrate }) => migrate?.timeoutMs ?? 0),
@@ -179,20 +180,20 @@ function checkOnePackPerPlatform(packs: Proposal['packs'], hasSource: boolean): 
     // Without a signed tree digest, nodes could not verify a build.
     throw new OtaError('USAGE', 'propose needs a pack file', {
       hint: hasSource
-        ? 'a source alone signs no tree: give the pack of what it builds too'
-        : 'make one: ota-publish pack DIR -o FILE'
+        ? 'a source file is not enough: also pass the pack file of its build'
+        : 'create one: ota-publish pack DIR -o FILE'
     })
   }
   const seen = new Map<string, Bytes>()
   for (const { file } of packs) {
     const { component, platform, treeDigest } = file.artifact
-    const place = `${component} ${platform}`
-    const before = seen.get(place)
+    const target = `${component} ${platform}`
+    const before = seen.get(target)
     if (before !== undefined) {
       const same = equal(before, treeDigest) ? 'the same tree twice' : 'two trees'
-      throw new OtaError('USAGE', `${same} for ${platform}`, { hint: 'give one pack per platform' })
+      throw new OtaError('USAGE', `${same} for ${platform}`, { hint: 'pass one pack per platform' })
     }
-    seen.set(place, treeDigest)
+    seen.set(target, treeDigest)
   }
 }
 
@@ -208,14 +209,14 @@ function checkComponents(packs: Proposal['packs']): void {
 /** Guards against shipping a version such as `1.2.0-rc.1` to stable by mistake. */
 function refusePreRelease(channel: string, label: string): void {
   if (channel !== 'stable' || !/^\d+\.\d+\.\d+-/.test(label)) return
-  throw new OtaError('USAGE', `"${label}" is a pre-release, channel stable takes none`, {
-    hint: 'propose it on another channel, or name it with --label'
+  throw new OtaError('USAGE', `"${label}" is a pre-release and not allowed on channel stable`, {
+    hint: 'propose it on another channel, or set a different --label'
   })
 }
 
 /** Returns a stored release. Throws `USAGE` if it is unknown. */
 export function requireRelease(trustState: TrustState, id: Bytes): KnownRelease {
-  const any = trustState.held.get(toHex(id))?.parsed
-  if (any?.tag === 'release') return any.known
+  const parsed = trustState.held.get(toHex(id))?.parsed
+  if (parsed?.tag === 'release') return parsed.known
   throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
 }

@@ -33,9 +33,9 @@ export interface Draft {
 /** `network` is null for the first trust. Encoding errors propagate. */
 export function createDraft(network: Bytes | null, body: KnownBody): Draft {
   const { type, bytes } = encodeBody(body)
-  const inside = network ?? zeroNetworkId
-  const canonical = encodeCanonical(inside, type, bytes)
-  const statement = { network: inside, type, body: bytes, canonical, entries: [] }
+  const networkField = network ?? zeroNetworkId
+  const canonical = encodeCanonical(networkField, type, bytes)
+  const statement = { network: networkField, type, body: bytes, canonical, entries: [] }
   const id = statementId(canonical)
   return { statement, body, id, network: network ?? id }
 }
@@ -54,12 +54,12 @@ export function draftFromStatement(statement: Statement): Draft {
   return { statement, body, id, network: isFirst ? id : statement.network }
 }
 
-/** A request file's bytes: the exact bytes to sign, and the entries known so far. */
+/** Encodes a request file: the exact bytes to sign and the signatures collected so far. */
 export function encodeDraftRequest({ statement }: Draft): Bytes {
   return encodeRequest(statement)
 }
 
-/** The request in a file. `WRONG_TYPE` when the file is something else (S7). */
+/** Reads a request file. Throws `WRONG_TYPE` for other files (S7). */
 export async function readRequest(disk: Disk, path: string): Promise<Draft> {
   const bytes = await readLineFile(disk, path)
   checkFileKind(bytes, 'request', path)
@@ -108,8 +108,8 @@ function wrongStatementError(path: string, signed: Bytes, draft: Draft): OtaErro
   const isTrust = draft.body.tag === 'trust'
   return new OtaError('BAD_SIGNATURE', text, {
     hint: isTrust
-      ? 'a trust takes answers to itself and to the releases that are here: see ota-publish log'
-      : 'ask its signer to sign the request that is committed'
+      ? 'answers must sign this trust or a known release: see ota-publish log'
+      : 'ask the signer to sign the request being committed'
   })
 }
 
@@ -118,7 +118,10 @@ function verifyReleaseAnswer(path: string, { id, statement }: KnownRelease, entr
   const isValid =
     signature !== null && verify(statement.canonical, signature.signature, signature.key)
   if (isValid) return
-  throw new OtaError('BAD_SIGNATURE', `${path} does not verify over release ${toShortZ32(id)}`)
+  throw new OtaError(
+    'BAD_SIGNATURE',
+    `${path} is not a valid signature of release ${toShortZ32(id)}`
+  )
 }
 
 /** File headers, used to report when the wrong kind of file is given (S7). */

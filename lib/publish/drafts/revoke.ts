@@ -25,13 +25,16 @@ export function draftRevoke(trustState: TrustState, target: RevokeTarget, nowMs:
     throw new OtaError('USAGE', `${trust.body.name} is open: there are no invites to revoke`)
   }
   if (target.slots.length > SLOTS_MAX) {
-    throw new OtaError('USAGE', `${target.slots.length} slots at once, at most ${SLOTS_MAX}`, {
-      hint: 'revoke the whole invite, or do it in parts'
+    throw new OtaError('USAGE', `too many slots: ${target.slots.length}, at most ${SLOTS_MAX}`, {
+      hint: 'revoke the whole invite, or revoke the slots in batches'
     })
   }
   if (isRevoked(trustState, target)) {
-    const what = target.slots.length === 0 ? 'it' : `slot ${target.slots.join(', ')} of it`
-    throw new OtaError('NOTHING_TO_DO', `invite ${toShortZ32(target.invite)}: ${what} is revoked`)
+    const subject = target.slots.length === 0 ? 'it' : `slot ${target.slots.join(', ')} of it`
+    throw new OtaError(
+      'NOTHING_TO_DO',
+      `invite ${toShortZ32(target.invite)}: ${subject} is revoked`
+    )
   }
   const revoke = {
     head: statementHead(trust, nowMs),
@@ -43,8 +46,8 @@ export function draftRevoke(trustState: TrustState, target: RevokeTarget, nowMs:
 }
 
 function isRevoked({ revokes }: TrustState, { invite, slots }: RevokeTarget): boolean {
-  const own = revokes.filter(({ body }) => equal(body.invite, invite))
-  if (own.some(({ body }) => body.slots.length === 0)) return true
-  const revoked = new Set(own.flatMap(({ body }) => [...body.slots]))
+  const matching = revokes.filter(({ body }) => equal(body.invite, invite))
+  if (matching.some(({ body }) => body.slots.length === 0)) return true
+  const revoked = new Set(matching.flatMap(({ body }) => [...body.slots]))
   return slots.length > 0 && slots.every((slot) => revoked.has(slot))
 }

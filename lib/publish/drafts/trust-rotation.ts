@@ -65,8 +65,8 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
 function protocolRange(before: Trust, low: number | null): Pick<Trust, 'protoLow' | 'protoHigh'> {
   const { high } = wireVersions
   if (low !== null && low > high) {
-    throw new OtaError('USAGE', `--protocol ${low}: this program speaks gossip up to ${high}`, {
-      hint: 'draft it with a version that speaks it, when `ota-node versions` shows that nodes do'
+    throw new OtaError('USAGE', `--protocol ${low}: this program supports gossip up to ${high}`, {
+      hint: 'use a newer ota-publish, once `ota-node versions` shows that nodes support it'
     })
   }
   return { protoLow: low ?? before.protoLow, protoHigh: Math.max(before.protoHigh, high) }
@@ -74,10 +74,10 @@ function protocolRange(before: Trust, low: number | null): Pick<Trust, 'protoLow
 
 function versionFor(trustState: TrustState, { number, signed }: Rotation): number {
   const next = Math.max(highestVersion(trustState), signed) + 1
-  const least = (trustState.trust?.body.version ?? 0) + 1
-  if (number === null || number >= least) return number ?? next
-  throw new OtaError('USAGE', `--number ${number}: trust ${least - 1} is in force already`, {
-    hint: `take ${next}, or omit --number`
+  const minVersion = (trustState.trust?.body.version ?? 0) + 1
+  if (number === null || number >= minVersion) return number ?? next
+  throw new OtaError('USAGE', `--number ${number}: trust ${minVersion - 1} is already in force`, {
+    hint: `use ${next}, or omit --number`
   })
 }
 
@@ -97,13 +97,13 @@ export function dropEverywhere(
   trust: Trust,
   label: string
 ): readonly { role: RoleName; label: string; organisation: string | null }[] {
-  const parts = trust.roles.flatMap(({ role, members }) => {
+  const assignments = trust.roles.flatMap(({ role, members }) => {
     const name = nameOfRole(role)
     const member = members.find((entry) => entry.label === label)
     if (name === null || member === undefined) return []
     return [{ role: name, label, organisation: member.organisation }]
   })
-  if (parts.length > 0) return parts
+  if (assignments.length > 0) return assignments
   const labels = new Set(trust.roles.flatMap(({ members }) => members.map((entry) => entry.label)))
   throw new OtaError('USAGE', `trust ${trust.version} lists no "${label}"`, {
     hint: `it lists ${[...labels].toSorted().join(', ')}`
@@ -113,17 +113,17 @@ export function dropEverywhere(
 function applyRotation(role: Role, { add, drop, need }: Rotation): Role {
   const name = nameOfRole(role.role)
   if (name === null) return role
-  const leaving = drop.filter((entry) => entry.role === name).map(({ label }) => label)
-  for (const label of leaving) {
+  const droppedLabels = drop.filter((entry) => entry.role === name).map(({ label }) => label)
+  for (const label of droppedLabels) {
     if (role.members.some((member) => member.label === label)) continue
     throw new OtaError('USAGE', `role ${name} has no "${label}"`, {
       hint: `it has ${role.members.map((member) => member.label).join(', ')}`
     })
   }
-  const staying = role.members.filter(({ label }) => !leaving.includes(label))
-  const coming = add.filter((entry) => entry.role === name).map(asMember)
+  const retained = role.members.filter(({ label }) => !droppedLabels.includes(label))
+  const added = add.filter((entry) => entry.role === name).map(asMember)
   const threshold = need.find((entry) => entry.role === name)?.threshold ?? role.threshold
-  return { role: role.role, threshold, members: [...staying, ...coming] }
+  return { role: role.role, threshold, members: [...retained, ...added] }
 }
 
 function newRole(name: RoleName, { add, need }: Rotation): Role {
@@ -160,18 +160,18 @@ export function diffRoleMembers(
 ): { added: string[]; dropped: string[] } {
   const [old, now] = [roleAssignments(before), roleAssignments(next)]
   return {
-    added: [...now].filter(([part]) => !old.has(part)).map(([, text]) => text),
-    dropped: [...old].filter(([part]) => !now.has(part)).map(([, text]) => text)
+    added: [...now].filter(([key]) => !old.has(key)).map(([, text]) => text),
+    dropped: [...old].filter(([key]) => !now.has(key)).map(([, text]) => text)
   }
 }
 
 /** Maps each role and key pair to `role=label`. */
 function roleAssignments(trust: Trust): Map<string, string> {
-  const parts = trust.roles.flatMap(({ role, members }) =>
+  const assignments = trust.roles.flatMap(({ role, members }) =>
     members.map(({ key, label }) => {
       const name = nameOfRole(role) ?? String(role)
       return [`${role} ${toHex(key)}`, `${name}=${label}`] as const
     })
   )
-  return new Map(parts)
+  return new Map(assignments)
 }

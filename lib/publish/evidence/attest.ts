@@ -37,13 +37,13 @@ export async function compareBuild(
 ): Promise<BuildComparison> {
   const { artifacts } = release.body
   const wanted = build.platform ?? build.here
-  const named = artifacts.findIndex(({ platform }) => platform === wanted)
-  const index = named < 0 && build.platform === null && artifacts.length === 1 ? 0 : named
+  const matchIndex = artifacts.findIndex(({ platform }) => platform === wanted)
+  const index = matchIndex < 0 && build.platform === null && artifacts.length === 1 ? 0 : matchIndex
   const artifact = artifacts[index]
   if (artifact === undefined) {
-    const has = artifacts.map(({ platform }) => platform).join(', ')
-    throw new OtaError('USAGE', `release ${toShortZ32(release.id)} has nothing for ${wanted}`, {
-      hint: `it has ${has}: say which of them you built with --platform`
+    const platforms = artifacts.map(({ platform }) => platform).join(', ')
+    throw new OtaError('USAGE', `release ${toShortZ32(release.id)} has no build for ${wanted}`, {
+      hint: `it has ${platforms}: select the one you built with --platform`
     })
   }
   const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
@@ -61,14 +61,14 @@ export function checkAttestIntent(
   { folder, dispute }: { readonly folder: string; readonly dispute: boolean }
 ): void {
   if (isEqual && dispute) {
-    throw new OtaError('USAGE', `the digest of ${folder} is that of the release`, {
+    throw new OtaError('USAGE', `the digest of ${folder} matches the release`, {
       hint: 'there is nothing to dispute: omit --dispute to attest it'
     })
   }
   if (isEqual || dispute) return
   const [have, need] = [toZ32(treeDigest), toZ32(artifact.treeDigest)]
   throw new OtaError('BUILD_MISMATCH', `digest of ${folder} is ${have}, the release has ${need}`, {
-    hint: 'build the same source again; --dispute says so to all nodes and blocks the release',
+    hint: 'rebuild the same source, or use --dispute to block the release on all nodes',
     facts: { have, need, platform: artifact.platform }
   })
 }

@@ -27,21 +27,21 @@ const REASONS = ['security', 'data-loss', 'outage', 'other'] as const
  * `USAGE` if the note is empty or over 96 bytes.
  */
 export function parseReason(text: string): Pick<BrakeRequest, 'reason' | 'note'> {
-  const named = REASONS.find((reason) => text.startsWith(`${reason}:`))
-  const note = (named === undefined ? text : text.slice(named.length + 1)).trim().normalize('NFC')
+  const prefix = REASONS.find((reason) => text.startsWith(`${reason}:`))
+  const note = (prefix === undefined ? text : text.slice(prefix.length + 1)).trim().normalize('NFC')
   const size = fromText(note).byteLength
   if (size === 0) throw new OtaError('USAGE', '--reason is empty')
   if (size > NOTE_BYTES_MAX) {
     throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${NOTE_BYTES_MAX}`)
   }
-  return { reason: named ?? 'other', note }
+  return { reason: prefix ?? 'other', note }
 }
 
 /** Throws `USAGE` for a duration that nodes would not honour. */
 export function checkBrakeTime(forMs: number): void {
   if (forMs >= MINUTE && forMs <= DAY) return
   throw new OtaError('USAGE', `a brake lasts 1m to 24h, not ${forMs / SECOND} s`, {
-    hint: 'for longer a quorum signs: ota-publish pause RELEASE'
+    hint: 'a longer stop needs a quorum: ota-publish pause RELEASE'
   })
 }
 
@@ -53,25 +53,26 @@ export function checkBrakeLimits(
   journal: readonly EvidenceJournalEntry[],
   { network, release, nowMs }: { network: Bytes; release: KnownRelease; nowMs: number }
 ): void {
-  const own = journal.filter((entry) => entry.kind === 'brake' && equal(entry.network, network))
-  const live = own.find((entry) => equal(entry.release, release.id) && entry.untilMs > nowMs)
+  const brakes = journal.filter((entry) => entry.kind === 'brake' && equal(entry.network, network))
+  const live = brakes.find((entry) => equal(entry.release, release.id) && entry.untilMs > nowMs)
   if (live !== undefined) {
-    const left = Math.ceil((live.untilMs - nowMs) / MINUTE)
-    const remaining = left > 90 ? `${Math.round((live.untilMs - nowMs) / HOUR)} h` : `${left} min`
+    const minutesLeft = Math.ceil((live.untilMs - nowMs) / MINUTE)
+    const remaining =
+      minutesLeft > 90 ? `${Math.round((live.untilMs - nowMs) / HOUR)} h` : `${minutesLeft} min`
     throw new OtaError(
       'CONTROL_OUT_OF_BOUNDS',
-      `this key brakes release ${toShortZ32(release.id)} already, for ${remaining} more`,
-      { hint: 'one at a time; for longer a quorum signs: ota-publish pause' }
+      `this key already has a brake on release ${toShortZ32(release.id)}, for ${remaining} more`,
+      { hint: 'only one brake at a time; a longer stop needs a quorum: ota-publish pause' }
     )
   }
   const { epoch } = release.body
-  const used = own.filter((entry) => entry.epoch === epoch).length
+  const used = brakes.filter((entry) => entry.epoch === epoch).length
   if (used < PER_EPOCH) return
   throw new OtaError(
     'CONTROL_OUT_OF_BOUNDS',
     `this key has braked ${used} times in epoch ${epoch}, the maximum for one key`,
     {
-      hint: 'ask another brake key, or a quorum: ota-publish pause',
+      hint: 'use another brake key, or a quorum: ota-publish pause',
       facts: { have: used, max: PER_EPOCH }
     }
   )

@@ -20,8 +20,8 @@ export interface EndorseRequest {
 export function requireEndorser({ id, body }: KnownRelease): Endorser {
   const endorser = endorserOf(body.policy.ext)
   if (typeof endorser !== 'string') return endorser
-  throw new OtaError('NOTHING_TO_DO', `release ${toShortZ32(id)} asks for no endorsement`, {
-    hint: 'its policy names who must endorse it: see ota-publish show'
+  throw new OtaError('NOTHING_TO_DO', `release ${toShortZ32(id)} requires no endorsement`, {
+    hint: 'the endorser is set in the release policy: see ota-publish show'
   })
 }
 
@@ -52,8 +52,8 @@ export async function signEndorse(
   })
   const evidence = sealEvidence(unsigned, await signer.sign(unsigned.canonical))
   if (verifyEvidence(evidence)) return evidence
-  const who = `"${endorser.name}" (${toShortZ32(endorser.key)})`
-  throw new OtaError('BAD_SIGNATURE', `that signature is not of ${who}, whom the release names`, {
+  const name = `"${endorser.name}" (${toShortZ32(endorser.key)})`
+  throw new OtaError('BAD_SIGNATURE', `the signature is not from the required endorser ${name}`, {
     hint: 'the program must sign exactly the bytes of its stdin with that Ed25519 key'
   })
 }

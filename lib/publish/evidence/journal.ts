@@ -30,9 +30,10 @@ export async function readEvidenceJournal(
   if (bytes === null) return []
   const text = toText(bytes)
   // A partial last line (after a power cut) is safe to drop: signing follows the write.
-  const whole = text.slice(0, text.lastIndexOf('\n') + 1)
-  if (whole.length < text.length) await publisher.disk.truncate(path, fromText(whole).byteLength)
-  return whole.split('\n').slice(0, -1).map(readLine(path))
+  const completeLines = text.slice(0, text.lastIndexOf('\n') + 1)
+  if (completeLines.length < text.length)
+    await publisher.disk.truncate(path, fromText(completeLines).byteLength)
+  return completeLines.split('\n').slice(0, -1).map(readLine(path))
 }
 
 /** Appends an entry. Must be called before signing. */
@@ -51,10 +52,10 @@ export function nextSeq(
   entries: readonly EvidenceJournalEntry[],
   { kind, network }: { readonly kind: EvidenceJournalEntry['kind']; readonly network: Bytes }
 ): number {
-  const own = entries.filter(
+  const matching = entries.filter(
     (entry) => entry.kind === kind && toZ32(entry.network) === toZ32(network)
   )
-  return Math.max(0, ...own.map(({ seq }) => seq)) + 1
+  return Math.max(0, ...matching.map(({ seq }) => seq)) + 1
 }
 
 /**
@@ -71,13 +72,13 @@ export async function reserveBeaconSeq(
   const stored = new Map<string, number>()
   for (const line of bytes === null ? [] : toText(bytes).split('\n').slice(0, -1)) {
     const match = /^(\w{52}) (\d+)$/.exec(line)
-    if (match === null) throw damaged(path)
+    if (match === null) throw damagedError(path)
     stored.set(match[1] ?? '', Number(match[2]))
   }
   const name = toZ32(network)
   const seq = Math.max(stored.get(name) ?? 0, heard) + 1
   stored.set(name, seq)
-  const text = [...stored].map(([network52, number]) => `${network52} ${number}\n`).join('')
+  const text = [...stored].map(([networkId, number]) => `${networkId} ${number}\n`).join('')
   await publisher.disk.writeDurable(path, fromText(text))
   return seq
 }
@@ -85,7 +86,7 @@ export async function reserveBeaconSeq(
 function readLine(path: string): (line: string) => EvidenceJournalEntry {
   return (line) => {
     const match = LINE.exec(line)
-    if (match === null) throw damaged(path)
+    if (match === null) throw damagedError(path)
     const [, kind, network = '', release = '', epoch, seq, fromMs, untilMs, id = ''] = match
     return {
       kind: kind === 'brake' ? 'brake' : 'attest',
@@ -100,7 +101,7 @@ function readLine(path: string): (line: string) => EvidenceJournalEntry {
   }
 }
 
-function damaged(path: string): OtaError {
+function damagedError(path: string): OtaError {
   return new OtaError('JOURNAL_DAMAGED', `${path} contains an invalid line`, {
     hint: 'restore it from a backup: without it a number could be used twice'
   })

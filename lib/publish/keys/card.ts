@@ -23,7 +23,7 @@ export async function readCard(publisher: PublisherContext, path: string): Promi
   const bytes = await readLineFile(publisher.disk, path)
   checkFileKind(bytes, 'card', path)
   const card = decodeCard(bytes)
-  if (!isKey(card.key)) throw new OtaError('BAD_KEY', `${path} holds no key`)
+  if (!isKey(card.key)) throw new OtaError('BAD_KEY', `${path} contains an invalid key`)
   if (!verify(cardCanonical(card), card.signature, card.key)) {
     throw new OtaError('BAD_SIGNATURE', `the card ${path} is not signed by the key it names`)
   }

@@ -20,7 +20,7 @@ export interface KeyInfo {
 
 export interface KeyFile extends KeyInfo {
   readonly options: BoxOptions
-  /** The secrets, sealed: seed and draw secret, or the draw secret alone. */
+  /** The encrypted seed and draw secret, or only the draw secret for an external key. */
   readonly box: Bytes
   readonly bytes: Bytes
 }
@@ -73,7 +73,7 @@ export function decodeKeyFile(bytes: Bytes, fileName: string): KeyFile {
   const beside = copy(reader.since(0))
   if (reader.remaining > BOX_BYTES_MAX) reader.fail('OVER_LIMIT', 'is too long')
   const box = reader.raw(reader.remaining)
-  if (!isKey(key)) reader.fail('BAD_KEY', 'holds no key')
+  if (!isKey(key)) reader.fail('BAD_KEY', 'contains an invalid key')
   const isElsewhere = box.byteLength === DRAW_BOX_BYTES
   const options = { salt, nonce, cost, beside }
   return { label, key, feed, drawRoot, isElsewhere, options, box, bytes }

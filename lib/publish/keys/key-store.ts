@@ -71,11 +71,11 @@ export async function createKey(
     return publisher.random.fill(bytes)
   }
   const pairOf = (seed: Bytes): KeyPair => {
-    const made = keyPairFromSeed(seed)
-    secrets.push(made.secret)
-    return made
+    const pair = keyPairFromSeed(seed)
+    secrets.push(pair.secret)
+    return pair
   }
-  const ownKey = (): KeySource => {
+  const generateKey = (): KeySource => {
     const seed = random()
     const pair = pairOf(seed)
     return { key: pair.key, seed, sign: async (message) => sign(message, pair) }
@@ -84,14 +84,14 @@ export async function createKey(
     const {
       key,
       seed,
-      sign: signing
-    } = elsewhere === null ? ownKey() : { ...elsewhere, seed: null }
-    if (!isKey(key)) throw new OtaError('BAD_KEY', `what is to be key "${label}" is no Ed25519 key`)
+      sign: signer
+    } = elsewhere === null ? generateKey() : { ...elsewhere, seed: null }
+    if (!isKey(key)) throw new OtaError('BAD_KEY', `key "${label}" is not a valid Ed25519 key`)
     const [feedSeed, drawSecret] = [random(), random()]
     const feed = feedKeyOf(pairOf(feedSeed).key)
     const drawRoot = buildAnchor(key, drawSecret).root
     const info = { label, key, feed, drawRoot, isElsewhere: seed === null }
-    const card = await createCard(info, verified(info, signing))
+    const card = await createCard(info, verified(info, signer))
     const secret = concat(seed === null ? [drawSecret] : [seed, drawSecret])
     secrets.push(secret)
     const file = await seal(publisher, info, {
@@ -116,7 +116,7 @@ export async function listKeys(publisher: PublisherContext): Promise<readonly Ke
   const labels = names.filter((name) => name.endsWith('.key')).map((name) => name.slice(0, -4))
   const found: KeyInfo[] = []
   for (const label of labels) found.push(await readKeyFile(publisher, label))
-  return found.map(publicHalf)
+  return found.map(toKeyInfo)
 }
 
 /**
@@ -131,18 +131,18 @@ export async function unlockKey(
   const file = await readKeyFile(publisher, label)
   if (file.isElsewhere) {
     throw new OtaError('USAGE', `key "${label}" is external: its file has no seed`, {
-      hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
+      hint: 'pass --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
     })
   }
   const secret = await openBox(file, passphrase)
   try {
     const pair = keyPairFromSeed(secret.subarray(0, 32))
     const drawSecret = copy(secret.subarray(32))
-    const signing = async (message: Bytes): Promise<Bytes> => sign(message, pair)
-    const key = { ...publicHalf(file), pair, drawSecret, sign: signing }
+    const signer = async (message: Bytes): Promise<Bytes> => sign(message, pair)
+    const key = { ...toKeyInfo(file), pair, drawSecret, sign: signer }
     if (equal(pair.key, file.key)) return key
     wipeKey(key)
-    throw new OtaError('BAD_KEY', `the key file of "${label}" holds another key than it says`)
+    throw new OtaError('BAD_KEY', `the secret of key "${label}" does not match its public key`)
   } finally {
     wipe(secret)
   }
@@ -158,12 +158,12 @@ export async function openExternalKey(
   options: { readonly sign: ExternalSigner; readonly passphrase: Bytes | null }
 ): Promise<SigningKey> {
   const file = await readKeyFile(publisher, label)
-  const info = publicHalf(file)
-  const signing = verified(info, options.sign)
-  if (options.passphrase === null) return { ...info, drawSecret: null, sign: signing }
+  const info = toKeyInfo(file)
+  const signer = verified(info, options.sign)
+  if (options.passphrase === null) return { ...info, drawSecret: null, sign: signer }
   const secret = await openBox(file, options.passphrase)
   try {
-    return { ...info, drawSecret: copy(secret.subarray(-32)), sign: signing }
+    return { ...info, drawSecret: copy(secret.subarray(-32)), sign: signer }
   } finally {
     wipe(secret)
   }
@@ -207,28 +207,32 @@ export async function importKey(
   await checkLabelFree(publisher, file.label)
   await publisher.disk.makeFolder(publisher.places.keys, 0o700)
   await publisher.disk.create(keyPath(publisher, file.label), toLine(file.bytes), 0o600)
-  return publicHalf(file)
+  return toKeyInfo(file)
 }
 
-function publicHalf({ label, key, feed, drawRoot, isElsewhere }: KeyInfo): KeyInfo {
+function toKeyInfo({ label, key, feed, drawRoot, isElsewhere }: KeyInfo): KeyInfo {
   return { label, key, feed, drawRoot, isElsewhere }
 }
 
 /** Wraps a signer to verify each signature it returns. */
-function verified({ label, key }: KeyInfo, signing: ExternalSigner): ExternalSigner {
+function verified({ label, key }: KeyInfo, signer: ExternalSigner): ExternalSigner {
   return async (message) => {
-    const signature = await signing(message)
+    const signature = await signer(message)
     if (verify(message, signature, key)) return signature
-    throw new OtaError('BAD_SIGNATURE', `what signs for "${label}" gave no signature of that key`, {
-      hint: 'it signed with another key, or not exactly the bytes it was given'
-    })
+    throw new OtaError(
+      'BAD_SIGNATURE',
+      `the external signer returned an invalid signature for "${label}"`,
+      {
+        hint: 'it signed with another key, or not exactly the bytes it was given'
+      }
+    )
   }
 }
 
 async function checkLabelFree(publisher: PublisherContext, label: string): Promise<void> {
   for (const path of [keyPath(publisher, label), feedPath(publisher, label)]) {
     if ((await publisher.disk.stat(path)) !== null) {
-      throw new OtaError('USAGE', `there is a key "${label}" already: ${path}`)
+      throw new OtaError('USAGE', `key "${label}" already exists: ${path}`)
     }
   }
 }
@@ -236,13 +240,13 @@ async function checkLabelFree(publisher: PublisherContext, label: string): Promi
 async function seal(
   publisher: PublisherContext,
   info: KeyInfo,
-  how: { secret: Bytes; passphrase: Bytes; memory: number }
+  input: { secret: Bytes; passphrase: Bytes; memory: number }
 ): Promise<Bytes> {
   const salt = publisher.random.fill(alloc(boxSaltBytes))
   const nonce = publisher.random.fill(alloc(boxNonceBytes))
-  const options = { salt, nonce, cost: { ...boxCost, memory: how.memory }, beside: alloc(0) }
+  const options = { salt, nonce, cost: { ...boxCost, memory: input.memory }, beside: alloc(0) }
   const beside = encodePublic(info, options)
-  const box = await sealSecret(how.secret, how.passphrase, { ...options, beside })
+  const box = await sealSecret(input.secret, input.passphrase, { ...options, beside })
   return concat([beside, box])
 }
 

@@ -25,34 +25,34 @@ export async function selectKeyForRole(
   { role, label }: { readonly role: RoleName; readonly label: string | null }
 ): Promise<KeyInfo> {
   const local = await listKeys(publisher)
-  const named = label === null ? local : local.filter((key) => key.label === label)
-  if (named.length === 0) {
-    const what = label === null ? 'there is no key here' : `there is no key "${label}"`
-    throw new OtaError('USAGE', what, { hint: 'see: ota-publish keys list' })
+  const candidates = label === null ? local : local.filter((key) => key.label === label)
+  if (candidates.length === 0) {
+    const message = label === null ? 'no local keys found' : `there is no key "${label}"`
+    throw new OtaError('USAGE', message, { hint: 'see: ota-publish keys list' })
   }
   const members = roleMembers(trust, role)
-  const eligible = named.filter(({ key }) => members.some((member) => equal(member.key, key)))
+  const eligible = candidates.filter(({ key }) => members.some((member) => equal(member.key, key)))
   const [first] = eligible
   if (first !== undefined && eligible.length === 1) return first
   if (first === undefined) {
     const action = ROLE_ACTIONS[role] ?? `act as ${role}`
-    const sentence =
-      label === null ? `no key here may ${action}` : `key "${label}" may not ${action}`
+    const message =
+      label === null ? `no local key may ${action}` : `key "${label}" may not ${action}`
     const memberLabels = members.map((member) => member.label).join(', ')
-    throw new OtaError('BAD_KEY', sentence, {
+    throw new OtaError('BAD_KEY', message, {
       hint:
         memberLabels === ''
-          ? `trust ${trust.version} has no role ${role}: the signers give it with ${addRoleCommand(role)}`
+          ? `trust ${trust.version} has no role ${role}: add it with ${addRoleCommand(role)}`
           : `role ${role} of trust ${trust.version} is ${memberLabels}`
     })
   }
   const labels = eligible.map((key) => key.label).join(', ')
-  throw new OtaError('USAGE', `${eligible.length} keys here have role ${role}: ${labels}`, {
-    hint: 'name one with --key LABEL'
+  throw new OtaError('USAGE', `${eligible.length} local keys have role ${role}: ${labels}`, {
+    hint: 'select one with --key LABEL'
   })
 }
 
 function addRoleCommand(role: RoleName): string {
-  const who = role === 'build' ? 'ORGANISATION=CARD' : 'CARD'
-  return `ota-publish trust propose --add ${role}=${who}`
+  const placeholder = role === 'build' ? 'ORGANISATION=CARD' : 'CARD'
+  return `ota-publish trust propose --add ${role}=${placeholder}`
 }

@@ -25,28 +25,28 @@ export type SequenceKind =
  * number.
  */
 export function signingSlots(network: Bytes, body: Body): readonly SigningSlot[] {
-  const place = (kind: SequenceKind, number: number, text: string): SigningSlot => {
+  const toSlot = (kind: SequenceKind, number: number, text: string): SigningSlot => {
     return { slot: `${slotOf(network, kind)} ${number}`, text }
   }
   if (body.tag === 'release') {
     const { channel, epoch, seq, drawNumber } = body.release
     const order = `${channel} epoch ${epoch} seq ${seq}`
-    const taken = [place({ tag: 'release', channel, epoch }, seq, order)]
-    if (drawNumber !== null) taken.push(place({ tag: 'draw' }, drawNumber, `draw ${drawNumber}`))
+    const taken = [toSlot({ tag: 'release', channel, epoch }, seq, order)]
+    if (drawNumber !== null) taken.push(toSlot({ tag: 'draw' }, drawNumber, `draw ${drawNumber}`))
     return taken
   }
   if (body.tag === 'trust' && body.trust.version > 1) {
     const { version } = body.trust
-    return [place({ tag: 'trust' }, version, `trust ${version}`)]
+    return [toSlot({ tag: 'trust' }, version, `trust ${version}`)]
   }
   if (body.tag === 'control' && body.control.action === 'resume') {
     const { release, resume } = body.control
     const text = `resume ${resume} of ${toShortZ32(release)}`
-    return [place({ tag: 'resume', release }, resume, text)]
+    return [toSlot({ tag: 'resume', release }, resume, text)]
   }
   if (body.tag === 'era') {
     const { name, seq } = body.era
-    return [place({ tag: 'era', name }, seq, `word ${seq} on era ${name}`)]
+    return [toSlot({ tag: 'era', name }, seq, `statement ${seq} of era ${name}`)]
   }
   return []
 }
@@ -108,7 +108,7 @@ function checkSlotsFree(
     const other = signed.get(slot)
     if (other === undefined || other === name) continue
     throw new OtaError('EQUIVOCATION', `"${label}" already signed another ${text}`, {
-      hint: `it signed ${other.slice(0, 8)}; give ${name.slice(0, 8)} a number of its own`,
+      hint: `it signed ${other.slice(0, 8)}; draft ${name.slice(0, 8)} again with a new number`,
       facts: { label, place: text, signed: other, asked: name }
     })
   }
@@ -127,9 +127,10 @@ async function readJournal(
   const bytes = await publisher.disk.read(path)
   if (bytes === null) return signed
   const text = toText(bytes)
-  const whole = text.slice(0, text.lastIndexOf('\n') + 1)
-  if (whole.length < text.length) await publisher.disk.truncate(path, fromText(whole).byteLength)
-  for (const line of whole.split('\n').slice(0, -1)) {
+  const completeLines = text.slice(0, text.lastIndexOf('\n') + 1)
+  if (completeLines.length < text.length)
+    await publisher.disk.truncate(path, fromText(completeLines).byteLength)
+  for (const line of completeLines.split('\n').slice(0, -1)) {
     const space = line.indexOf(' ')
     if (space < 1) throw new OtaError('JOURNAL_DAMAGED', `${path} contains an invalid line`)
     const slot = line.slice(space + 1)

@@ -11,7 +11,7 @@ import type { Evidence } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { hasKey } from '../../trust/state/quorum.ts'
 
-/** Nodes call a beacon stale after an hour: six are missed by then. */
+/** Nodes consider a beacon stale after an hour, or six missed intervals. */
 export const beaconEveryMs = 10 * MINUTE
 /** Random variation of the interval, so beacons do not synchronise. */
 const JITTER = 0.1
@@ -37,23 +37,23 @@ export interface BeaconOptions {
  */
 export async function runBeacon(
   publisher: PublisherContext,
-  ports: BeaconPorts,
+  deps: BeaconPorts,
   { key, everyMs, signal }: BeaconOptions
 ): Promise<void> {
   while (!signal.aborted) {
-    const trustState = ports.trustState()
+    const trustState = deps.trustState()
     requireBeaconRole(trustState, key)
-    const seenSeq = highestSeq(beaconsOf(ports.kept(), trustState.network), key.key)
+    const seenSeq = highestSeq(beaconsOf(deps.kept(), trustState.network), key.key)
     const nowMs = publisher.clock.wallMs()
     const evidence = await signBeacon(publisher, trustState, seenSeq, { key, nowMs })
-    await ports.say(evidence)
-    ports.told(evidence)
+    await deps.say(evidence)
+    deps.told(evidence)
     const share = 1 - JITTER + 2 * JITTER * publisher.random.next()
     await sleep(publisher.clock, everyMs * share, signal)
   }
 }
 
-/** Throws `BAD_KEY` where the newest trust does not list the key as a beacon. */
+/** Throws `BAD_KEY` if the current trust does not list the key as a beacon. */
 export function requireBeaconRole(
   { trust }: TrustState,
   { key, label }: { readonly key: Bytes; readonly label: string }

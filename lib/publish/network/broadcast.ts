@@ -10,8 +10,8 @@ import { formatDuration } from '../../base/quantities.ts'
 import { waitUntil, type PublisherPeer } from './publisher-peer.ts'
 
 const WAIT_MS = MINUTE
-/** How often peers are asked again whether they hold what we do. */
-const ASK_EVERY_MS = 5 * SECOND
+/** Interval between anti-entropy rounds while waiting. */
+const SYNC_INTERVAL_MS = 5 * SECOND
 
 /** Throws `CONTROL_OUT_OF_BOUNDS` if nodes would ignore the evidence. */
 export async function publishOrThrow(
@@ -21,7 +21,7 @@ export async function publishOrThrow(
 ): Promise<void> {
   const { answer } = await localPeer.publish(evidence)
   if (answer === 'accepted' || answer === 'duplicate') return
-  throw new OtaError('CONTROL_OUT_OF_BOUNDS', `nodes would ignore ${what}, so it stays here`, {
+  throw new OtaError('CONTROL_OUT_OF_BOUNDS', `nodes would ignore ${what}, so it was not sent`, {
     hint: 'its key or its release left the trust, or the key reached its limit for this epoch'
   })
 }
@@ -35,20 +35,20 @@ export async function waitForPeers(
   context: OperationOptions,
   publisher: PublisherContext,
   localPeer: PublisherPeer,
-  since: { readonly what: string; readonly reach: number; readonly sinceSteadyMs: number }
+  options: { readonly what: string; readonly reach: number; readonly sinceSteadyMs: number }
 ): Promise<number> {
-  const { what, reach, sinceSteadyMs } = since
+  const { what, reach, sinceSteadyMs } = options
   const { wire } = localPeer
   if (wire === null) return 0
   const ready = (): number => wire.peers().filter((peer) => peer.ready).length
-  let askedMs = sinceSteadyMs
+  let lastSyncMs = sinceSteadyMs
   const isDelivered = (): boolean => {
     const nowMs = publisher.clock.steadyMs()
-    if (nowMs - askedMs >= ASK_EVERY_MS && ready() > 0) {
-      askedMs = nowMs
+    if (nowMs - lastSyncMs >= SYNC_INTERVAL_MS && ready() > 0) {
+      lastSyncMs = nowMs
       wire.walk()
     }
-    context.out.progress(`spreading ${what}`, pluralize(ready(), 'peer'))
+    context.out.progress(`sending ${what}`, pluralize(ready(), 'peer'))
     return ready() >= reach && wire.settled(sinceSteadyMs)
   }
   await waitUntil(publisher, isDelivered, {
@@ -68,18 +68,19 @@ function checkClockSkew(what: string, peers: readonly { readonly skewMs: number 
   const behind = peers.map(({ skewMs }) => -skewMs).toSorted((a, b) => a - b)
   const aheadMs = behind[behind.length >> 1] ?? 0
   if (aheadMs <= aheadMsMax) return
-  const off = formatDuration(aheadMs)
-  const inTime = formatDuration(aheadMs - aheadMsMax)
-  const text = `${what} is of no effect yet: this clock is ${off} ahead of that of the peers`
+  const skew = formatDuration(aheadMs)
+  const delay = formatDuration(aheadMs - aheadMsMax)
+  const text = `${what} has no effect yet: this clock is ${skew} ahead of the peers`
   throw new OtaError('CLOCK_SKEW', text, {
-    hint: `correct this clock and retry; nodes will accept this one in ${inTime}`
+    hint: `correct this clock and retry; nodes will accept this one in ${delay}`
   })
 }
 
 function noPeersError(what: string, have: number, need: number): OtaError {
-  const who = have === 0 ? 'nobody answers' : `${pluralize(have, 'peer')} of ${need} may have it`
-  return new OtaError('NO_PEERS', `${what} is signed and kept here, but ${who}`, {
-    hint: 'keep "ota-publish seed" running, which passes it on; check --bootstrap and --peers',
+  const status =
+    have === 0 ? 'no peer responded' : `${pluralize(have, 'peer')} of ${need} may have it`
+  return new OtaError('NO_PEERS', `${what} is signed and stored locally, but ${status}`, {
+    hint: 'keep "ota-publish seed" running to relay it; check --bootstrap and --peers',
     facts: { have, need }
   })
 }

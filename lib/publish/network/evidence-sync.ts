@@ -36,7 +36,7 @@ export async function waitForInitialSync(
   const endMs = startMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
   while (!context.signal.aborted && publisher.clock.steadyMs() < endMs) {
     if (peer.wire?.settled(startMs) === true) return
-    context.out.progress('asking peers', pluralize(peer.wire?.peers().length ?? 0, 'peer'))
+    context.out.progress('syncing with peers', pluralize(peer.wire?.peers().length ?? 0, 'peer'))
     await sleep(publisher.clock, POLL_MS / 4, context.signal)
   }
 }
@@ -49,7 +49,7 @@ export async function syncUntilStable(
   context: OperationOptions,
   publisher: PublisherContext,
   peer: PublisherPeer,
-  counted: (pool: Pool) => number
+  countNodes: (pool: Pool) => number
 ): Promise<void> {
   const { clock } = publisher
   let sinceMs = clock.steadyMs()
@@ -57,15 +57,15 @@ export async function syncUntilStable(
   let before = 0
   for (let tick = 0; !context.signal.aborted && clock.steadyMs() < endMs; tick++) {
     const { wire, pool } = peer
-    const heard = counted(pool)
+    const count = countNodes(pool)
     if (wire?.settled(sinceMs) === true) {
-      if (heard > 0 && heard === before) return
-      before = heard
+      if (count > 0 && count === before) return
+      before = count
       sinceMs = clock.steadyMs()
     }
     // Peers allow a short burst, then one request every ten seconds.
     if (tick % (tick < BURST_SECONDS ? 2 : 10) === 0) wire?.walk()
-    context.out.progress('counting', pluralize(heard, 'node'))
+    context.out.progress('counting', pluralize(count, 'node'))
     await sleep(publisher.clock, POLL_MS, context.signal)
   }
 }

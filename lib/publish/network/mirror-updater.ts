@@ -36,10 +36,10 @@ export class MirrorUpdater {
     this.#publisher = publisher
     this.#peer = peer
     this.#authority = authority
-    const change = (): void => void (this.#isStale = true)
+    const markStale = (): void => void (this.#isStale = true)
     // No need to unsubscribe: both last as long as the command.
-    authority.onChange(change)
-    peer.wire?.onChange(change)
+    authority.onChange(markStale)
+    peer.wire?.onChange(markStale)
   }
 
   /** Exports pending changes. A failure is reported once and retried on the next call. */
@@ -47,11 +47,11 @@ export class MirrorUpdater {
     if (!this.#isStale) return
     this.#isStale = false
     const served = servedReleases(this.#authority.trustState)
-    const shelf = createExportDeps(this.#publisher, this.#peer, this.#authority)
+    const storage = createExportDeps(this.#publisher, this.#peer, this.#authority)
     const { signal, out } = this.#context
     const request = { folder: this.#folder, releases: served, kept: served, signal }
     try {
-      await exportMirror(shelf, request)
+      await exportMirror(storage, request)
       this.#lastError = ''
     } catch (error) {
       if (!isOtaError(error)) throw error

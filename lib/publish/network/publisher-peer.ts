@@ -20,7 +20,7 @@ import { wipe } from '../../trust/secretbox.ts'
 import { authorityDigest } from '../../trust/queries/state-digest.ts'
 import { writeCensus } from '../fleet-size.ts'
 
-const STOP_SEED = 'most often that is "ota-publish seed": stop it, and start it again afterwards'
+const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
 
 /** How this command reaches its network. */
 export interface PublisherNetworkOptions {
@@ -37,7 +37,7 @@ export interface PublisherPeerOptions {
   /** Null stays offline. */
   readonly network: PublisherNetworkOptions | null
   readonly log: Log
-  /** False: no store is opened, so that it works beside a command that holds it; default true. */
+  /** False skips opening the store, which another command may have locked. Default: true. */
   readonly feeds?: boolean
   /** Total limit for trees and patches; unlimited by default. */
   readonly uploadBytesPerSecond?: number
@@ -90,9 +90,9 @@ export class PublisherPeer extends Resource {
     if (this.#hasFeeds) await this.#startStore()
     if (this.#network !== null) this.#wire = this.own(await this.#createWire(this.#network))
     const store = this.#hasFeeds ? this.store : null
-    const parts = { clock: this.#publisher.clock, authority, pool, store, wire: this.#wire }
+    const deps = { clock: this.#publisher.clock, authority, pool, store, wire: this.#wire }
     const onChange = (): void => void evidence.write().catch(inBackground)
-    await this.own(new Replication(parts, { onChange })).ready()
+    await this.own(new Replication(deps, { onChange })).ready()
     if (this.#wire === null) return
     await this.#wire.ready()
     this.own({ close: async () => await this.saveCensus() })
@@ -109,10 +109,10 @@ export class PublisherPeer extends Resource {
 
   async #createWire(network: PublisherNetworkOptions): Promise<GossipNetwork> {
     const { clock, random, disk, places } = this.#publisher
-    const { identity, ...reach } = network
+    const { identity, ...connection } = network
     if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
-      throw new OtaError('USAGE', 'nodes of this network talk to members only', {
-        hint: 'take a slot, once: --invite FILE, which "ota-publish invite" writes'
+      throw new OtaError('USAGE', 'this network accepts connections from members only', {
+        hint: 'enrol once with --invite FILE, created by "ota-publish invite"'
       })
     }
     // A fixed port is part of an address that peers are configured with, so the key must persist.
@@ -121,26 +121,26 @@ export class PublisherPeer extends Resource {
     return createNetwork(
       { clock, random, log: this.#log },
       { authority: this.#authority, pool: this.pool, identity, channel: null },
-      { ...reach, keyPair, rendezvous: false }
+      { ...connection, keyPair, rendezvous: false }
     )
   }
 
   /**
-   * Appends a statement to every feed of the trust that this machine writes and that is not shut;
-   * returns how many. Before the first append peers are asked for longer copies (S26).
+   * Appends a statement to every active local feed that the trust lists, and returns their count.
+   * First checks whether peers have a longer copy of the feed (S26).
    */
   async append(statement: Bytes, settleMs: number): Promise<number> {
     const feeds = this.#authority.trustState.trust?.body.feeds ?? []
-    const shut = this.store.feeds().filter(({ state }) => state !== 'reading')
+    const inactive = this.store.feeds().filter(({ state }) => state !== 'reading')
     const pairs = await feedPairs(this.#publisher)
     try {
       let appended = 0
       for (const pair of pairs) {
-        const own = await this.store.ownFeed(pair)
-        const isListed = feeds.some((feed) => equal(feed, own.key))
-        if (!isListed || shut.some(({ key }) => equal(key, own.key))) continue
-        if (this.#wire !== null) await own.settle({ peers: 2, withinMs: settleMs })
-        await own.append(statement)
+        const localFeed = await this.store.ownFeed(pair)
+        const isListed = feeds.some((feed) => equal(feed, localFeed.key))
+        if (!isListed || inactive.some(({ key }) => equal(key, localFeed.key))) continue
+        if (this.#wire !== null) await localFeed.settle({ peers: 2, withinMs: settleMs })
+        await localFeed.append(statement)
         appended += 1
       }
       return appended
@@ -163,7 +163,7 @@ export class PublisherPeer extends Resource {
     return peers.filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
   }
 
-  /** Size of the fleet as seen from here. */
+  /** Estimates the fleet size from the census. */
   census(): number {
     return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
   }
@@ -186,7 +186,7 @@ export async function openEvidenceStore(
   return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })
 }
 
-/** Waits until `done` holds, looking twice a second; throws `late` when `withinMs` is over. */
+/** Polls `done` twice a second. Throws the error from `late` after `withinMs`. */
 export async function waitUntil(
   publisher: PublisherContext,
   done: () => boolean,

@@ -18,7 +18,7 @@ import { saveExcludePatterns, loadExcludePatterns } from '../exclusions.ts'
 /** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
 
-/** Builds one tree core from the folder it was packed from, unless the store holds it whole. */
+/** Builds a tree core from its packed folder, unless it is already stored. */
 export async function buildTree(
   publisher: PublisherContext,
   peer: PublisherPeer,
@@ -36,16 +36,13 @@ export async function buildTree(
   const pack = await packTree(disk, folder, artifact.platform)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `${folder} has changed since it was packed`, {
-      hint: 'put its files back as they were, or propose it again'
+      hint: 'restore its files, or propose it again'
     })
   }
   await peer.store.buildTreeCore(pack)
 }
 
-/**
- * Builds the patch core of an artifact from what `pack` kept, unless the store holds it whole;
- * false if its blocks are not on this machine.
- */
+/** Builds a patch core from the cache if needed. Returns false if its blocks are unavailable. */
 export async function buildPatches(
   publisher: PublisherContext,
   peer: PublisherPeer,
@@ -61,10 +58,7 @@ export async function buildPatches(
   return true
 }
 
-/**
- * Builds the core of a source from the bundle that `pack` kept, unless the store holds it whole;
- * false if the bundle is not on this machine.
- */
+/** Builds a source core from the cache if needed. Returns false if the bundle is unavailable. */
 export async function buildSourceCore(
   publisher: PublisherContext,
   peer: PublisherPeer,
@@ -77,7 +71,7 @@ export async function buildSourceCore(
   return true
 }
 
-/** Whether a tree core is whole here, or its folder is known. */
+/** Whether a tree core is stored or its packed folder is known. */
 export async function isTreeAvailable(
   publisher: PublisherContext,
   peer: PublisherPeer,
@@ -101,12 +95,12 @@ export function countCoreCopies(
 } {
   const holders = (core: CoreRef): number => peer.store.holders(core)
   const trees = artifacts.map(({ tree }) => holders(tree))
-  const least = trees.length === 0 ? 0 : Math.min(...trees)
+  const min = trees.length === 0 ? 0 : Math.min(...trees)
   const patches = artifacts.flatMap(({ patch }) => (patch === null ? [] : [holders(patch)]))
   return {
-    trees: least,
+    trees: min,
     patches: patches.length === 0 ? null : Math.min(...patches),
-    rarest: artifacts[trees.indexOf(least)]?.platform ?? null
+    rarest: artifacts[trees.indexOf(min)]?.platform ?? null
   }
 }
 
@@ -129,7 +123,7 @@ export async function pruneOldCores(
 ): Promise<number> {
   const stored = keptReleases(trustState)
   const keep = new Set(
-    stored.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(namesOf))
+    stored.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(contentIds))
   )
   const old = heldReleases(trustState).filter((release) => !stored.includes(release))
   let dropped = 0
@@ -178,7 +172,7 @@ function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
   return patch === null ? [tree] : [tree, patch]
 }
 
-function namesOf(artifact: Artifact | Source | null): readonly string[] {
+function contentIds(artifact: Artifact | Source | null): readonly string[] {
   if (artifact === null) return []
   if ('core' in artifact) return [toHex(artifact.core.key)]
   const keys: readonly Bytes[] = coresOf(artifact).map(({ key }) => key)

@@ -37,13 +37,13 @@ export interface ChannelStatus {
   readonly running: number
   readonly halted: boolean
   readonly completed: boolean
-  /** A quorum has ended it. */
+  /** True if a quorum aborted the release. */
   readonly aborted: boolean
   readonly brakes: Brakes
   /** Attestations per platform. */
   readonly attested: readonly Attestations[]
   readonly attestNeed: number
-  /** First shadows, votes of operators, and the key outside of the trust. */
+  /** Shadow results, operator votes and the external endorsement. */
   readonly assent: ApprovalsView
 }
 

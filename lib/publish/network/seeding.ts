@@ -27,7 +27,7 @@ export async function buildCores(
   const { source } = draft.body.release
   if (!(await buildSourceCore(publisher, peer, source)) && !isPublished) {
     throw new OtaError('INCOMPLETE', 'the source is not on this machine', {
-      hint: 'commit where it was packed: a bundle made again has other bytes'
+      hint: 'commit on the machine that packed it: source bundles are not reproducible'
     })
   }
   for (const artifact of draft.body.release.artifacts) {
@@ -44,9 +44,9 @@ export async function buildCores(
 export interface Copies {
   /** Peers with every tree core or, for other statements, with the same trust state. */
   readonly whole: number
-  /** Peers that hold every patch core whole; null where there is none. */
+  /** Peers with every patch core; null if there are no patches. */
   readonly patches: number | null
-  /** ` of linux-arm64` where a release is for several platforms: each node holds its own. */
+  /** Names the least replicated platform, as ` of linux-arm64`. Empty for a single platform. */
   readonly of: string
 }
 
@@ -62,7 +62,7 @@ export async function waitForCopies(
 ): Promise<Copies> {
   if (wait === 'alone' || peer.wire === null) return { whole: 0, patches: null, of: '' }
   const count = (): Copies => countCopies(peer, draft)
-  const later = draft.body.tag === 'release' ? ': behind another rollout they fetch it later' : ''
+  const later = draft.body.tag === 'release' ? '; they wait for any earlier rollout' : ''
   const withinMs = context.timeoutMs ?? WAIT_MS
   await waitUntil(
     publisher,
@@ -80,7 +80,7 @@ export async function waitForCopies(
         const { whole, of } = count()
         const have = `${whole} of ${wait} full copies${of} elsewhere`
         return new OtaError('NOT_SEEDED', `${draftName(draft)} is committed, but has ${have}`, {
-          hint: `keep "ota-publish seed" running until nodes hold it${later}`,
+          hint: `keep "ota-publish seed" running until nodes have downloaded it${later}`,
           facts: { have: whole, need: wait }
         })
       }

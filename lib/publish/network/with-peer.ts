@@ -35,7 +35,7 @@ export async function withPeer<T>(
   }
 }
 
-/** Waits until `isHere` is true. A timeout is not an error. */
+/** Waits until `isDone` is true. A timeout is not an error. */
 export async function syncUntil(
   { out, signal }: OperationOptions,
   {

@@ -25,8 +25,8 @@ export interface PatchBaseQuery {
 }
 
 /**
- * Releases that most nodes run when the next one comes: the last three of each channel that have
- * this platform, newest first, each tree once, at most eight.
+ * Selects the releases that nodes most likely run: the last three of each channel for this
+ * platform. Returns at most eight distinct trees, newest first.
  */
 export function defaultPatchBases({
   trustState,
@@ -45,11 +45,14 @@ export function defaultPatchBases({
 /** Resolves explicit bases. Throws `USAGE` if one lacks the platform or there are over eight. */
 export function namedBases(query: PatchBaseQuery, ids: readonly Bytes[]): readonly PatchBase[] {
   const { trustState, platform, treeDigest } = query
-  const found = ids.map((id) => baseNamed(trustState, id, platform))
+  const found = ids.map((id) => resolveBase(trustState, id, platform))
   const same = found.find(({ artifact }) => equal(artifact.treeDigest, treeDigest))
   if (same !== undefined) {
     const name = toShortZ32(same.release.id)
-    throw new OtaError('USAGE', `--patch-from ${name}: it has the very tree that is packed`)
+    throw new OtaError(
+      'USAGE',
+      `--patch-from ${name}: its tree is identical to the one being packed`
+    )
   }
   const bases = distinct(newestFirst(found))
   if (bases.length <= maxPatchBases) return bases
@@ -59,15 +62,16 @@ export function namedBases(query: PatchBaseQuery, ids: readonly Bytes[]): readon
   )
 }
 
-function baseNamed(trustState: TrustState, id: Bytes, platform: string): PatchBase {
-  const any = trustState.held.get(toHex(id))?.parsed
-  if (any?.tag !== 'release') throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
-  const [base] = onPlatform([any.known], platform)
+function resolveBase(trustState: TrustState, id: Bytes, platform: string): PatchBase {
+  const parsed = trustState.held.get(toHex(id))?.parsed
+  if (parsed?.tag !== 'release')
+    throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
+  const [base] = onPlatform([parsed.known], platform)
   if (base !== undefined) return base
-  const has = any.known.body.artifacts.map((artifact) => artifact.platform).join(', ')
+  const platforms = parsed.known.body.artifacts.map((artifact) => artifact.platform).join(', ')
   const name = toShortZ32(id)
-  throw new OtaError('USAGE', `--patch-from ${name}: it has nothing for ${platform}`, {
-    hint: has === '' ? 'it is a source release' : `it has ${has}`
+  throw new OtaError('USAGE', `--patch-from ${name}: it has no build for ${platform}`, {
+    hint: platforms === '' ? 'it is a source release' : `it has ${platforms}`
   })
 }
 

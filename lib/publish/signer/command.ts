@@ -9,7 +9,7 @@ const SIGNATURE_BYTES = 64
 const OUTPUT_BYTES_MAX = 4_096
 
 export interface SignCommand {
-  /** The program and its arguments; started as it is, without a shell. */
+  /** The program and its arguments, run without a shell. */
   readonly argv: readonly string[]
   readonly timeoutMs: number
   readonly signal: AbortSignal
@@ -24,15 +24,15 @@ export async function signWithCommand(command: SignCommand, message: Bytes): Pro
   const name = command.argv[0] ?? ''
   const { exit, output } = await run(command, message)
   if (exit !== '0') {
-    throw new OtaError('SIGNER_FAILED', `the signing program ${name} ended with ${exit}`, {
+    throw new OtaError('SIGNER_FAILED', `the signing program ${name} exited with ${exit}`, {
       hint: 'nothing was signed; see its output above'
     })
   }
   if (output.byteLength === SIGNATURE_BYTES) return output
-  const many = output.byteLength > OUTPUT_BYTES_MAX ? 'more than 4096' : output.byteLength
-  const have = `${many} ${many === 1 ? 'byte' : 'bytes'}`
+  const count = output.byteLength > OUTPUT_BYTES_MAX ? 'more than 4096' : output.byteLength
+  const have = `${count} ${count === 1 ? 'byte' : 'bytes'}`
   throw new OtaError('SIGNER_FAILED', `the signing program ${name} printed ${have}, need 64`, {
-    hint: 'it must print the raw signature alone: no text, no line end'
+    hint: 'it must print only the raw signature, without text or a newline'
   })
 }
 
@@ -65,7 +65,9 @@ function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<
     child.stdout.on('data', (part: Bytes) => {
       if (output.byteLength <= OUTPUT_BYTES_MAX) output = concat([output, part])
     })
-    child.once('close', (code, by) => settle(() => resolve({ exit: String(code ?? by), output })))
+    child.once('close', (code, exitSignal) =>
+      settle(() => resolve({ exit: String(code ?? exitSignal), output }))
+    )
     if (signal.aborted) onAbort()
   })
 }
@@ -79,7 +81,7 @@ function spawnError(name: string, cause: unknown): OtaError {
 }
 
 function timeoutError(name: string, timeoutMs: number): OtaError {
-  const text = `the signing program ${name} gave no signature in ${timeoutMs / 1_000} s`
+  const text = `the signing program ${name} timed out after ${timeoutMs / 1_000} s`
   return new OtaError('TIMEOUT', text, { hint: 'increase --timeout' })
 }
 

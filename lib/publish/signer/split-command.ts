@@ -8,28 +8,28 @@ const BLANK = /[ \t]/
  * command.
  */
 export function splitCommand(text: string): readonly string[] {
-  const words: string[] = []
+  const args: string[] = []
   let arg: string | null = null
   for (let at = 0; at < text.length; at++) {
     const char = text.charAt(at)
     if (BLANK.test(char)) {
-      if (arg !== null) words.push(arg)
+      if (arg !== null) args.push(arg)
       arg = null
       continue
     }
-    const [part, next] = char === "'" || char === '"' ? quoted(text, at) : bare(text, at)
+    const [part, next] = char === "'" || char === '"' ? readQuoted(text, at) : readChar(text, at)
     arg = (arg ?? '') + part
     at = next
   }
-  if (arg !== null) words.push(arg)
-  if ((words[0] ?? '') !== '') return words
+  if (arg !== null) args.push(arg)
+  if ((args[0] ?? '') !== '') return args
   throw new OtaError('USAGE', '--sign-with names no program', {
-    hint: 'write it as --sign-with "PROGRAM ARG...", or --sign-with ssh-agent'
+    hint: 'use --sign-with "PROGRAM ARG...", or --sign-with ssh-agent'
   })
 }
 
 /** Returns the quoted text and the index of the closing quote. */
-function quoted(text: string, start: number): readonly [string, number] {
+function readQuoted(text: string, start: number): readonly [string, number] {
   const quote = text.charAt(start)
   let part = ''
   for (let at = start + 1; at < text.length; at++) {
@@ -39,7 +39,7 @@ function quoted(text: string, start: number): readonly [string, number] {
       part += char
       continue
     }
-    const [escaped, next] = bare(text, at)
+    const [escaped, next] = readChar(text, at)
     part += escaped
     at = next
   }
@@ -47,8 +47,8 @@ function quoted(text: string, start: number): readonly [string, number] {
 }
 
 /** Reads one possibly escaped character. */
-function bare(text: string, at: number): readonly [string, number] {
+function readChar(text: string, at: number): readonly [string, number] {
   if (text.charAt(at) !== '\\') return [text.charAt(at), at]
   if (at + 1 < text.length) return [text.charAt(at + 1), at + 1]
-  throw new OtaError('USAGE', '--sign-with ends in a \\ with nothing behind it')
+  throw new OtaError('USAGE', '--sign-with has a trailing \\')
 }

@@ -5,8 +5,8 @@ import { KIB } from '../../base/units.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 
 /**
- * The part of the OpenSSH agent protocol (draft-miller-ssh-agent) that signing needs: list the
- * keys, sign with one. Ed25519 only; the agent signs the bytes themselves, which is what we need.
+ * A minimal OpenSSH agent client (draft-miller-ssh-agent) that lists keys and signs. It supports
+ * only Ed25519, for which the agent signs the message without hashing it first.
  */
 const REQUEST_IDENTITIES = 11
 const IDENTITIES_ANSWER = 12
@@ -29,19 +29,19 @@ export interface Agent {
  * is unreachable, lacks the key or refuses.
  */
 export async function signWithAgent(agent: Agent, key: Bytes, message: Bytes): Promise<Bytes> {
-  return await withAgent(agent, async (ask) => {
-    const held = identities(await ask(new Uint8Array([REQUEST_IDENTITIES])))
-    if (!held.some((candidate) => equal(candidate, key))) throw keyNotFoundError(held.length)
+  return await withAgent(agent, async (send) => {
+    const keys = parseIdentities(await send(new Uint8Array([REQUEST_IDENTITIES])))
+    if (!keys.some((candidate) => equal(candidate, key))) throw keyNotFoundError(keys.length)
     const blob = concat([text(ED25519), string(key)])
     const flags = new Uint8Array(4)
     const request = [new Uint8Array([SIGN_REQUEST]), string(blob), string(message), flags]
-    return signatureOf(await ask(concat(request)))
+    return parseSignature(await send(concat(request)))
   })
 }
 
 /** Parses the Ed25519 keys in an identities response. */
-function identities(answer: Bytes): readonly Bytes[] {
-  const reader = new ResponseReader(answer, IDENTITIES_ANSWER)
+function parseIdentities(response: Bytes): readonly Bytes[] {
+  const reader = new ResponseReader(response, IDENTITIES_ANSWER)
   const count = reader.u32()
   if (count > IDENTITIES_MAX) throw protocolError()
   const keys: Bytes[] = []
@@ -56,34 +56,34 @@ function identities(answer: Bytes): readonly Bytes[] {
 /** The 32 bytes in an OpenSSH public key blob; null for any other kind of key. */
 export function ed25519Key(blob: Bytes): Bytes | null {
   const head = text(ED25519)
-  const isOurs = blob.byteLength === head.byteLength + 36 && equal(blob.subarray(0, 15), head)
-  return isOurs ? blob.slice(head.byteLength + 4) : null
+  const isEd25519 = blob.byteLength === head.byteLength + 36 && equal(blob.subarray(0, 15), head)
+  return isEd25519 ? blob.slice(head.byteLength + 4) : null
 }
 
-function signatureOf(answer: Bytes): Bytes {
-  if (answer[0] === FAILURE) {
+function parseSignature(response: Bytes): Bytes {
+  if (response[0] === FAILURE) {
     throw new OtaError('SIGNER_FAILED', 'ssh-agent refuses to sign with this key', {
-      hint: 'a key added with ssh-add -c asks on its own screen; see: ssh-add -l'
+      hint: 'a key added with ssh-add -c needs confirmation; see: ssh-add -l'
     })
   }
-  const signature = new ResponseReader(new ResponseReader(answer, SIGN_RESPONSE).string(), null)
+  const signature = new ResponseReader(new ResponseReader(response, SIGN_RESPONSE).string(), null)
   const kind = toText(signature.string())
   const bytes = signature.string()
   if (kind === ED25519 && bytes.byteLength === 64) return copy(bytes)
-  throw new OtaError('SIGNER_FAILED', 'ssh-agent gave a signature of another kind than Ed25519')
+  throw new OtaError('SIGNER_FAILED', 'ssh-agent returned a signature that is not Ed25519')
 }
 
-type Ask = (request: Bytes) => Promise<Bytes>
+type SendRequest = (request: Bytes) => Promise<Bytes>
 
 /** Runs sequential requests on one connection, then closes it. */
-async function withAgent<T>(agent: Agent, action: (ask: Ask) => Promise<T>): Promise<T> {
+async function withAgent<T>(agent: Agent, action: (send: SendRequest) => Promise<T>): Promise<T> {
   const socket = createConnection(agent.socketPath)
   const reader = new FrameReader(socket)
   const stop = (error: OtaError): void => reader.fail(error)
   const timer = setTimeout(() => stop(timeoutError(agent.timeoutMs)), agent.timeoutMs)
-  const onAbort = (): void => stop(new OtaError('SIGNER_FAILED', 'stopped while ssh-agent signed'))
+  const onAbort = (): void => stop(new OtaError('SIGNER_FAILED', 'ssh-agent signing was cancelled'))
   agent.signal.addEventListener('abort', onAbort, { once: true })
-  socket.on('error', (cause) => stop(unreachable(agent.socketPath, cause)))
+  socket.on('error', (cause) => stop(connectError(agent.socketPath, cause)))
   socket.on('close', () => stop(protocolError()))
   try {
     return await action(async (request) => {
@@ -176,17 +176,17 @@ function text(arg: string): Bytes {
   return string(fromText(arg))
 }
 
-function keyNotFoundError(held: number): OtaError {
+function keyNotFoundError(count: number): OtaError {
   const have =
-    held === 0 ? 'no Ed25519 key' : `${held} other Ed25519 ${held === 1 ? 'key' : 'keys'}`
+    count === 0 ? 'no Ed25519 key' : `${count} other Ed25519 ${count === 1 ? 'key' : 'keys'}`
   return new OtaError('SIGNER_FAILED', `ssh-agent does not hold this key; it holds ${have}`, {
     hint: 'add it: ssh-add KEYFILE'
   })
 }
 
-function unreachable(path: string, cause: unknown): OtaError {
+function connectError(path: string, cause: unknown): OtaError {
   const reason = errnoOf(cause) ?? 'no answer'
-  return new OtaError('SIGNER_FAILED', `no ssh-agent answers at ${path}: ${reason}`, {
+  return new OtaError('SIGNER_FAILED', `cannot connect to ssh-agent at ${path}: ${reason}`, {
     hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE',
     cause
   })
@@ -197,7 +197,7 @@ function protocolError(): OtaError {
 }
 
 function timeoutError(timeoutMs: number): OtaError {
-  return new OtaError('TIMEOUT', `ssh-agent gave no signature in ${timeoutMs / 1_000} s`, {
-    hint: 'it may wait for a confirmation; increase --timeout'
+  return new OtaError('TIMEOUT', `ssh-agent timed out after ${timeoutMs / 1_000} s`, {
+    hint: 'it may be waiting for confirmation; increase --timeout'
   })
 }

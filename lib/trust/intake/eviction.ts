@@ -78,14 +78,16 @@ function isPermanent(parsed: ParsedStatement): boolean {
   }
 }
 
-function sharesQuota(held: ParsedStatement, parsed: ParsedStatement): boolean {
-  if (parsed.tag === 'revoke' || held.tag === 'revoke') {
-    if (held.tag !== parsed.tag) return false
-    return held.known.signers.some((key) => parsed.known.signers.some((other) => equal(key, other)))
+function sharesQuota(existing: ParsedStatement, parsed: ParsedStatement): boolean {
+  if (parsed.tag === 'revoke' || existing.tag === 'revoke') {
+    if (existing.tag !== parsed.tag) return false
+    return existing.known.signers.some((key) =>
+      parsed.known.signers.some((other) => equal(key, other))
+    )
   }
-  const isNamed = 'head' in parsed.known.body && 'head' in held.known.body
-  if (!isNamed || held.tag !== parsed.tag) return false
-  return equal(held.known.body.head.trustId, parsed.known.body.head.trustId)
+  const isNamed = 'head' in parsed.known.body && 'head' in existing.known.body
+  if (!isNamed || existing.tag !== parsed.tag) return false
+  return equal(existing.known.body.head.trustId, parsed.known.body.head.trustId)
 }
 
 /** An evictable statement other than an admitted release. Lower ranks are evicted first. */
