@@ -35,6 +35,6 @@ test('S48 evidence dated over five minutes ahead of the peers fails with CLOCK_S
   t.is(await publishWithSkews([-60 * MINUTE, 0, 0]), 3, 'one outlier among three peers is ignored')
   t.is(await publishWithSkews([60 * MINUTE]), 1, 'a slow local clock is accepted')
   const message = String(await publishWithSkews([-12 * MINUTE, -12 * MINUTE, 0]))
-  t.ok(message.startsWith('CLOCK_SKEW: brake x is of no effect yet: this clock is 12'), message)
+  t.ok(message.startsWith('CLOCK_SKEW: brake x has no effect yet: this clock is 12'), message)
   t.ok(message.includes('nodes will accept this one in 7'), message)
 })

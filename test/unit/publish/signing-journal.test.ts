@@ -168,7 +168,7 @@ test('the trust summary says how many signers may be lost', (t) => {
   t.ok(explainTrust(trustOf(1, 5, 3))[1]?.startsWith('you may lose 2 signers;'))
   t.is(trustWarnings(trustOf(1, 3, 2)).length, 0)
   t.is(trustWarnings(trustOf(1, 3, 3)).length, 2)
-  t.ok(trustWarnings(trustOf(1, 1, 1))[0]?.includes('decides alone'))
+  t.ok(trustWarnings(trustOf(1, 1, 1))[0]?.includes('can sign alone'))
 })
 
 function trustOf(version: number, size: number, threshold: number): Trust {

@@ -20,7 +20,9 @@ test(
     const undelivered = await signers.run('a', ...brake, ...offline, '-y', '--json')
     t.is(undelivered.exit, 75)
     t.is(undelivered.lines.at(-1)?.code, 'NO_PEERS', 'stored locally only')
-    t.ok(/^brake \w{8} is signed and kept here, but nobody answers$/.test(errorOf(undelivered)))
+    t.ok(
+      /^brake \w{8} is signed and stored locally, but no peer responded$/.test(errorOf(undelivered))
+    )
 
     const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
     const seeding = await signers.start('a', 'seed', 'seed', ...local)

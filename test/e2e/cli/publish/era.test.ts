@@ -24,7 +24,7 @@ test(
 
     const short = await signers.run('a', 'era', 'date', 'mesh-2', '--at', '8d', ...offline)
     t.is(short.exit, 40)
-    t.ok(short.stderr.includes('needs 95 % of the fleet: nobody was heard'))
+    t.ok(short.stderr.includes('needs 95 % of the fleet: no node has reported'))
     const soon = await signers.run(
       'a',
       'era',

@@ -21,7 +21,7 @@ test('a key file is encrypted and private, and a card carries nothing secret', a
   t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
   const again = await signers.run('a', 'keys', 'new', '--label', 'a', '--passphrase-fd', '3')
   t.is(again.exit, 2)
-  t.is(errorOf(again), 'there is a key "a" already')
+  t.is(errorOf(again), 'key "a" already exists')
 })
 
 test('init --solo creates a single-signer network and warns about it', async (t) => {

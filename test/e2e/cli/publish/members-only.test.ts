@@ -10,7 +10,7 @@ test('S113 only publishers with a slot can connect', { timeout: 180_000 }, async
   const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
 
   const outside = await signers.run('a', 'seed', ...local)
-  t.is(errorOf(outside), 'nodes of this network talk to members only')
+  t.is(errorOf(outside), 'this network accepts connections from members only')
   t.ok(hintOf(outside).includes('--invite FILE'))
   // Separate invites, because two publishers sharing one could pick the same slot.
   for (const label of ['a', 'b']) {

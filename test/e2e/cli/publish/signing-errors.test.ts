@@ -42,7 +42,7 @@ test('a wrong build, a reused number, a wrong file and an unknown key are reject
   await signers.newKey('d')
   const unknownKey = await signers.run('d', 'sign', 't1.req', ...args)
   t.is(unknownKey.lines.at(-1)?.code, 'BAD_KEY')
-  t.ok(errorOf(unknownKey).startsWith('no key here has a part in trust 1'))
+  t.ok(errorOf(unknownKey).startsWith('no local key may sign trust 1'))
   const otherNetwork = 'y'.repeat(51) + 'o'
   const other = await signers.run('a', 'join', otherNetwork, '--bootstrap', 'none')
   t.is(other.exit, 2)

@@ -40,7 +40,7 @@ test('usage errors are reported before any prompt or write', async (t) => {
     [
       ['propose', 'x.pack', '--channel', 'c', '--kind', 'code'],
       12,
-      'this home follows no network yet'
+      'this home has not joined a network'
     ],
     [['commit', 'none.req'], 2, 'there is no file none.req'],
     [['review', 'a.card'], 11, 'a.card is a card file, need a request file'],
@@ -62,9 +62,9 @@ test('a threshold that two disjoint groups can meet needs --allow-split (S95)', 
   const split = await signers.run('a', ...init, '--release', '1', '--json')
   t.is(split.exit, 2)
   t.is(split.lines.at(-1)?.code, 'SPLIT_QUORUM')
-  t.is(hintOf(split), 'use at least 2, or say --allow-split')
+  t.is(hintOf(split), 'use at least 2, or pass --allow-split')
   const allowed = await signers.run('a', ...init, '--release', '1', '--allow-split')
   t.is(allowed.exit, 0)
   const strict = await signers.run('a', ...init)
-  t.ok(strict.stderr.includes('role root needs all 2 keys: lose one and it can never act again'))
+  t.ok(strict.stderr.includes('role root needs all 2 keys: losing one disables it permanently'))
 })

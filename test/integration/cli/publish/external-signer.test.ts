@@ -131,14 +131,14 @@ test('a signing program that fails, hangs or returns bad output is rejected', as
   const newKeyArgs = ['keys', 'new', '--label', 'h', '--public', token.key, '--sign-with']
   const card = ['-o', 'file:h.card']
   const cases: readonly [string, string, number, string][] = [
-    ['refuse', 'SIGNER_FAILED', 1, `the signing program ${process.execPath} ended with 7`],
+    ['refuse', 'SIGNER_FAILED', 1, `the signing program ${process.execPath} exited with 7`],
     [
       'hex',
       'SIGNER_FAILED',
       1,
       `the signing program ${process.execPath} printed 128 bytes, need 64`
     ],
-    ['other', 'BAD_SIGNATURE', 11, 'what signs for "h" gave no signature of that key']
+    ['other', 'BAD_SIGNATURE', 11, 'the external signer returned an invalid signature for "h"']
   ]
   for (const [mode, code, exit, message] of cases) {
     const result = await signers.run(
@@ -163,7 +163,7 @@ test('a signing program that fails, hangs or returns bad output is rejected', as
     '1s'
   )
   t.is(hang.exit, 75)
-  t.ok(errorOf(hang).endsWith('gave no signature in 1 s'))
+  t.ok(errorOf(hang).endsWith('timed out after 1 s'))
   const none = await signers.run('h', ...newKeyArgs, '/no/such/program', ...card)
   t.is(none.exit, 1)
   t.is(errorOf(none), 'the signing program /no/such/program cannot be started: ENOENT')
@@ -300,13 +300,13 @@ test('a missing or misbehaving ssh-agent is reported', async (t) => {
   signers.person('gone', { SSH_AUTH_SOCK: signers.file('gone') })
   const gone = await signers.run('gone', ...newKeyArgs)
   t.is(gone.exit, 1)
-  t.is(errorOf(gone), `no ssh-agent answers at ${signers.file('gone')}: ENOENT`)
+  t.is(errorOf(gone), `cannot connect to ssh-agent at ${signers.file('gone')}: ENOENT`)
 
   const answers: readonly [string, string, string][] = [
     ['HTTP/1.1 400 Bad Request\r\n\r\n', '2m', 'invalid ssh-agent response at SSH_AUTH_SOCK'],
     ['\0\0\0\x01\x05', '2m', 'invalid ssh-agent response at SSH_AUTH_SOCK'],
     ['\0\0\0\x05\x0c\xff\xff\xff\xff', '2m', 'invalid ssh-agent response at SSH_AUTH_SOCK'],
-    ['\0\0\0\x05', '1s', 'ssh-agent gave no signature in 1 s']
+    ['\0\0\0\x05', '1s', 'ssh-agent timed out after 1 s']
   ]
   for (const [index, [answer, timeout, message]] of answers.entries()) {
     const path = signers.file(`strange-${index}`)

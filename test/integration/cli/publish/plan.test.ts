@@ -29,5 +29,5 @@ test('a policy that could widen by mistake is refused with its path (S57)', asyn
   signers.writeBuild('build', '2.0.0-rc.1')
   await signers.must('a', 'pack', 'build', '-o', 'app.pack')
   const prerelease = await signers.run('a', ...propose)
-  t.is(errorOf(prerelease), '"2.0.0-rc.1" is a pre-release, channel stable takes none')
+  t.is(errorOf(prerelease), '"2.0.0-rc.1" is a pre-release and not allowed on channel stable')
 })

@@ -49,7 +49,7 @@ test('a signer behind an air gap reviews, rebuilds and signs with the request al
   const verified = await signers.run('far', 'verify', 'file:usb/r1.req', 'file:usb/r1.sig')
   t.is(verified.exit, 12)
   t.ok(verified.stdout.includes('1 valid signature, trust unknown'))
-  t.is(hintOf(verified), 'follow its network first: ota-publish join JOIN')
+  t.is(hintOf(verified), 'join its network first: ota-publish join JOIN')
   t.alike(
     readdirSync(signers.file('home-far')).toSorted(),
     ['keys', 'packs'],
@@ -79,7 +79,7 @@ test('--key is required with several keys and no trust', async (t) => {
   }
   const unnamed = await signers.run('far', 'sign', 'file:r1.req', '-y')
   t.is(unnamed.exit, 2)
-  t.is(errorOf(unnamed), 'there are 2 keys here and the trust is not')
+  t.is(errorOf(unnamed), 'cannot choose among 2 local keys without the trust')
   const named = await signers.run(
     'far',
     'sign',

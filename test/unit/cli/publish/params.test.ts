@@ -53,7 +53,7 @@ test('a parameter release is validated and compared with the previous release', 
   await signers.must('a', 'pack', 'file:build', '-o', 'file:r3.pack')
   const code = await signers.run('a', 'propose', 'file:r3.pack', ...kind, 'file:r3.req')
   t.is(code.exit, 2)
-  t.ok(errorOf(code).startsWith('--kind params: "main.js" is not as in release '))
+  t.ok(errorOf(code).startsWith('--kind params: "main.js" differs from release '))
 
   writeVersion(signers, '1.2.0', null)
   await signers.propose('a', 'r4')

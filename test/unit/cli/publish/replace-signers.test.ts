@@ -47,8 +47,8 @@ test('a whole quorum is swapped without giving up the live release (S91)', async
   t.is(errorOf(orphans), `trust 2 leaves ${short} (stable) without quorum`)
   t.is(
     hintOf(orphans),
-    `let 2 of d, e, f run: ota-publish sign ${short}; give their answers to this commit too, ` +
-      `or give up with --drop ${short}`
+    `have 2 of d, e, f run: ota-publish sign ${short}; add their answers to this commit, ` +
+      `or abandon the release with --drop ${short}`
   )
   t.is(orphans.lines.at(-1)?.data['ids'], release)
 
@@ -191,5 +191,5 @@ test('drafts skip numbers already signed, and a higher number can be requested',
   const third = await signers.must('a', 'trust', 'propose', '--expires', '20d', '-o', 'file:t3.req')
   t.is(third['version'], 3, 'a corrected draft takes the next version')
   const first = await signers.run('a', 'trust', 'propose', '--number', '1')
-  t.is(errorOf(first), '--number 1: trust 1 is in force already')
+  t.is(errorOf(first), '--number 1: trust 1 is already in force')
 })

@@ -118,7 +118,7 @@ test('builds are checked per platform, and unchecked platforms are listed', asyn
   const review = ['review', 'file:r1.req']
   const unnamed = await signers.run('b', ...review, '--build', 'file:my-linux')
   t.is(unnamed.exit, 2)
-  t.ok(errorOf(unnamed).startsWith('the release has nothing for '))
+  t.ok(errorOf(unnamed).startsWith('the release has no build for '))
   t.ok(hintOf(unnamed).includes('it has linux-arm64, darwin-arm64'))
 
   const one = await signers.run(
