@@ -38,7 +38,7 @@ import { readNetworkOptions } from './network-options.ts'
 import { buildCores, waitForCopies, type Copies } from '../../publish/network/seeding.ts'
 
 const COUNTDOWN_MS = 10 * SECOND
-/** How long peers are asked for longer copies of an own feed before it is appended to. */
+/** How long to wait for a longer copy of a local feed from peers before appending to it. */
 const SETTLE_MS = 2 * SECOND
 
 export interface Commit {
@@ -49,7 +49,7 @@ export interface Commit {
   /** `alone`, or how many other peers must hold it. */
   readonly wait: 'alone' | number
   /** For a trust: releases to drop and extra release signatures. */
-  readonly taken: TrustCarryover
+  readonly carryover: TrustCarryover
 }
 
 /**
@@ -81,11 +81,11 @@ export async function commitDraft(
   const online = alone ? null : await readNetworkOptions(context, publisher)
   return await withPeer(context, { desk: publisher, authority, network: online }, async (peer) => {
     await buildCores(context, publisher, { station: peer, trustState: authority.trustState }, draft)
-    refuseVerdict(draft, await authority.intake(bytes, 'commit'))
+    requireAdmitted(draft, await authority.intake(bytes, 'commit'))
     // Releases must follow the trust that authorises their new signers.
-    const improved = await addReleaseSignatures(context, authority, commit)
+    const updated = await addReleaseSignatures(context, authority, commit)
     const feeds = await peer.append(bytes, SETTLE_MS)
-    for (const release of improved) await peer.append(release, 0)
+    for (const release of updated) await peer.append(release, 0)
     const copies = await waitForCopies(context, publisher, peer, commit)
     if (draft.body.tag === 'release') await pruneOldCores(publisher, peer, authority.trustState)
     return report(context, { draft, feeds, copies, authority, counted })
@@ -96,30 +96,30 @@ export async function commitDraft(
 async function addReleaseSignatures(
   { out }: CommandContext,
   authority: Authority,
-  { draft, taken }: Commit
+  { draft, carryover }: Commit
 ): Promise<readonly Bytes[]> {
   if (draft.body.tag !== 'trust') return []
-  const { answers } = taken
-  const idle = countUnlistedAnswers(draft.body.trust, answers)
-  if (idle > 0)
+  const { answers } = carryover
+  const unlisted = countUnlistedAnswers(draft.body.trust, answers)
+  if (unlisted > 0)
     out.warn(
-      `${pluralize(idle, 'signature')} on releases left out: ${draftName(draft)} does not list them`
+      `${pluralize(unlisted, 'release signature')} ignored: ${draftName(draft)} does not list the keys`
     )
-  const improved = mergeReleaseSignatures(draft.body.trust, answers)
-  for (const bytes of improved) {
+  const updated = mergeReleaseSignatures(draft.body.trust, answers)
+  for (const bytes of updated) {
     const verdict = await authority.intake(bytes, 'commit')
     if (verdict.tag === 'refused') throw new OtaError(verdict.code, verdict.message)
   }
-  if (improved.length > 0)
-    out.note(`took along ${pluralize(improved.length, 'release')} signed again`)
-  return improved
+  if (updated.length > 0)
+    out.note(`added new signatures to ${pluralize(updated.length, 'release')}`)
+  return updated
 }
 
-/** Every entry that counts; `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE` where it is not enough. */
+/** Returns the eligible signatures. Throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE`. */
 async function countedEntries(
   context: CommandContext,
   publisher: PublisherContext,
-  { draft, entries, word: arg }: Commit
+  { draft, entries, requestName: arg }: Commit
 ) {
   const authority = await openAuthority(publisher)
   const trust = await effectiveTrust(publisher, draft, authority?.trustState ?? null)
@@ -141,28 +141,25 @@ async function countedEntries(
 async function validateCommit(
   context: CommandContext,
   publisher: PublisherContext,
-  { draft, taken }: Commit,
+  { draft, carryover }: Commit,
   entries: readonly Entry[]
 ): Promise<void> {
   const { trustState } = await requireAuthority(publisher)
   if (!equal(trustState.network, draft.network)) {
-    throw new OtaError(
-      'WRONG_NETWORK',
-      `${draftName(draft)} is for another network than this home's`
-    )
+    throw new OtaError('WRONG_NETWORK', `${draftName(draft)} is for another network`)
   }
   if (draft.body.tag === 'trust') {
-    checkNoOrphans(trustState, draft.body.trust, taken)
+    checkNoOrphans(trustState, draft.body.trust, carryover)
     warnEndedReleases(context, trustState, draft.body.trust)
     for (const { id, body } of lapsingEras(trustState, draft.body.trust)) {
-      const who = 'its new signers run: ota-publish sign'
+      const remedy = 'its new signers run: ota-publish sign'
       context.out.warn(
-        `era "${escapeText(body.name)}" loses its quorum; ${who} ${context.out.id(id)}`
+        `era "${escapeText(body.name)}" loses its quorum; ${remedy} ${context.out.id(id)}`
       )
     }
   }
   const statement = { ...draft.statement, entries }
-  refuseVerdict(draft, admit(trustState, statement, publisher.clock.wallMs()))
+  requireAdmitted(draft, admit(trustState, statement, publisher.clock.wallMs()))
 }
 
 /** Warns that releases of an older epoch keep running but can no longer be installed. */
@@ -171,11 +168,11 @@ function warnEndedReleases({ out }: CommandContext, trustState: TrustState, next
   if (ended.length === 0) return
   const names = ended.map(({ id, body }) => `${out.id(id)} (${body.channel})`).join(', ')
   out.warn(
-    `epoch ${next.epoch} ends ${names}: nodes keep running it, propose it again for new ones`
+    `epoch ${next.epoch} ends ${names}: nodes keep running it; propose it again for new nodes`
   )
 }
 
-function refuseVerdict(draft: Draft, verdict: AdmissionVerdict): void {
+function requireAdmitted(draft: Draft, verdict: AdmissionVerdict): void {
   if (verdict.tag !== 'refused' && verdict.tag !== 'pending') return
   throw new OtaError(verdict.code, `${draftName(draft)}: ${verdict.message}`)
 }
@@ -218,12 +215,13 @@ function report(
     return { data }
   }
   const live = `appended to ${pluralize(feeds, 'feed')}, live`
-  const keep = 'keep `ota-publish seed` running until nodes hold it'
-  const held = draft.body.tag === 'release' ? 'full copies' : 'peers with it'
-  const text = whole === 0 ? `${live}; 0 ${held} elsewhere: ${keep}` : `${live}; ${whole} ${held}`
+  const seedHint = 'keep `ota-publish seed` running until nodes hold it'
+  const noun = draft.body.tag === 'release' ? 'full copies' : 'copies'
+  const text =
+    whole === 0 ? `${live}; 0 ${noun} elsewhere: ${seedHint}` : `${live}; ${whole} ${noun}`
   context.out.result('commit', data, text)
   if (whole > 0 && patches === 0) {
-    context.out.note('no peer has all its patches: with `ota-publish seed` updates stay small')
+    context.out.note('no peer has all its patches: run `ota-publish seed` to keep downloads small')
   }
   return { data }
 }

@@ -29,7 +29,7 @@ export const proposeFlags: FlagTable = {
   ...output
 }
 
-/** What every draft of a trust takes. */
+/** Flags shared by the commands that draft a trust. */
 const draftFlags: FlagTable = {
   need: { type: 'list' },
   feed: { type: 'list' },

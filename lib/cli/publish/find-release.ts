@@ -12,7 +12,7 @@ import { resolveRelease } from '../../publish/trust-store.ts'
 import { syncUntil, withPeer } from '../../publish/network/with-peer.ts'
 import { readNetworkOptions } from './network-options.ts'
 
-/** How long peers are asked for a release that this home does not hold. */
+/** How long to query peers for a release that is not stored locally. */
 const FIND_MS = 10 * SECOND
 
 /**
@@ -26,8 +26,8 @@ export async function findAdmittedRelease(
   authority: Authority,
   arg: string
 ): Promise<KnownRelease> {
-  if (!isHere(authority.trustState, arg) && !context.flags.has('alone')) {
-    await askPeers(context, publisher, authority, arg)
+  if (!isStored(authority.trustState, arg) && !context.flags.has('alone')) {
+    await fetchFromPeers(context, publisher, authority, arg)
   }
   const { trustState } = authority
   const release = requireRelease(trustState, resolveRelease(trustState, arg))
@@ -39,7 +39,7 @@ export async function findAdmittedRelease(
   )
 }
 
-function isHere(trustState: TrustState, arg: string): boolean {
+function isStored(trustState: TrustState, arg: string): boolean {
   try {
     resolveRelease(trustState, arg)
     return true
@@ -49,7 +49,7 @@ function isHere(trustState: TrustState, arg: string): boolean {
   }
 }
 
-async function askPeers(
+async function fetchFromPeers(
   context: CommandContext,
   publisher: PublisherContext,
   authority: Authority,
@@ -57,9 +57,9 @@ async function askPeers(
 ): Promise<void> {
   const network = await readNetworkOptions(context, publisher)
   const request = {
-    what: 'asking for the release',
+    what: 'looking up the release',
     withinMs: Math.min(context.timeoutMs ?? FIND_MS, FIND_MS),
-    isHere: () => isHere(authority.trustState, arg)
+    isHere: () => isStored(authority.trustState, arg)
   }
   await withPeer(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
     await syncUntil(context, { desk: publisher, station: peer }, request)

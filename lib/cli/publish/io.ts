@@ -27,14 +27,19 @@ export function createPublisherContext(context: CommandContext): PublisherContex
     read: async (path) =>
       path === '-' ? await readDescriptor(0, STDIN_BYTES_MAX) : await disk.read(path)
   }
-  return { disk: withStdin, random: realRandom(), clock: realClock(), places: placesFor(context) }
+  return {
+    disk: withStdin,
+    random: realRandom(),
+    clock: realClock(),
+    places: resolvePaths(context)
+  }
 }
 
 /**
  * Uses `--home`, or else the XDG config folder for keys and state folder for the rest. Empty
  * variables count as unset.
  */
-function placesFor({ home, terminal }: CommandContext) {
+function resolvePaths({ home, terminal }: CommandContext) {
   if (home !== null) return pathsInHome(absolute(home))
   const { env } = terminal
   const user = env['HOME'] ?? ''
@@ -43,11 +48,11 @@ function placesFor({ home, terminal }: CommandContext) {
   return publisherPaths(absolute(`${config}/upswell/keys`), absolute(`${state}/upswell/publish`))
 }
 
-/** A path from the root, without `.`, `..` and double slashes. */
+/** Returns a normalised absolute path. */
 export function absolute(path: string): string {
-  const whole = path.startsWith('/') ? path : `${process.cwd()}/${path}`
+  const full = path.startsWith('/') ? path : `${process.cwd()}/${path}`
   const parts: string[] = []
-  for (const part of whole.split('/')) {
+  for (const part of full.split('/')) {
     if (part === '' || part === '.') continue
     if (part === '..') parts.pop()
     else parts.push(part)
@@ -67,11 +72,11 @@ export async function resolveTree(
   if (signatures === null) return tree
   const stages = { tree, signatures: await unpackInput(disk, absolute(signatures), places.laid) }
   const { folder, added } = await addSignatures(disk, stages, places.laid)
-  out.note(`beside what was built: ${added.map(escapeText).join(', ')}`)
+  out.note(`added signature files: ${added.map(escapeText).join(', ')}`)
   return folder
 }
 
-/** From `--passphrase-fd`, else from the terminal; never from arguments or the environment. */
+/** Reads from `--passphrase-fd` or the terminal, never from arguments or the environment. */
 async function askPassphrase(context: CommandContext, question: string): Promise<Bytes> {
   const fd = context.flags.count('passphrase-fd', 0, 1_023)
   if (fd === null) return await context.secret(question, 'passphrase-fd')
@@ -89,10 +94,10 @@ export function keyMemory(context: CommandContext): number | null {
   if (text === null) return null
   const bytes = parseSize(text, '--memory')
   if (bytes >= boxMemoryMin && bytes <= boxCostMax.memory) return bytes
-  throw new OtaError('USAGE', `--memory is from 64MiB to 1GiB, got "${text}"`)
+  throw new OtaError('USAGE', `--memory must be 64MiB to 1GiB, got "${text}"`)
 }
 
-/** A new pass phrase: on a terminal it is asked twice. */
+/** Reads a new passphrase, prompting twice on a terminal. */
 export async function newPassphrase(context: CommandContext, label: string): Promise<Bytes> {
   const first = await askPassphrase(context, `new pass phrase for ${label}: `)
   if (context.flags.has('passphrase-fd')) return first
@@ -122,7 +127,7 @@ export async function writeOutputFile(
     return
   }
   if (context.out.options.json) {
-    throw new OtaError('USAGE', '-o - and --json would share one stdout', {
+    throw new OtaError('USAGE', '-o - and --json cannot both write to stdout', {
       hint: 'name a file with -o'
     })
   }
@@ -138,7 +143,7 @@ export async function writeLine(
   await writeOutputFile(context, publisher, { path, bytes: toLine(bytes) })
 }
 
-/** `wrote FILE`, or what would have been written. */
+/** Returns `wrote FILE`, or `would write FILE` in a dry run. */
 export function wroteMessage(context: CommandContext, path: string): string {
   return context.dryRun ? `would write ${path}` : `wrote ${path}`
 }

@@ -1,7 +1,7 @@
 import { runMain } from '../shared/run-main.ts'
 import { publishProgram } from './program.ts'
 
-/** `ota-publish` on this process. */
+/** Runs `ota-publish` in the current process. */
 export async function publishMain(): Promise<void> {
   await runMain(publishProgram())
 }

@@ -19,7 +19,7 @@ export async function readNetworkOptions(
   const peers = flags.list('peers').flatMap((list) => list.split(','))
   return {
     peers: peers.length > 0 ? peers : (file.peers ?? []),
-    bootstrap: bootstrapOf(flags.text('bootstrap') ?? file.bootstrap ?? 'public'),
+    bootstrap: parseBootstrap(flags.text('bootstrap') ?? file.bootstrap ?? 'public'),
     host: flags.text('host') ?? file.host ?? null,
     port: flags.count('port', 1, 65_535) ?? file.port ?? null,
     identity: await loadIdentity(context, publisher)
@@ -40,49 +40,49 @@ async function loadIdentity(
   return await openIdentity(ports, folder, { invite, slot: null })
 }
 
-interface Swarm {
+interface SwarmConfig {
   readonly peers?: readonly string[]
   readonly bootstrap?: string
   readonly host?: string
   readonly port?: number
 }
 
-function bootstrapOf(text: string): PublisherNetworkOptions['bootstrap'] {
+function parseBootstrap(text: string): PublisherNetworkOptions['bootstrap'] {
   if (text === 'public' || text === 'none') return text
   return text.split(',').map(parseHostPort)
 }
 
-/** `[swarm]` with peers, bootstrap, host, port; anything else is `CONFIG_INVALID`. */
-async function readSwarm(publisher: PublisherContext, path: string): Promise<Swarm> {
+/** Reads peers, bootstrap, host and port from `[swarm]`. Other keys throw `CONFIG_INVALID`. */
+async function readSwarm(publisher: PublisherContext, path: string): Promise<SwarmConfig> {
   const bytes = await publisher.disk.read(path)
-  if (bytes === null) throw new OtaError('CONFIG_INVALID', `there is no file ${path}`)
+  if (bytes === null) throw new OtaError('CONFIG_INVALID', `file not found: ${path}`)
   const read = readToml(bytes)
   if ('reason' in read) {
     throw new OtaError('CONFIG_INVALID', `${path}, ${formatParseError(read)}`, { hint: read.hint })
   }
-  const whole = read.values
-  const unknownKey = Object.keys(whole).find((key) => key !== 'swarm')
-  if (unknownKey !== undefined) throw invalid(path, unknownKey, 'is not known here')
-  const swarm = whole['swarm'] ?? {}
+  const config = read.values
+  const unknownKey = Object.keys(config).find((key) => key !== 'swarm')
+  if (unknownKey !== undefined) throw invalid(path, unknownKey, 'is not a known setting')
+  const swarm = config['swarm'] ?? {}
   if (typeof swarm !== 'object') throw invalid(path, 'swarm', 'must be a table')
-  let found: Swarm = {}
+  let found: SwarmConfig = {}
   for (const [key, value] of Object.entries(swarm)) {
     found = { ...found, ...swarmValue(path, key, value) }
   }
   return found
 }
 
-function swarmValue(path: string, key: string, value: unknown): Swarm {
-  const isTexts = Array.isArray(value) && value.every((one) => typeof one === 'string')
-  if (key === 'peers' && isTexts) return { peers: value }
-  if (key === 'bootstrap' && isTexts) return { bootstrap: value.join(',') }
+function swarmValue(path: string, key: string, value: unknown): SwarmConfig {
+  const isStringList = Array.isArray(value) && value.every((item) => typeof item === 'string')
+  if (key === 'peers' && isStringList) return { peers: value }
+  if (key === 'bootstrap' && isStringList) return { bootstrap: value.join(',') }
   if (key === 'bootstrap' && typeof value === 'string') return { bootstrap: value }
   if (key === 'host' && typeof value === 'string') return { host: value }
   if (key === 'port' && typeof value === 'number' && value > 0 && value < 65_536) {
     return { port: value }
   }
   const known = ['peers', 'bootstrap', 'host', 'port'].includes(key)
-  throw invalid(path, `swarm.${key}`, known ? 'has a wrong value' : 'is not known here')
+  throw invalid(path, `swarm.${key}`, known ? 'has an invalid value' : 'is not a known setting')
 }
 
 function invalid(path: string, key: string, reason: string): OtaError {

@@ -19,14 +19,14 @@ import {
 import { fromZ32 } from '../../trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
 
-/** A person may have to find a token, type a PIN and touch it. */
-const SIGN_MS = 2 * MINUTE
+/** Allows time to find a hardware token, enter a PIN and touch it. */
+const SIGN_TIMEOUT_MS = 2 * MINUTE
 const PASSPHRASES_BYTES_MAX = 16_384
-const ENDS = [0x0a, 0x0d]
+const LINE_ENDINGS = [0x0a, 0x0d]
 
 /**
- * Pass phrases for one command: asked on the terminal key by key, or the lines of `--passphrase-fd`
- * in the order in which keys are opened. One line alone is for all. `wipe` in a `finally`.
+ * Supplies passphrases from the terminal, or from the lines of `--passphrase-fd` in the order keys
+ * are opened. A single line applies to every key. Call `wipe` in a `finally`.
  */
 export class Passphrases {
   readonly #context: CommandContext
@@ -37,12 +37,12 @@ export class Passphrases {
     this.#context = context
   }
 
-  /** The pass phrase of that key, its own copy: the caller wipes it. */
+  /** Returns a copy of the key's passphrase, which the caller must wipe. */
   async of(label: string): Promise<Bytes> {
     const { flags, secret } = this.#context
     const fd = flags.count('passphrase-fd', 0, 1_023)
     if (fd === null) return await secret(`pass phrase of ${label}: `, 'passphrase-fd')
-    this.#lines ??= linesOf(await readDescriptor(fd, PASSPHRASES_BYTES_MAX), fd)
+    this.#lines ??= splitLines(await readDescriptor(fd, PASSPHRASES_BYTES_MAX), fd)
     const line = this.#lines.length === 1 ? this.#lines[0] : this.#lines[this.#used++]
     if (line !== undefined && line.byteLength > 0) return copy(line)
     throw new OtaError('USAGE', `descriptor ${fd} has no pass phrase for ${label}`, {
@@ -87,7 +87,7 @@ export function externalSignerFor(
 ) {
   const arg = flags.text('sign-with')
   if (arg === null) return null
-  const limits = { timeoutMs: timeoutMs ?? SIGN_MS, signal }
+  const limits = { timeoutMs: timeoutMs ?? SIGN_TIMEOUT_MS, signal }
   if (arg !== 'ssh-agent') {
     const argv = splitCommand(arg)
     const byCommand: ExternalSigner = (message) => signWithCommand({ argv, ...limits }, message)
@@ -95,7 +95,7 @@ export function externalSignerFor(
   }
   const socketPath = terminal.env['SSH_AUTH_SOCK'] ?? ''
   if (socketPath === '') {
-    throw new OtaError('SIGNER_FAILED', 'there is no ssh-agent: SSH_AUTH_SOCK is not set', {
+    throw new OtaError('SIGNER_FAILED', 'no ssh-agent: SSH_AUTH_SOCK is not set', {
       hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE'
     })
   }
@@ -109,15 +109,15 @@ export async function readPublicKey(publisher: PublisherContext, arg: string): P
   const bytes = await publisher.disk.read(arg)
   if (bytes !== null) return readSshPublicKey(toText(bytes), arg)
   if (/^[a-z0-9]{52}$/.test(arg)) return fromZ32(arg)
-  throw new OtaError('USAGE', `--public: there is no file ${arg}, and it is no key in z32`, {
-    hint: 'give FILE.pub of ssh-keygen -t ed25519, or the 32 bytes as 52 letters of z-base-32'
+  throw new OtaError('USAGE', `--public: ${arg} is neither a file nor a z32 key`, {
+    hint: 'pass FILE.pub from ssh-keygen -t ed25519, or the key as 52 z-base-32 characters'
   })
 }
 
 /**
  * Splits the input into copied lines and wipes it. Drops a byte order mark, which cannot be typed.
  */
-function linesOf(bytes: Bytes, fd: number): Bytes[] {
+function splitLines(bytes: Bytes, fd: number): Bytes[] {
   const lines: Bytes[] = []
   try {
     if (detectEncoding(bytes) !== 'utf-8') {
@@ -125,7 +125,7 @@ function linesOf(bytes: Bytes, fd: number): Bytes[] {
     }
     let start = bytes.byteLength - stripBom(bytes).byteLength
     for (let at = start; at <= bytes.byteLength; at++) {
-      if (at < bytes.byteLength && !ENDS.includes(bytes[at] ?? 0)) continue
+      if (at < bytes.byteLength && !LINE_ENDINGS.includes(bytes[at] ?? 0)) continue
       if (at > start) lines.push(copy(bytes.subarray(start, at)))
       start = at + 1
     }

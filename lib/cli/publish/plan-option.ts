@@ -42,19 +42,21 @@ export async function readPlan(
   const file = readPolicyFile(
     planValues(bytes, arg),
     { nodes },
-    (await finderOf(publisher)) ?? fallback,
-    (text) => momentAt(text, nowMs)
+    (await createReleaseResolver(publisher)) ?? fallback,
+    (text) => parsePlanTime(text, nowMs)
   )
   const zones = file.policy.time.windows.map(({ tz }) => tz)
   const unknown = zones.find((tz) => zoneOffset(tz, nowMs) === null)
   if (unknown === undefined) return file
-  throw new OtaError('POLICY_INVALID', `policy windows: no time zone is called "${unknown}"`, {
-    hint: 'name one like "Europe/Berlin", or UTC'
+  throw new OtaError('POLICY_INVALID', `policy windows: unknown time zone "${unknown}"`, {
+    hint: 'use a name like "Europe/Berlin", or UTC'
   })
 }
 
 /** Returns a release resolver, or undefined if the home has no network. */
-async function finderOf(publisher: PublisherContext): Promise<FindRelease | undefined> {
+async function createReleaseResolver(
+  publisher: PublisherContext
+): Promise<FindRelease | undefined> {
   const authority = await openAuthority(publisher)
   if (authority === null) return undefined
   const { trustState } = authority
@@ -64,8 +66,8 @@ async function finderOf(publisher: PublisherContext): Promise<FindRelease | unde
   }
 }
 
-/** `start` and `end` of a plan file: a time, or how long from now; null: neither. */
-function momentAt(text: string, nowMs: number): number | null {
+/** Parses a plan's `start` or `end`: a time or a duration from now. Returns null if invalid. */
+function parsePlanTime(text: string, nowMs: number): number | null {
   try {
     return parseDateTime(text, 'it', nowMs)
   } catch (error) {
@@ -83,7 +85,7 @@ export function planValues(bytes: Bytes, path: string): unknown {
   }
   if (!/\.toml$/i.test(path)) {
     const text = decodeUserText(bytes)
-    return typeof text === 'string' ? plainOf(parseJsonText(text, refuse)) : refuse(text)
+    return typeof text === 'string' ? toPlainValue(parseJsonText(text, refuse)) : refuse(text)
   }
   const found = readToml(bytes)
   if ('reason' in found) return refuse(found)
@@ -93,9 +95,11 @@ export function planValues(bytes: Bytes, path: string): unknown {
   )
 }
 
-function plainOf(value: Json): unknown {
+function toPlainValue(value: Json): unknown {
   if (value instanceof Map) {
-    return Object.fromEntries([...value].map(([key, item]: [string, Json]) => [key, plainOf(item)]))
+    return Object.fromEntries(
+      [...value].map(([key, item]: [string, Json]) => [key, toPlainValue(item)])
+    )
   }
-  return Array.isArray(value) ? value.map(plainOf) : value
+  return Array.isArray(value) ? value.map(toPlainValue) : value
 }

@@ -48,7 +48,7 @@ const newFlags: FlagTable = {
   memory: { type: 'text' }
 }
 
-/** The program `ota-publish`: one table for dispatch, help and "did you mean". */
+/** Defines `ota-publish`. One command table drives dispatch, help and suggestions. */
 export function publishProgram(): Program {
   return {
     name: 'ota-publish',
@@ -70,16 +70,16 @@ type Args = Command['args']
 
 function command(name: string, flags: FlagTable, args: Args, run: Run): Command {
   const usage = pages[name]
-  assert(usage !== undefined, `"${name}" has a page`)
+  assert(usage !== undefined, `"${name}" has a help page`)
   return { name, usage, flags, args, run }
 }
 
-/** Whether a source is bundled, and no folder packed. */
+/** Whether `pack` should bundle source instead of packing a folder. */
 function isSourcePack({ flags }: CommandContext): boolean {
   return Object.keys(sourceFlags).some((name) => flags.has(name))
 }
 
-const none: Args = { min: 0, max: 0, what: 'no word' }
+const none: Args = { min: 0, max: 0, what: 'no arguments' }
 const request: Args = { min: 1, max: 1, what: 'a request file or the id of a statement' }
 const answers: Args = { min: 1, max: 256, what: 'a request file or the id of a statement' }
 const signers: Args = { min: 1, max: 64, what: 'the label of a signer' }

@@ -19,28 +19,28 @@ export async function selectRoleKey(
   return await selectKeyForRole(publisher, trust, { role, label: flags.text('key') })
 }
 
-/** Asks before something is signed; `USAGE` when the answer is no. */
+/** Asks for confirmation. Throws `USAGE` if the user declines. */
 export async function confirmSigning({ confirm }: CommandContext, question: string): Promise<void> {
   if (!(await confirm(question))) throw new OtaError('USAGE', 'nothing was signed')
 }
 
-/** `--alone`, or how many other peers must hold it before the command ends. */
+/** Returns `alone`, or the number of peers that must replicate the statement. */
 export function readSeedCount({ flags }: CommandContext, fallback: number): 'alone' | number {
   const seeds = flags.count('seeds', 1, 64)
   if (!flags.has('alone')) return seeds ?? fallback
   if (seeds === null) return 'alone'
-  throw new OtaError('USAGE', '--alone and --seeds exclude each other')
+  throw new OtaError('USAGE', '--alone and --seeds are mutually exclusive')
 }
 
 /** The caller must wipe the returned key. */
 export async function openRoleKey(
   context: CommandContext,
   publisher: PublisherContext,
-  actor: KeyInfo
+  keyInfo: KeyInfo
 ): Promise<SigningKey> {
   const passphrases = new Passphrases(context)
   try {
-    return await openKey(context, publisher, actor, { passphrases, draws: false })
+    return await openKey(context, publisher, keyInfo, { passphrases, draws: false })
   } finally {
     passphrases.wipe()
   }

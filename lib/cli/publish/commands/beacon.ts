@@ -28,23 +28,23 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   const trust = currentTrust(authority.trustState).body
   const everyMs = flags.duration('every') ?? beaconEveryMs
   if (everyMs < MINUTE || everyMs > EVERY_MAX_MS) {
-    throw new OtaError('USAGE', `--every is 1m to 30m, not ${formatDuration(everyMs)}`, {
-      hint: 'nodes call what is older than an hour stale; the default is 10m'
+    throw new OtaError('USAGE', `--every must be 1m to 30m, got ${formatDuration(everyMs)}`, {
+      hint: 'nodes treat a beacon older than an hour as stale; the default is 10m'
     })
   }
   flags.required('key')
-  const actor = await selectRoleKey(context, publisher, trust, 'beacon')
-  const { label } = actor
+  const keyInfo = await selectRoleKey(context, publisher, trust, 'beacon')
+  const { label } = keyInfo
   const data = { key: label, everyMs, network: authority.trustState.network }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
-  const key = await openRoleKey(context, publisher, actor)
+  const key = await openRoleKey(context, publisher, keyInfo)
   try {
     const network = await readNetworkOptions(context, publisher)
     await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
       // Sync first to learn of a newer trust or sequence numbers used elsewhere.
       await waitForInitialSync(context, publisher, peer)
       warnSkew(context, peer)
-      out.note(`a beacon every ${formatDuration(everyMs)} as ${label}; Ctrl-C stops it`)
+      out.note(`publishing a beacon every ${formatDuration(everyMs)} as ${label}; Ctrl-C stops it`)
       const ports = {
         trustState: () => authority.trustState,
         kept: () => peer.pool.kept(),
@@ -70,6 +70,8 @@ function reportBeacon({ out }: CommandContext, { wire }: PublisherPeer, evidence
 function warnSkew(context: CommandContext, { wire }: PublisherPeer): void {
   const skewMs = wire?.clockSkewMs() ?? 0
   if (Math.abs(skewMs) < aheadMsMax) return
-  const off = formatDuration(Math.abs(skewMs))
-  context.out.warn(`this clock is ${off} off that of peers, who ignore what lies ahead of them`)
+  const skew = formatDuration(Math.abs(skewMs))
+  context.out.warn(
+    `the local clock differs from peers by ${skew}; they ignore future-dated beacons`
+  )
 }

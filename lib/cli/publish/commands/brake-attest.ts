@@ -33,10 +33,10 @@ import { publishOrThrow, waitForPeers } from '../../../publish/network/broadcast
 import { thisPlatform } from '../../../publish/platform.ts'
 
 const REACH_MAX = 8
-/** How long peers are asked for longer copies of an own feed before it is appended to. */
+/** How long to wait for a longer copy of a local feed from peers before appending to it. */
 const SETTLE_MS = 2_000
 
-/** `brake`: one key stops a rollout where it is, at once and for a day at most. */
+/** `brake`: holds a rollout immediately with a single key, for at most a day. */
 export async function brake(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const publisher = createPublisherContext(context)
@@ -46,13 +46,13 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
   const trust = currentTrust(trustState).body
   const request = { ...parseReason(flags.required('reason')), forMs: flags.duration('for') ?? DAY }
   checkBrakeTime(request.forMs)
-  const how = reachOf(context)
-  const actor = await selectRoleKey(context, publisher, trust, 'brake')
-  const { label } = actor
+  const delivery = reachOf(context)
+  const keyInfo = await selectRoleKey(context, publisher, trust, 'brake')
+  const { label } = keyInfo
   const { network } = trustState
   const nowMs = publisher.clock.wallMs()
   checkBrakeLimits(await readEvidenceJournal(publisher, label), { network, release, nowMs })
-  const need = needOf(trust, 'brake')
+  const need = roleThreshold(trust, 'brake')
   const forText = formatDuration(request.forMs)
   const data = {
     release: release.id,
@@ -63,12 +63,12 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
     need
   }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
-  const what = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
-  await confirmSigning(context, `you brake ${what} for ${forText}, on every node. go on?`)
-  const key = await openRoleKey(context, publisher, actor)
+  const subject = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
+  await confirmSigning(context, `brake ${subject} for ${forText} on every node?`)
+  const key = await openRoleKey(context, publisher, keyInfo)
   const published = await signAndPublish(context, publisher, authority, {
     key,
-    how,
+    delivery,
     feeds: false,
     sign: async () =>
       await signBrake(
@@ -79,8 +79,8 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
       )
   })
   const { id, peers } = published
-  const alone = need === 1 ? '' : `; it acts once ${need} brake keys say so`
-  const text = `brake ${out.id(id)} by ${label}: ${what} stands still for ${forText}${alone}`
+  const thresholdNote = need === 1 ? '' : `; takes effect once ${need} brake keys have signed`
+  const text = `brake ${out.id(id)} by ${label}: ${subject} is on hold for ${forText}${thresholdNote}`
   out.result('brake', { ...data, brake: id, peers }, [text, deliveryMessage(peers)])
   return { data: { ...data, brake: id, peers } }
 }
@@ -93,11 +93,11 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
   const release = await findAdmittedRelease(context, publisher, authority, context.args[0] ?? '')
   const { trustState } = authority
   const trust = currentTrust(trustState).body
-  refuseBoth(context)
+  checkBuildFlags(context)
   const dispute = flags.has('dispute')
-  const how = reachOf(context)
-  const actor = await selectRoleKey(context, publisher, trust, 'build')
-  const { label } = actor
+  const delivery = reachOf(context)
+  const keyInfo = await selectRoleKey(context, publisher, trust, 'build')
+  const { label } = keyInfo
   const organisation = organisationOf(trust, label)
   const { compared, name } = await compareLocalBuild(context, publisher, { authority, release })
   checkAttestIntent(compared, { folder: name, dispute })
@@ -113,12 +113,12 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
     recipe: compared.recipe ?? null
   }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
-  const what = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
-  if (dispute) await confirmSigning(context, `you dispute ${what}: no node installs it. go on?`)
-  const key = await openRoleKey(context, publisher, actor)
+  const subject = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
+  if (dispute) await confirmSigning(context, `dispute ${subject} and block its installation?`)
+  const key = await openRoleKey(context, publisher, keyInfo)
   const published = await signAndPublish(context, publisher, authority, {
     key,
-    how,
+    delivery,
     feeds: await ownsFeed(publisher, trustState),
     sign: async () =>
       await signAttest(
@@ -132,23 +132,23 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
       )
   })
   const { id, peers, appended } = published
-  const words = compared.isEqual ? 'attests' : 'DISPUTES'
-  const who = `${escapeText(organisation)} (${label})`
+  const verb = compared.isEqual ? 'attests' : 'DISPUTES'
+  const builder = `${escapeText(organisation)} (${label})`
   const tree = `for ${artifact.platform}: tree ${out.id(treeDigest)}`
-  const text = `${who} ${words} ${what} ${tree}`
-  const fed = appended === 0 ? [] : [`appended to ${pluralize(appended, 'feed')}`]
+  const text = `${builder} ${verb} ${subject} ${tree}`
+  const feedLines = appended === 0 ? [] : [`appended to ${pluralize(appended, 'feed')}`]
   out.result('attest', { ...data, attest: id, peers, feeds: appended }, [
     text,
-    ...fed,
+    ...feedLines,
     deliveryMessage(peers)
   ])
   return { data: { ...data, attest: id, peers, feeds: appended } }
 }
 
-function refuseBoth({ flags }: CommandContext): void {
+function checkBuildFlags({ flags }: CommandContext): void {
   const build = flags.has('recipe') ? flags.text('build') : flags.required('build')
   if (build === null || !flags.has('recipe')) return
-  throw new OtaError('USAGE', '--build and --recipe exclude each other', {
+  throw new OtaError('USAGE', '--build and --recipe are mutually exclusive', {
     hint: '--recipe builds the source of the release itself'
   })
 }
@@ -183,30 +183,30 @@ async function compareLocalBuild(
 
 interface PublishRequest {
   readonly key: Pick<SigningKey, 'drawSecret'>
-  readonly how: Reach
-  /** Whether an own feed carries it too. */
+  readonly delivery: DeliveryOptions
+  /** Whether to also append the evidence to the local feeds. */
   readonly feeds: boolean
   readonly sign: () => Promise<Evidence>
 }
 
-/** Goes online, signs, wipes the key, and stays until peers have it. */
+/** Connects, signs, wipes the key, then waits until peers have the evidence. */
 export async function signAndPublish(
   context: CommandContext,
   publisher: PublisherContext,
   authority: Authority,
-  { key, how, feeds, sign }: PublishRequest
+  { key, delivery, feeds, sign }: PublishRequest
 ): Promise<{ readonly id: Bytes; readonly peers: number; readonly appended: number }> {
   try {
-    const network = how.alone ? null : await readNetworkOptions(context, publisher)
+    const network = delivery.alone ? null : await readNetworkOptions(context, publisher)
     return await withPeer(context, { desk: publisher, authority, network, feeds }, async (peer) => {
       const evidence = await sign()
       wipeKey(key)
       const id = evidenceId(evidence)
-      const what = `${evidence.body.tag} ${toShortZ32(id)}`
+      const subject = `${evidence.body.tag} ${toShortZ32(id)}`
       const sinceSteadyMs = publisher.clock.steadyMs()
-      await publishOrThrow(peer, what, evidence)
-      const appended = feeds ? await peer.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
-      const since = { what, reach: how.reach, sinceSteadyMs }
+      await publishOrThrow(peer, subject, evidence)
+      const appended = feeds ? await peer.append(evidence.wire, delivery.alone ? 0 : SETTLE_MS) : 0
+      const since = { what: subject, reach: delivery.reach, sinceSteadyMs }
       const peers = await waitForPeers(context, publisher, peer, since)
       return { id, peers, appended }
     })
@@ -215,26 +215,27 @@ export async function signAndPublish(
   }
 }
 
-interface Reach {
+interface DeliveryOptions {
   readonly alone: boolean
   readonly reach: number
 }
 
-export function reachOf({ flags }: CommandContext): Reach {
+export function reachOf({ flags }: CommandContext): DeliveryOptions {
   const reach = flags.count('reach', 1, REACH_MAX)
   const alone = flags.has('alone')
-  if (alone && reach !== null) throw new OtaError('USAGE', '--alone and --reach exclude each other')
+  if (alone && reach !== null)
+    throw new OtaError('USAGE', '--alone and --reach are mutually exclusive')
   return { alone, reach: reach ?? 1 }
 }
 
 export function deliveryMessage(peers: number): string {
   return peers === 0
-    ? 'kept here, no peer has it: keep `ota-publish seed` running until nodes do'
-    : `${pluralize(peers, 'peer')} with it`
+    ? 'stored locally, no peer has it: keep `ota-publish seed` running until nodes do'
+    : `delivered to ${pluralize(peers, 'peer')}`
 }
 
-function needOf(trust: Trust, role: RoleName): number {
-  return trust.roles.find((one) => one.role === ROLE[role])?.threshold ?? 1
+function roleThreshold(trust: Trust, role: RoleName): number {
+  return trust.roles.find((entry) => entry.role === ROLE[role])?.threshold ?? 1
 }
 
 function organisationOf(trust: Trust, label: string): string {

@@ -22,49 +22,51 @@ import { requireAuthority, resolveRelease } from '../../../publish/trust-store.t
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { floorOf } from './propose.ts'
 
-/** Stages a plan can have. */
+/** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
 const REASON_BYTES = 256
 
 const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
-  pause: 'nobody starts it while this stands; a quorum resume lifts it',
-  abort: 'it ends for good and nodes take it back',
-  resume: 'it goes on with what is lifted gone',
-  widen: 'it goes on to the next stage'
+  pause: 'no node starts it until a quorum resumes it',
+  abort: 'the rollout ends permanently and nodes roll back',
+  resume: 'the rollout continues without the lifted blocks',
+  widen: 'the rollout advances to a later stage'
 }
 
-const none = { floor: null, stage: 0, lifts: [], exclude: [] }
+const emptyRequest = { floor: null, stage: 0, lifts: [], exclude: [] }
 
 export async function pauseRelease(context: CommandContext): Promise<CommandResult> {
-  return await control(context, 'pause', none)
+  return await control(context, 'pause', emptyRequest)
 }
 
 export async function abortRelease(context: CommandContext): Promise<CommandResult> {
-  return await control(context, 'abort', { ...none, floor: context.flags.text('floor') })
+  return await control(context, 'abort', { ...emptyRequest, floor: context.flags.text('floor') })
 }
 
-/** `widen`: skips waiting, never the first bake, a halt or the signed list. */
+/**
+ * `widen`: advances a rollout early. It cannot bypass the first bake, a halt or the signed plan.
+ */
 export async function widenRelease(context: CommandContext): Promise<CommandResult> {
   const text = context.flags.required('to')
   const stage = /^\d+$/.test(text) ? Number(text) : 0
   if (stage < 1 || stage > STAGES_MAX) {
-    throw new OtaError('USAGE', `--to is the number of a stage, got "${escapeText(text)}"`, {
-      hint: 'see which there are: ota-publish watch --once'
+    throw new OtaError('USAGE', `--to must be a stage number, got "${escapeText(text)}"`, {
+      hint: 'to see the stages, run: ota-publish watch --once'
     })
   }
-  return await control(context, 'widen', { ...none, stage })
+  return await control(context, 'widen', { ...emptyRequest, stage })
 }
 
 export async function resumeRelease(context: CommandContext): Promise<CommandResult> {
   const lifts = context.flags.list('lift')
   const exclude = context.flags.list('exclude').map(fromZ32)
-  return await control(context, 'resume', { ...none, lifts, exclude })
+  return await control(context, 'resume', { ...emptyRequest, lifts, exclude })
 }
 
 interface ControlRequest {
   readonly floor: string | null
   readonly stage: number
-  /** Ids or their beginnings; empty: each is asked for. */
+  /** Ids or id prefixes. If empty, the user is prompted for each blocker. */
   readonly lifts: readonly string[]
   readonly exclude: readonly Bytes[]
 }
@@ -80,18 +82,18 @@ async function control(
   const { trustState } = authority
   const release = requireRelease(trustState, resolveRelease(trustState, args[0] ?? ''))
   const isResume = action === 'resume'
-  const known = isResume ? await loadBlockers(context, publisher, authority, release) : []
-  const lifts = isResume ? await chooseLifts(context, publisher, known, request.lifts) : []
+  const blockers = isResume ? await loadBlockers(context, publisher, authority, release) : []
+  const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts) : []
   const { network } = trustState
   const signed = await highestSigned(publisher, network, { tag: 'resume', release: release.id })
   const draft = draftControl(trustState, release, {
     action,
     signed: signed ?? 0,
-    reason: reasonOf(flags.text('reason')),
+    reason: normaliseReason(flags.text('reason')),
     floor: floorOf(trustState, request.floor),
     stage: request.stage,
     lifts,
-    inForce: known,
+    inForce: blockers,
     exclude: request.exclude,
     nowMs: publisher.clock.wallMs()
   })
@@ -116,7 +118,7 @@ async function control(
   return { data }
 }
 
-function reasonOf(text: string | null): string {
+function normaliseReason(text: string | null): string {
   const reason = (text ?? '').normalize('NFC')
   const size = fromText(reason).byteLength
   if (size <= REASON_BYTES) return reason
@@ -133,45 +135,45 @@ async function loadBlockers(
   const { releaseObjections } = await import('../../../publish/network/evidence-sync.ts')
   const { loadEvidence } = await import('../query-evidence.ts')
   const pool = await loadEvidence(context, publisher, authority)
-  const against = releaseObjections(pool, release, publisher.clock.wallMs())
-  return activeBlockers(authority.trustState, release.id, against)
+  const objections = releaseObjections(pool, release, publisher.clock.wallMs())
+  return activeBlockers(authority.trustState, release.id, objections)
 }
 
 /** Lists the blockers and returns those named or confirmed for lifting. */
 async function chooseLifts(
   context: CommandContext,
   publisher: PublisherContext,
-  known: readonly ReleaseBlocker[],
+  blockers: readonly ReleaseBlocker[],
   named: readonly string[]
 ): Promise<readonly Bytes[]> {
   const { out } = context
-  for (const blocker of known) {
+  for (const blocker of blockers) {
     const { id, what, by, reason, untilMs } = blocker
     out.result('in-force', { id, what, by, reason, until: untilMs }, null)
-    out.note(`in force: ${lineOf(context, publisher, blocker)}`)
+    out.note(`in force: ${formatBlocker(context, publisher, blocker)}`)
   }
-  const ids = known.map(({ id }) => id)
-  if (named.length > 0) return named.map((arg) => findByIdPrefix(arg, ids, 'refusal in force'))
-  if (known.length === 0) {
-    out.note('nothing is in force: this resumes after a halt')
+  const ids = blockers.map(({ id }) => id)
+  if (named.length > 0) return named.map((arg) => findByIdPrefix(arg, ids, 'active block'))
+  if (blockers.length === 0) {
+    out.note('no active blocks: this resumes after a halt')
     return []
   }
   const lifted: Bytes[] = []
-  for (const { id, what } of known) {
+  for (const { id, what } of blockers) {
     if (await context.confirm(`lift ${what} ${out.id(id)}?`)) lifted.push(id)
   }
   if (lifted.length > 0) return lifted
-  throw new OtaError('USAGE', 'nothing is lifted', { hint: 'name what to lift with --lift ID' })
+  throw new OtaError('USAGE', 'no block was selected', { hint: 'select one with --lift ID' })
 }
 
-function lineOf(
+function formatBlocker(
   context: CommandContext,
   publisher: PublisherContext,
   { id, what, by, reason, untilMs }: ReleaseBlocker
 ): string {
-  const who = by.length === 0 ? '' : ` by ${by.map(escapeText).join(', ')}`
-  const why = reason === '' ? '' : `  "${escapeText(reason)}"`
-  const left = untilMs === null ? 0 : Math.max(0, untilMs - publisher.clock.wallMs())
-  const ends = untilMs === null ? '' : `  ends in ${formatDuration(left)}`
-  return `${context.out.id(id)}  ${what}${who}${why}${ends}`
+  const signers = by.length === 0 ? '' : ` by ${by.map(escapeText).join(', ')}`
+  const reasonText = reason === '' ? '' : `  "${escapeText(reason)}"`
+  const remainingMs = untilMs === null ? 0 : Math.max(0, untilMs - publisher.clock.wallMs())
+  const ends = untilMs === null ? '' : `  ends in ${formatDuration(remainingMs)}`
+  return `${context.out.id(id)}  ${what}${signers}${reasonText}${ends}`
 }

@@ -23,31 +23,33 @@ export async function endorse(context: CommandContext): Promise<CommandResult> {
   const { network } = authority.trustState
   const { key, name } = requireEndorser(release)
   const request = { given: !flags.has('take-back'), forMs: flags.duration('for') }
-  const how = reachOf(context)
+  const delivery = reachOf(context)
   const data = { release: release.id, key, name, given: request.given, forMs: request.forMs }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
-  const signer = await signerOf(context, publisher, release)
+  const signer = await openEndorserKey(context, publisher, release)
   const published = await signAndPublish(context, publisher, authority, {
     key: signer,
-    how,
+    delivery,
     feeds: await ownsFeed(publisher, authority.trustState),
     sign: async () => {
-      const by = { sign: signer.sign, nowMs: publisher.clock.wallMs() }
-      return await signEndorse(network, release, request, by)
+      const signing = { sign: signer.sign, nowMs: publisher.clock.wallMs() }
+      return await signEndorse(network, release, request, signing)
     }
   })
   const until = request.forMs === null ? '' : ` for ${formatDuration(request.forMs)}`
-  const words = request.given ? `endorses release ${out.id(release.id)}${until}` : 'takes it back'
+  const action = request.given
+    ? `endorses release ${out.id(release.id)}${until}`
+    : 'withdraws the endorsement'
   const { id, peers } = published
   out.result('endorse', { ...data, endorse: id, peers }, [
-    `${escapeText(name)} ${words}`,
+    `${escapeText(name)} ${action}`,
     deliveryMessage(peers)
   ])
   return { data: { ...data, endorse: id, peers } }
 }
 
 /** Uses `--sign-with`, which needs no key file, or else the local key. */
-async function signerOf(
+async function openEndorserKey(
   context: CommandContext,
   publisher: PublisherContext,
   release: KnownRelease
@@ -55,9 +57,9 @@ async function signerOf(
   const { key, name } = requireEndorser(release)
   const sign = externalSignerFor(context, key)
   if (sign !== null) return { drawSecret: null, sign }
-  const local = (await listKeys(publisher)).find((one) => isEndorser(release, one.key))
+  const local = (await listKeys(publisher)).find((info) => isEndorser(release, info.key))
   if (local !== undefined) return await openRoleKey(context, publisher, local)
-  throw new OtaError('BAD_KEY', `no key here is that of "${name}", whom the release names`, {
-    hint: 'sign where it lies: --sign-with "PROGRAM ARG...", which gets the bytes on its stdin'
+  throw new OtaError('BAD_KEY', `no local key matches the release's endorser "${name}"`, {
+    hint: 'use an external signer: --sign-with "PROGRAM ARG..." receives the bytes on stdin'
   })
 }

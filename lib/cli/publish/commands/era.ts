@@ -27,7 +27,9 @@ import { eraData, eraRow } from '../review/era.ts'
 /** Longer than for `watch`, since the date affects the whole fleet. */
 const CENSUS_TIMEOUT_MS = MINUTE
 
-/** `era announce`: from now on every node says whether what it runs supports the era. */
+/**
+ * `era announce`: drafts an announcement, after which nodes report whether they support the era.
+ */
 export async function eraAnnounce(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const notice = flags.text('notice')
@@ -37,39 +39,39 @@ export async function eraAnnounce(context: CommandContext): Promise<CommandResul
     thresholdPpm: share === null ? defaultEraTerms.thresholdPpm : parseShare(share, '--share'),
     censuses: flags.count('censuses', 1, 4) ?? defaultEraTerms.censuses
   }
-  return await write(context, ({ trustState }, name, drafting) =>
+  return await writeEraDraft(context, ({ trustState }, name, drafting) =>
     draftAnnounce(trustState, name, { terms, ...drafting })
   )
 }
 
-/** `era date`: when it begins; refused while too few support it. */
+/** `era date`: drafts the start date. Fails while too few nodes support the era. */
 export async function eraDate(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const forced = flags.has('force')
   const onShort = flags.choice('if-short', ['postpone', 'fail']) ?? 'force'
   if (forced && onShort !== 'force') {
-    throw new OtaError('USAGE', '--force begins it in any case, --if-short does not: give one')
+    throw new OtaError('USAGE', '--force and --if-short are mutually exclusive')
   }
   const publisher = createPublisherContext(context)
-  const date = dateOf(context, publisher.clock.wallMs())
-  return await write(context, async (authority, name, drafting) => {
+  const date = readEraDate(context, publisher.clock.wallMs())
+  return await writeEraDraft(context, async (authority, name, drafting) => {
     const { trustState } = authority
-    const plan = eraPlans(trustState).find((one) => one.name === name)
-    const heard = await collectCensuses(context, publisher, authority)
-    const readiness = eraReadiness(plan ?? { bit: 0, ...defaultEraTerms }, heard)
+    const plan = eraPlans(trustState).find((candidate) => candidate.name === name)
+    const reports = await collectCensuses(context, publisher, authority)
+    const readiness = eraReadiness(plan ?? { bit: 0, ...defaultEraTerms }, reports)
     return draftDate(trustState, name, { date, onShort, forced, readiness, ...drafting })
   })
 }
 
-/** `era cancel`: it does not begin; what has begun stays. */
+/** `era cancel`: drafts the cancellation of an era that has not begun. */
 export async function eraCancel(context: CommandContext): Promise<CommandResult> {
   const late = context.flags.has('force')
-  return await write(context, ({ trustState }, name, drafting) =>
+  return await writeEraDraft(context, ({ trustState }, name, drafting) =>
     draftCancel(trustState, name, { late, ...drafting })
   )
 }
 
-/** `era show`: every era, when it begins, and how much of the fleet supports it. */
+/** `era show`: lists each era with its start date and fleet support. */
 export async function eraShow(context: CommandContext): Promise<CommandResult> {
   const { out } = context
   const publisher = createPublisherContext(context)
@@ -79,10 +81,10 @@ export async function eraShow(context: CommandContext): Promise<CommandResult> {
     out.note('no era is announced')
     return { data: { eras: 0 } }
   }
-  const heard = await collectCensuses(context, publisher, authority)
+  const reports = await collectCensuses(context, publisher, authority)
   const nowMs = publisher.clock.wallMs()
   const rows = plans.map((plan) => {
-    const readiness = eraReadiness(plan, heard)
+    const readiness = eraReadiness(plan, reports)
     out.result('era', eraData(plan, readiness, nowMs), null)
     return eraRow(plan, readiness, nowMs)
   })
@@ -96,7 +98,7 @@ type Drafter = (
   drafting: { readonly nowMs: number; readonly signed: number }
 ) => Draft | Promise<Draft>
 
-async function write(context: CommandContext, drafter: Drafter): Promise<CommandResult> {
+async function writeEraDraft(context: CommandContext, drafter: Drafter): Promise<CommandResult> {
   const { out, args, flags } = context
   const [name = ''] = args
   const publisher = createPublisherContext(context)
@@ -104,7 +106,7 @@ async function write(context: CommandContext, drafter: Drafter): Promise<Command
   const signed = await highestSigned(publisher, authority.trustState.network, { tag: 'era', name })
   const drafting = { nowMs: publisher.clock.wallMs(), signed: signed ?? 0 }
   const draft = await drafter(authority, name, drafting)
-  if (draft.body.tag !== 'era') throw new Error('an era is drafted here')
+  if (draft.body.tag !== 'era') throw new Error('expected an era draft')
   const { action, seq, bit } = draft.body.era
   const path = flags.text('output') ?? `era-${name}-${seq}.req`
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
@@ -112,13 +114,12 @@ async function write(context: CommandContext, drafter: Drafter): Promise<Command
   out.result(
     `era-${action}`,
     data,
-    `${draftName(draft)}: ${action} ${escapeText(name)}, word ${seq}`
+    `${draftName(draft)}: ${action} ${escapeText(name)}, seq ${seq}`
   )
   out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
 }
 
-/** Collects censuses from peers. */
 async function collectCensuses(
   context: CommandContext,
   publisher: PublisherContext,
@@ -127,17 +128,17 @@ async function collectCensuses(
   const { queryPeers } = await import('../query-evidence.ts')
   const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
   const nowMs = (): number => publisher.clock.wallMs()
-  const pool = await queryPeers({ ...context, timeoutMs }, publisher, authority, (heard) => {
-    return heard.eraHeard(nowMs()).now.length
+  const pool = await queryPeers({ ...context, timeoutMs }, publisher, authority, (synced) => {
+    return synced.eraHeard(nowMs()).now.length
   })
   return collectEraReports(pool, nowMs())
 }
 
-function dateOf({ flags }: CommandContext, nowMs: number): EraDate {
+function readEraDate({ flags }: CommandContext, nowMs: number): EraDate {
   const at = flags.text('at')
   const counter = flags.text('at-counter')
   if ((at === null) === (counter === null)) {
-    throw new OtaError('USAGE', 'an era begins --at a time or --at-counter NAME:N: give one')
+    throw new OtaError('USAGE', 'specify exactly one of --at TIME and --at-counter NAME:N')
   }
   if (at !== null) {
     const atMs = parseDateTime(at, '--at', nowMs)
@@ -148,8 +149,8 @@ function dateOf({ flags }: CommandContext, nowMs: number): EraDate {
   const [, name = '', digits = ''] = pattern.exec(counter ?? '') ?? []
   const value = Number(digits)
   if (name === '' || name === 'time' || !Number.isSafeInteger(value) || value < 1) {
-    throw new OtaError('USAGE', `--at-counter is NAME:N, got "${escapeText(counter ?? '')}"`, {
-      hint: 'as the app tells it with OTA_COUNTER: --at-counter height:120000'
+    throw new OtaError('USAGE', `--at-counter must be NAME:N, got "${escapeText(counter ?? '')}"`, {
+      hint: 'use a counter the app reports with OTA_COUNTER: --at-counter height:120000'
     })
   }
   return { source: 'counter', counter: name, at: value }

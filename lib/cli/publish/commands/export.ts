@@ -18,14 +18,14 @@ import {
 import { createExportDeps } from '../../../publish/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
 
-/** `export`: statements and bytes for nodes without peers, in one file or as a mirror. */
+/** `export`: writes statements and release data to a bundle or mirror, for nodes without peers. */
 export async function exportRelease(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args, signal } = context
   const publisher = createPublisherContext(context)
   const authority = await requireAuthority(publisher)
   const mirror = flags.text('mirror')
   if (mirror !== null && flags.text('output') !== null) {
-    throw new OtaError('USAGE', 'a file and a mirror are two exports', {
+    throw new OtaError('USAGE', '-o and --mirror are mutually exclusive', {
       hint: 'give either -o FILE or --mirror DIR'
     })
   }
@@ -34,27 +34,32 @@ export async function exportRelease(context: CommandContext): Promise<CommandRes
   if (mirror === null) await checkOutputPath(publisher.disk, file)
   if (context.dryRun) return { message: `would write ${file}` }
   return await withPeer(context, { desk: publisher, authority, network: null }, async (peer) => {
-    const shelf = createExportDeps(publisher, peer, authority)
+    const deps = createExportDeps(publisher, peer, authority)
     const onBytes = (bytes: number): void => out.progress('writing', `${bytes} bytes`)
     const served = servedReleases(authority.trustState)
     if (mirror !== null) {
       const releases = release === null ? served : [release]
       await buildMissingCores(context, publisher, peer, releases)
       const request = { folder: file, releases, kept: served, signal, onBytes }
-      const view = await exportMirror(shelf, request)
+      const view = await exportMirror(deps, request)
       out.result('mirror', { ...view }, [view.message, `join    ${view.join}`])
       return { data: { ...view } }
     }
-    await buildMissingCores(context, publisher, peer, release === null ? newest(served) : [release])
-    const all = { channel: null, platform: null }
-    const view = await exportBundle(shelf, { file, release, ...all, signal, onBytes })
+    await buildMissingCores(
+      context,
+      publisher,
+      peer,
+      release === null ? newestPerChannel(served) : [release]
+    )
+    const noFilter = { channel: null, platform: null }
+    const view = await exportBundle(deps, { file, release, ...noFilter, signal, onBytes })
     out.result('export', { ...view }, [view.message, `join    ${view.join}`])
     return { data: { ...view } }
   })
 }
 
-/** The first of each channel. */
-function newest(served: readonly KnownRelease[]): readonly KnownRelease[] {
+/** Expects `served` to be sorted newest first. */
+function newestPerChannel(served: readonly KnownRelease[]): readonly KnownRelease[] {
   const channels = new Set<string>()
   return served.filter(({ body }) => {
     const isFirst = !channels.has(body.channel)

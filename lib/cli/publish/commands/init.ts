@@ -24,25 +24,28 @@ import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessa
 import { Passphrases, openKey } from '../open-key.ts'
 
 const MEMBERS_MAX = 64
-/** Flags for a network of several people. */
-const MANY_ONLY = 'card root release brake beacon draw builder attest enroller output'.split(' ')
+/** Flags that cannot be combined with `--solo`. */
+const MULTI_SIGNER_FLAGS =
+  'card root release brake beacon draw builder attest enroller output'.split(' ')
 const EXPIRES_MS = 365 * DAY
 
-/** `init`: the first trust as a request that every key in it signs; `--solo` does all of it. */
+/**
+ * `init`: drafts the first trust, which all its keys must sign. `--solo` also signs and commits.
+ */
 export async function init(context: CommandContext): Promise<CommandResult> {
-  return context.flags.has('solo') ? await initSolo(context) : await initMany(context)
+  return context.flags.has('solo') ? await initSolo(context) : await initMultiSigner(context)
 }
 
-async function initMany(context: CommandContext): Promise<CommandResult> {
+async function initMultiSigner(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const publisher = createPublisherContext(context)
   for (const name of ['key', 'passphrase-fd', 'sign-with']) {
-    if (flags.has(name)) throw new OtaError('USAGE', `--${name} goes with --solo only`)
+    if (flags.has(name)) throw new OtaError('USAGE', `--${name} requires --solo`)
   }
   const cards = await readCards(publisher, flags.list('card'))
   if (cards.length === 0) {
     throw new OtaError('USAGE', 'init needs a --card for every signer', {
-      hint: 'each makes one: ota-publish keys new --label NAME; alone: --solo'
+      hint: 'each signer runs: ota-publish keys new --label NAME; for a single signer, use --solo'
     })
   }
   const draft = draftTrust(context, publisher, {
@@ -56,22 +59,22 @@ async function initMany(context: CommandContext): Promise<CommandResult> {
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const data = reportTrust(context, draft)
   context.out.note(
-    `${wroteMessage(context, path)}: every key in it signs: ota-publish sign ${path}`
+    `${wroteMessage(context, path)}: every listed key must sign: ota-publish sign ${path}`
   )
   return { data: { ...data, request: path } }
 }
 
-/** One person: one key in every role, signed and committed at once. */
+/** Creates, signs and commits a trust with one key in every role. */
 async function initSolo(context: CommandContext): Promise<CommandResult> {
   const { flags, out } = context
-  for (const name of MANY_ONLY) {
-    const given = flags.has(name) && (flags.list(name).length > 0 || flags.text(name) !== null)
-    if (given) throw new OtaError('USAGE', `--solo and --${name} exclude each other`)
+  for (const name of MULTI_SIGNER_FLAGS) {
+    const isSet = flags.has(name) && (flags.list(name).length > 0 || flags.text(name) !== null)
+    if (isSet) throw new OtaError('USAGE', `--solo and --${name} are mutually exclusive`)
   }
   const publisher = createPublisherContext(context)
   // Fail before prompting for a passphrase.
   await refuseOtherNetwork(publisher, null)
-  out.warn('one key in every role: whoever has it decides alone, and lost it ends the network')
+  out.warn('one key in every role: its holder has full control, and losing it ends all updates')
   const key = await soloKey(context, publisher)
   try {
     const { label, drawRoot, feed } = key
@@ -83,8 +86,8 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
       signature: new Uint8Array(64)
     }
     const enrollers = flags.has('open') ? [] : [card]
-    const nobody = { beacons: [], drawers: [], builders: [] }
-    const draft = draftTrust(context, publisher, { cards: [card], enrollers, ...nobody })
+    const emptyRoles = { beacons: [], drawers: [], builders: [] }
+    const draft = draftTrust(context, publisher, { cards: [card], enrollers, ...emptyRoles })
     reportTrust(context, draft)
     if (context.dryRun) return { data: { trust: draft.id } }
     const entry = await signDraft(publisher, draft, { key, trust: null })
@@ -92,9 +95,9 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
     return await commitDraft(context, publisher, {
       draft,
       entries: [entry],
-      word: 'the first trust',
+      requestName: 'the first trust',
       wait: 'alone',
-      taken: { givenUp: [], answers: [] }
+      carryover: { givenUp: [], answers: [] }
     })
   } finally {
     wipeKey(key)
@@ -102,19 +105,19 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
 }
 
 async function soloKey(context: CommandContext, publisher: PublisherContext): Promise<SigningKey> {
-  const named = context.flags.text('key')
+  const requested = context.flags.text('key')
   const keys = await listKeys(publisher)
-  if (named === null && keys.length > 1) {
-    throw new OtaError('USAGE', `there are ${keys.length} keys here`, {
-      hint: 'name one with --key LABEL'
+  if (requested === null && keys.length > 1) {
+    throw new OtaError('USAGE', `found ${keys.length} local keys`, {
+      hint: 'select one with --key LABEL'
     })
   }
-  const label = named ?? keys[0]?.label ?? 'me'
-  const before = keys.find((key) => key.label === label)
-  if (before === undefined) return await newSoloKey(context, publisher, label)
+  const label = requested ?? keys[0]?.label ?? 'me'
+  const existing = keys.find((key) => key.label === label)
+  if (existing === undefined) return await newSoloKey(context, publisher, label)
   const passphrases = new Passphrases(context)
   try {
-    return await openKey(context, publisher, before, { passphrases, draws: false })
+    return await openKey(context, publisher, existing, { passphrases, draws: false })
   } finally {
     passphrases.wipe()
   }
@@ -126,11 +129,11 @@ async function newSoloKey(
   label: string
 ): Promise<SigningKey> {
   if (context.flags.has('sign-with')) {
-    throw new OtaError('USAGE', `there is no key "${label}" that could sign elsewhere`, {
-      hint: 'make its file first: ota-publish keys new --label L --sign-with W --public KEY'
+    throw new OtaError('USAGE', `no key "${label}" to use with --sign-with`, {
+      hint: 'create it first: ota-publish keys new --label L --sign-with CMD --public KEY'
     })
   }
-  if (context.dryRun) throw new OtaError('USAGE', `--dry-run makes no key "${label}"`)
+  if (context.dryRun) throw new OtaError('USAGE', `--dry-run cannot create key "${label}"`)
   const passphrase = await newPassphrase(context, label)
   try {
     const { feedKey } = await import('../../../feed/core-manager.ts')
@@ -159,8 +162,8 @@ function draftTrust(context: CommandContext, publisher: PublisherContext, signer
   const { flags } = context
   const isOpen = flags.has('open')
   if (isOpen && signers.enrollers.length > 0) {
-    throw new OtaError('USAGE', '--open and --enroller exclude each other', {
-      hint: 'in an open network nobody needs an invite'
+    throw new OtaError('USAGE', '--open and --enroller are mutually exclusive', {
+      hint: 'an open network does not use invites'
     })
   }
   if (!isOpen && signers.enrollers.length === 0) {
@@ -204,7 +207,7 @@ async function readCards(
   return cards
 }
 
-/** `ORG=CARD` each: a builder attests for an organisation. */
+/** Parses `ORG=CARD` arguments: each builder attests for an organisation. */
 async function readBuilders(
   publisher: PublisherContext,
   texts: readonly string[]
@@ -214,7 +217,7 @@ async function readBuilders(
     const at = text.indexOf('=')
     const organisation = text.slice(0, at)
     if (at < 1 || at === text.length - 1) {
-      throw new OtaError('USAGE', `--builder ${text}: write it as ORG=CARD`)
+      throw new OtaError('USAGE', `--builder ${text}: expected ORG=CARD`)
     }
     builders.push({ organisation, card: await readCard(publisher, text.slice(at + 1)) })
   }

@@ -7,7 +7,7 @@ import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, wroteMessage } from '../io.ts'
 
-/** `invite`: acts at once with one enrol key; the file it writes is a secret. */
+/** `invite`: writes an invite signed by one enrol key. The file is a secret. */
 export async function invite(context: CommandContext): Promise<CommandResult> {
   const { flags, out } = context
   const publisher = createPublisherContext(context)
@@ -22,8 +22,8 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
   const notAfterMs = untilMs === null ? 0 : nowMs + untilMs
   const mayVote = flags.has('vote')
   const options = { slots, labels, notAfterMs, nowMs, mayVote, weight }
-  const actor = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
-  const key = await openRoleKey(context, publisher, actor)
+  const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
+  const key = await openRoleKey(context, publisher, keyInfo)
   try {
     const file = await makeInvite(publisher, trustState, { key, options })
     await writeInvite(publisher, path, file)
@@ -31,9 +31,9 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
     wipeKey(key)
   }
   const rights = mayVote ? ', each with a vote' : ''
-  const weighs = weight === 1 ? '' : `, each of weight ${weight}`
-  const what = `${pluralize(slots, 'slot')}${weighs}${rights}`
-  const text = `${wroteMessage(context, path)}  ${what}; whoever has the file can join`
+  const weightText = weight === 1 ? '' : `, each of weight ${weight}`
+  const summary = `${pluralize(slots, 'slot')}${weightText}${rights}`
+  const text = `${wroteMessage(context, path)}  ${summary}; anyone with this file can join`
   out.result('invite', { slots, invite: path }, text)
   return { data: { slots, invite: path } }
 }

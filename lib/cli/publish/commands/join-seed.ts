@@ -50,14 +50,14 @@ export async function join(context: CommandContext): Promise<CommandResult> {
   if (authority.trustState.trust === null) await fetchTrust(context, publisher, authority)
   const { trust, network } = authority.trustState
   const data = { network, trust: trust?.body.version ?? null, join: text }
-  const where = `following ${formatJoin(network).slice(0, 8)}`
+  const heading = `following ${formatJoin(network).slice(0, 8)}`
   const state =
     trust === null
-      ? 'no peer had its trust yet: it comes with the next command that is online'
+      ? 'trust not available from peers yet; the next online command will fetch it'
       : `trust ${trust.body.version} of ${trust.body.name}`
-  context.out.result('join', data, `${where}: ${state}`)
+  context.out.result('join', data, `${heading}: ${state}`)
   if (trust === null && context.flags.text('invite') === null) {
-    context.out.note('where nodes talk to members only, a slot is needed: --invite FILE')
+    context.out.note('a members-only network requires --invite FILE')
   }
   return { data }
 }
@@ -87,13 +87,13 @@ async function printJoin(
   const authority = await requireAuthority(publisher)
   const { network, trust } = authority.trustState
   const stored = await readJoin(publisher)
-  const checkpoint = trust === null ? (stored?.checkpoint ?? null) : versionOf(trust)
+  const checkpoint = trust === null ? (stored?.checkpoint ?? null) : toCheckpoint(trust)
   const text = formatJoin(network, checkpoint)
   context.out.result('join', { network, join: text }, text)
   return { data: { network, join: text } }
 }
 
-function versionOf(trust: { readonly id: Bytes; readonly body: { readonly version: number } }) {
+function toCheckpoint(trust: { readonly id: Bytes; readonly body: { readonly version: number } }) {
   return { version: trust.body.version, id: trust.id }
 }
 
@@ -104,7 +104,7 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   const authority = await requireAuthority(publisher)
   const network = await readNetworkOptions(context, publisher)
   const wanted = context.args.map((arg) => resolveRelease(authority.trustState, arg))
-  const options = { desk: publisher, authority, network, ...uploadOf(context) }
+  const options = { desk: publisher, authority, network, ...readUploadLimit(context) }
   return await withPeer(context, options, async (peer) => {
     const cores = await serveCores(context, publisher, peer, { authority, wanted })
     const folder = context.flags.text('mirror')
@@ -128,12 +128,12 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
 }
 
 /** Parses `--upload` in bytes per second. */
-function uploadOf({ flags }: CommandContext): { readonly uploadBytesPerSecond?: number } {
+function readUploadLimit({ flags }: CommandContext): { readonly uploadBytesPerSecond?: number } {
   const text = flags.text('upload')
   if (text === null) return {}
   const uploadBytesPerSecond = parseSize(text, '--upload')
   if (uploadBytesPerSecond >= UPLOAD_MIN) return { uploadBytesPerSecond }
-  throw new OtaError('USAGE', `--upload is at least 16KiB a second, got "${text}"`)
+  throw new OtaError('USAGE', `--upload must be at least 16KiB per second, got "${text}"`)
 }
 
 async function serveCores(
@@ -166,9 +166,9 @@ async function serveCores(
 function releasesFor(trustState: TrustState, wanted: readonly Bytes[]): readonly KnownRelease[] {
   const served = servedReleases(trustState)
   if (wanted.length === 0) return served
-  const found = served.filter(({ id }) => wanted.some((one) => equal(one, id)))
+  const found = served.filter(({ id }) => wanted.some((wantedId) => equal(wantedId, id)))
   if (found.length === wanted.length) return found
-  throw new OtaError('USAGE', 'a release to seed is not among the last ten admitted of a channel')
+  throw new OtaError('USAGE', 'only the last ten admitted releases of a channel can be seeded')
 }
 
 async function watchPeers(
@@ -179,13 +179,13 @@ async function watchPeers(
     mirror
   }: { readonly station: PublisherPeer; readonly mirror: MirrorUpdater | null }
 ): Promise<void> {
-  let before = ''
+  let lastText = ''
   while (!context.signal.aborted) {
     const peers = peer.wire?.peers().length ?? 0
     const census = peer.census()
     const text = `${pluralize(peers, 'peer')}, ${pluralize(census, 'node')} counted`
-    if (text !== before) {
-      before = text
+    if (text !== lastText) {
+      lastText = text
       context.out.result('peers', { peers, census }, null)
       context.out.note(text)
       await peer.saveCensus()

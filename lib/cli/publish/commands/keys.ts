@@ -16,16 +16,16 @@ import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessa
 import { externalSignerFor, readPublicKey } from '../open-key.ts'
 
 /**
- * `keys new`: a signing key under a pass phrase, a feed of its own, and the card to pass on. With
- * `--sign-with` the key stays where it is, and the file has its draw secret alone.
+ * `keys new`: creates an encrypted signing key, its feed and its public card. With `--sign-with`
+ * the signing key is external and the file holds only the draw secret.
  */
 export async function keysNew(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const publisher = createPublisherContext(context)
   const label = flags.required('label')
   const path = flags.text('output') ?? `${label}.card`
-  const taken = (await listKeys(publisher)).some((key) => key.label === label)
-  if (taken) throw new OtaError('USAGE', `there is a key "${label}" already`)
+  const exists = (await listKeys(publisher)).some((key) => key.label === label)
+  if (exists) throw new OtaError('USAGE', `key "${label}" already exists`)
   const memory = keyMemory(context)
   const elsewhere = await readExternalKey(context, publisher)
   if (context.dryRun) return { data: { label, card: path } }
@@ -35,10 +35,10 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
     const request = { label, passphrase, memory, feedKeyOf: feedKey, elsewhere }
     const { info, card } = await createKey(publisher, request)
     await writeLine(context, publisher, { path, bytes: card })
-    const data = { ...dataOf(info), card: path }
+    const data = { ...keyData(info), card: path }
     const ids = `key ${context.out.id(info.key)}  feed ${context.out.id(info.feed)}`
-    const where = info.isElsewhere ? '  signs elsewhere' : ''
-    context.out.result('key', data, `${wroteMessage(context, path)}  ${ids}${where}`)
+    const externalNote = info.isElsewhere ? '  external signer' : ''
+    context.out.result('key', data, `${wroteMessage(context, path)}  ${ids}${externalNote}`)
     return { data }
   } finally {
     passphrase.fill(0)
@@ -52,8 +52,8 @@ async function readExternalKey(
   const { flags } = context
   const arg = flags.text('public')
   if (flags.has('sign-with') !== (arg !== null)) {
-    throw new OtaError('USAGE', '--sign-with and --public go together', {
-      hint: 'who signs, and with which key: --sign-with ssh-agent --public FILE.pub'
+    throw new OtaError('USAGE', '--sign-with and --public must be used together', {
+      hint: 'for example: --sign-with ssh-agent --public FILE.pub'
     })
   }
   if (arg === null) return null
@@ -65,27 +65,27 @@ async function readExternalKey(
 export async function keysList(context: CommandContext): Promise<CommandResult> {
   const keys = await listKeys(createPublisherContext(context))
   const { out } = context
-  for (const key of keys) out.result('key', dataOf(key), null)
+  for (const key of keys) out.result('key', keyData(key), null)
   if (!out.options.json) {
     const rows = keys.map(({ label, key, feed, isElsewhere }) => [
       label,
       `key ${out.id(key)}`,
-      `feed ${out.id(feed)}${isElsewhere ? '  signs elsewhere' : ''}`
+      `feed ${out.id(feed)}${isElsewhere ? '  external signer' : ''}`
     ])
     for (const line of formatTable(rows)) out.result('key', {}, line)
   }
-  if (keys.length === 0) out.note('no key here yet: ota-publish keys new --label NAME')
-  return { data: { keys: keys.map(dataOf) } }
+  if (keys.length === 0) out.note('no keys yet: ota-publish keys new --label NAME')
+  return { data: { keys: keys.map(keyData) } }
 }
 
-/** `keys export`: the file stays encrypted under its pass phrase. */
+/** `keys export`: writes the key file, still encrypted. */
 export async function keysExport(context: CommandContext): Promise<CommandResult> {
   const publisher = createPublisherContext(context)
   const label = context.flags.required('label')
   const path = context.flags.text('output') ?? `${label}.key`
   const bytes = toLine(await exportKey(publisher, label))
   if ((await publisher.disk.stat(path)) !== null)
-    throw new OtaError('USAGE', `${path} exists already`)
+    throw new OtaError('USAGE', `${path} already exists`)
   if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)
   context.out.result(
     'export',
@@ -99,17 +99,17 @@ export async function keysImport(context: CommandContext): Promise<CommandResult
   const publisher = createPublisherContext(context)
   const path = context.args[0] ?? ''
   const line = await publisher.disk.read(path)
-  if (line === null) throw new OtaError('USAGE', `there is no file ${path}`)
+  if (line === null) throw new OtaError('USAGE', `file not found: ${path}`)
   if (context.dryRun) return { data: { file: path } }
   const info = await importKey(publisher, line, path)
   const id = context.out.id(info.key)
-  const text = `imported ${info.label}  key ${id}; its feed stays where it was made`
-  context.out.result('key', dataOf(info), text)
-  // the journal of what it signed is not in the file (S98)
-  context.out.warn('sign with it on one machine only: what it signed before is not known here')
-  return { data: dataOf(info) }
+  const text = `imported ${info.label}  key ${id}; its feed stays on the original machine`
+  context.out.result('key', keyData(info), text)
+  // The key file does not include the signing journal (S98).
+  context.out.warn('sign with this key on one machine only: its signing history was not imported')
+  return { data: keyData(info) }
 }
 
-function dataOf({ label, key, feed, drawRoot, isElsewhere }: KeyInfo) {
+function keyData({ label, key, feed, drawRoot, isElsewhere }: KeyInfo) {
   return { label, key, feed, drawRoot, elsewhere: isElsewhere }
 }

@@ -28,7 +28,7 @@ async function storedEvidence(
 interface Line {
   readonly issued: number
   readonly cells: readonly string[]
-  readonly tell: () => void
+  readonly emit: () => void
 }
 
 /** `log`: lists stored statements and evidence, oldest first. */
@@ -37,15 +37,17 @@ export async function log(context: CommandContext): Promise<CommandResult> {
   const publisher = createPublisherContext(context)
   const authority = await requireAuthority(publisher)
   const { trustState } = authority
-  const held = [...trustState.held.values()].map((entry) =>
+  const statements = [...trustState.held.values()].map((entry) =>
     statementLine(context, trustState, entry)
   )
-  const acts = (await storedEvidence(publisher, authority)).map((act) => actLine(context, act))
-  const lines = [...held, ...acts].toSorted((a, b) => a.issued - b.issued)
-  for (const { tell } of lines) tell()
+  const views = (await storedEvidence(publisher, authority)).map((view) =>
+    evidenceLine(context, view)
+  )
+  const lines = [...statements, ...views].toSorted((a, b) => a.issued - b.issued)
+  for (const { emit } of lines) emit()
   const rows = lines.map(({ cells }) => cells)
   if (!out.options.json) for (const line of formatTable(rows)) out.result('statement', {}, line)
-  return { data: { statements: held.length, acts: acts.length } }
+  return { data: { statements: statements.length, acts: views.length } }
 }
 
 function statementLine(
@@ -57,25 +59,25 @@ function statementLine(
   const data = {
     id,
     type: entry.parsed.tag,
-    issued: issuedOf(entry.parsed),
+    issued: issuedAt(entry.parsed),
     standing: entry.status.tag,
     signatures: statement.entries.length,
     text: summarise(entry.parsed)
   }
   const signatures = pluralize(data.signatures, 'signature')
-  const standing = standingOf(trustState, entry)
+  const standing = statusText(trustState, entry)
   const cells = [out.id(id), data.type, formatTime(data.issued), standing, signatures, data.text]
-  return { issued: data.issued, cells, tell: () => out.result('statement', data, null) }
+  return { issued: data.issued, cells, emit: () => out.result('statement', data, null) }
 }
 
-function actLine(
+function evidenceLine(
   { out }: CommandContext,
   { id, type, label, issued, standing, text }: EvidenceView
 ): Line {
   const data = { id, type, issued, standing, signer: label, text }
-  const who = `by ${escapeText(label)}`
-  const cells = [out.id(id), type, formatTime(issued), standing, who, text]
-  return { issued, cells, tell: () => out.result('act', data, null) }
+  const signedBy = `by ${escapeText(label)}`
+  const cells = [out.id(id), type, formatTime(issued), standing, signedBy, text]
+  return { issued, cells, emit: () => out.result('act', data, null) }
 }
 
 /** `show ID`: prints a statement or piece of evidence with its signers. */
@@ -85,13 +87,13 @@ export async function show(context: CommandContext): Promise<CommandResult> {
   const authority = await requireAuthority(publisher)
   const { trustState } = authority
   const all = [...trustState.held.values()]
-  const acts = await storedEvidence(publisher, authority)
-  const ids = [...all.map(({ parsed }) => parsed.known.id), ...acts.map((act) => act.id)]
+  const views = await storedEvidence(publisher, authority)
+  const ids = [...all.map(({ parsed }) => parsed.known.id), ...views.map((view) => view.id)]
   const id = findByIdPrefix(args[0] ?? '', ids, 'statement')
-  const act = acts.find((entry) => entry.id === id)
-  if (act !== undefined) return showAct(context, act)
+  const view = views.find((entry) => entry.id === id)
+  if (view !== undefined) return showEvidence(context, view)
   const found = all.find(({ parsed }) => parsed.known.id === id)
-  if (found === undefined) throw new OtaError('USAGE', `no statement "${args[0] ?? ''}" is known`)
+  if (found === undefined) throw new OtaError('USAGE', `unknown statement "${args[0] ?? ''}"`)
   const outcome = showStatement(context, trustState, found)
   const path = context.flags.text('output')
   if (path === null) return outcome
@@ -104,12 +106,12 @@ export async function show(context: CommandContext): Promise<CommandResult> {
   return outcome
 }
 
-function showAct({ out }: CommandContext, act: EvidenceView): CommandResult {
-  const { id, type, label, key, issued, standing, text, facts } = act
+function showEvidence({ out }: CommandContext, view: EvidenceView): CommandResult {
+  const { id, type, label, key, issued, standing, text, facts } = view
   const data = { id, type, issued, standing, signer: label, key, text, ...facts }
   out.result('act', data, [
     `${type} ${out.id(id)}  ${standing}  ${text}`,
-    `said ${formatTime(issued)}`,
+    `issued ${formatTime(issued)}`,
     `signed by ${escapeText(label)}  key ${out.id(key)}`
   ])
   return { data }
@@ -127,46 +129,46 @@ function showStatement(
   const data = {
     id,
     type: found.parsed.tag,
-    issued: issuedOf(found.parsed),
+    issued: issuedAt(found.parsed),
     standing: found.status.tag,
     signers,
     text: summarise(found.parsed)
   }
   out.result('statement', data, [
-    `${found.parsed.tag} ${out.id(id)}  ${standingOf(trustState, found)}  ${summarise(found.parsed)}`,
+    `${found.parsed.tag} ${out.id(id)}  ${statusText(trustState, found)}  ${summarise(found.parsed)}`,
     `issued ${formatTime(data.issued)}`,
-    `signed by ${signers.map(escapeText).join(', ') || 'nobody who counts'}`
+    `signed by ${signers.map(escapeText).join(', ') || 'no eligible signer'}`
   ])
   return { data }
 }
 
-function issuedOf(any: ParsedStatement): number {
-  if (any.tag === 'trust') return any.known.body.issuedMs
-  return any.tag === 'other' ? 0 : any.known.body.head.issuedMs
+function issuedAt(parsed: ParsedStatement): number {
+  if (parsed.tag === 'trust') return parsed.known.body.issuedMs
+  return parsed.tag === 'other' ? 0 : parsed.known.body.head.issuedMs
 }
 
-function summarise(any: ParsedStatement): string {
-  switch (any.tag) {
+function summarise(parsed: ParsedStatement): string {
+  switch (parsed.tag) {
     case 'trust':
-      return `trust ${any.known.body.version} of ${escapeText(any.known.body.name)}`
+      return `trust ${parsed.known.body.version} of ${escapeText(parsed.known.body.name)}`
     case 'release': {
-      const { channel, epoch, seq, label } = any.known.body
+      const { channel, epoch, seq, label } = parsed.known.body
       return `${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
     }
     case 'control':
-      return `${any.known.body.action} ${escapeText(any.known.body.reason)}`.trimEnd()
+      return `${parsed.known.body.action} ${escapeText(parsed.known.body.reason)}`.trimEnd()
     case 'era':
-      return `${any.known.body.action} ${escapeText(any.known.body.name)}`
+      return `${parsed.known.body.action} ${escapeText(parsed.known.body.name)}`
     case 'revoke':
-      return 'ends an invite or some of its slots'
+      return 'revokes an invite or some of its slots'
     case 'other':
-      return `type ${any.known.body.type}, unknown here`
+      return `unknown type ${parsed.known.body.type}`
     default:
-      return unreachable(any)
+      return unreachable(parsed)
   }
 }
 
-function standingOf(trustState: TrustState, { parsed, status }: HeldStatement): string {
+function statusText(trustState: TrustState, { parsed, status }: HeldStatement): string {
   if (parsed.tag !== 'release') return status.tag
   const { aborted, paused } = refusals(trustState, parsed.known.id)
   if (aborted.length > 0) return 'aborted'

@@ -29,7 +29,7 @@ import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
  */
 export async function packFromSource(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const from = bundleFrom(context)
+  const from = readBundleSource(context)
   const publisher = createPublisherContext(context)
   const into = flags.text('into')
   const jail = await requireJail()
@@ -100,18 +100,18 @@ async function withBuildOutput<T>({ out }: CommandContext, build: () => Promise<
 function addCommitHint(error: unknown): unknown {
   if (!isOtaError(error, 'BAD_TREE') && !isOtaError(error, 'DEPENDENCY_DRIFT')) return error
   const { code, message, hint, facts } = error
-  const more = 'only what is committed counts'
+  const commitHint = 'uncommitted changes are ignored'
   return new OtaError(code, message, {
-    hint: hint === null ? more : `${hint}; ${more}`,
+    hint: hint === null ? commitHint : `${hint}; ${commitHint}`,
     facts,
     cause: error
   })
 }
 
 /**
- * Builds the source of a release in the jail and calls `use` with the folder it gives, equal to the
- * released tree or not; it is gone afterwards. The bundle comes from this home, else from peers.
- * `USAGE` for a release without a source, otherwise errors of `openSource` and `buildSource`.
+ * Builds a release's source in the jail and calls `use` with the temporary output folder, which may
+ * differ from the released tree. The bundle comes from the local cache or from peers. Throws
+ * `USAGE` if the release has no source, and the errors of `openSource` and `buildSource`.
  */
 export async function withRecipe<T>(
   context: CommandContext,
@@ -163,15 +163,15 @@ async function fetchBundle(
   const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
   await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
     context.out.progress('fetching the source', formatSize(source.core.bytes))
-    const late = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
-    const signal = AbortSignal.any([context.signal, late])
+    const timeout = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
+    const signal = AbortSignal.any([context.signal, timeout])
     await peer.store.fetchCore(source.core, { signal })
     const blocks = peer.store.blocks(source.core)
     await writeSource(publisher.disk, bundle, { source, blocks })
   })
 }
 
-/** Builds twice as a builder would: the tree is used only if it comes out equal. */
+/** Builds twice and keeps the tree only if both builds match. */
 async function buildInto(
   context: CommandContext,
   publisher: PublisherContext,
@@ -208,34 +208,34 @@ async function buildInto(
 async function packOnce(
   { disk }: PublisherContext,
   workspace: BuildWorkspace,
-  what: { readonly bundle: string; readonly source: Source; readonly platform: string }
+  input: { readonly bundle: string; readonly source: Source; readonly platform: string }
 ): Promise<Pack> {
   try {
-    const opened = await openSource(workspace, what.bundle, what.source)
-    return await packBuilt(disk, await buildSource(workspace, opened), what.platform)
+    const opened = await openSource(workspace, input.bundle, input.source)
+    return await packBuilt(disk, await buildSource(workspace, opened), input.platform)
   } finally {
     await removeWorkspace(workspace)
   }
 }
 
-function bundleFrom({ flags, args }: CommandContext): GitBundleSource {
+function readBundleSource({ flags, args }: CommandContext): GitBundleSource {
   const [folder, repository, name] = [flags.text('source'), flags.text('git'), flags.text('tag')]
   if (args.length > 0) {
     throw new OtaError(
       'USAGE',
-      `"${args[0] ?? ''}" is a folder to pack, and --source or --git a source`,
+      `cannot pack the folder "${args[0] ?? ''}" together with --source or --git`,
       {
-        hint: 'pack them one after the other'
+        hint: 'pack them separately'
       }
     )
   }
   if (folder !== null && repository !== null) {
-    throw new OtaError('USAGE', '--source and --git exclude each other')
+    throw new OtaError('USAGE', '--source and --git are mutually exclusive')
   }
   if (repository !== null) return { tag: 'git', repository: absolute(repository), name }
-  if (name !== null) throw new OtaError('USAGE', '--tag goes with --git REPO')
+  if (name !== null) throw new OtaError('USAGE', '--tag requires --git REPO')
   if (folder !== null) return { tag: 'folder', folder: absolute(folder) }
-  throw new OtaError('USAGE', '--into goes with --source DIR or --git REPO')
+  throw new OtaError('USAGE', '--into requires --source DIR or --git REPO')
 }
 
 /** Runs with a temporary folder that is always removed. */

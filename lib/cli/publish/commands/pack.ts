@@ -32,8 +32,8 @@ import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
 import { saveExcludePatterns, packIncluded } from '../../../publish/exclusions.ts'
 
 /**
- * `pack`: the folder as it will be released, its digest and core keys, the patches to it from
- * earlier releases, and what each of them will cost a node. Nothing is uploaded.
+ * `pack`: computes a folder's digest, core keys and patches from earlier releases, and reports the
+ * download sizes. Nothing is uploaded.
  */
 export async function pack(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args } = context
@@ -55,7 +55,7 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
   const path = output ?? `${packed.otaJson.name}-${platform}.pack`
   context.signal.throwIfAborted()
   const missing: MissingTree[] = []
-  const patches = await patchesTo(context, publisher, packed, { memoryBytes, missing })
+  const patches = await makePatches(context, publisher, packed, { memoryBytes, missing })
   const file = { ...packed.file, artifact: { ...packed.file.artifact, patch: patches.core } }
   if (!context.dryRun) {
     await cachePack(publisher, file, packed.pack)
@@ -63,8 +63,9 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
   }
   await writeOutputFile(context, publisher, { path, bytes: encodePackFile(file) })
   const lint = [...(await findLint(publisher.disk, folder, packed.pack.manifest)), ...patches.lint]
-  const gone = missingProgram(packed.otaJson, packed.pack.manifest)
-  if (gone !== null) out.warn(`ota.json starts ${escapeText(gone)}, which is not in the tree`)
+  const absentProgram = missingProgram(packed.otaJson, packed.pack.manifest)
+  if (absentProgram !== null)
+    out.warn(`ota.json starts ${escapeText(absentProgram)}, which is not in the tree`)
   const { handover, listen } = packed.otaJson
   for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
     if (warning !== null) out.warn(warning)
@@ -88,7 +89,7 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
   return { data }
 }
 
-/** `--patch-memory` in bytes; `USAGE` below what the smallest window takes. */
+/** Parses `--patch-memory` in bytes. Throws `USAGE` if the smallest window would not fit. */
 function patchMemory({ flags }: CommandContext): number | null {
   const text = flags.text('patch-memory')
   if (text === null) return null
@@ -97,31 +98,31 @@ function patchMemory({ flags }: CommandContext): number | null {
   return bytes
 }
 
-async function patchesTo(
+async function makePatches(
   context: CommandContext,
   publisher: PublisherContext,
-  { file, pack: made }: Packed,
+  { file, pack: target }: Packed,
   { memoryBytes, missing }: { readonly memoryBytes: number | null; readonly missing: MissingTree[] }
 ): Promise<PatchCoreResult> {
   const { out, flags, signal } = context
   const { platform, treeDigest } = file.artifact
-  const words = flags.list('patch-from')
+  const baseArgs = flags.list('patch-from')
   if (flags.has('no-patches')) {
-    if (words.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
-    throw new OtaError('USAGE', '--patch-from and --no-patches exclude each other')
+    if (baseArgs.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
+    throw new OtaError('USAGE', '--patch-from and --no-patches are mutually exclusive')
   }
-  const bases = await basesFor(context, publisher, { platform, treeDigest })
+  const bases = await selectPatchBases(context, publisher, { platform, treeDigest })
   const request = {
     folder: file.folder,
     platform,
-    pack: made,
+    pack: target,
     bases,
     memoryBytes,
     keep: !context.dryRun,
-    onMissing: (gone: readonly MissingTree[]) => {
-      const [first] = gone
-      if (words.length > 0 && first !== undefined) throw missingTreeError(context, first)
-      missing.push(...gone)
+    onMissing: (trees: readonly MissingTree[]) => {
+      const [first] = trees
+      if (baseArgs.length > 0 && first !== undefined) throw missingTreeError(context, first)
+      missing.push(...trees)
     }
   }
   return await makePatchCore(publisher, request, {
@@ -134,28 +135,28 @@ async function patchesTo(
   })
 }
 
-/** Those of `--patch-from`, else the last three of each channel; none before there is a network. */
-async function basesFor(
+/** Uses `--patch-from`, or else the last three releases of each channel, if there is a network. */
+async function selectPatchBases(
   { flags }: CommandContext,
   publisher: PublisherContext,
   tree: Pick<PatchBaseQuery, 'platform' | 'treeDigest'>
 ): Promise<readonly PatchBase[]> {
-  const words = flags.list('patch-from').flatMap((list) => list.split(','))
-  if (words.length > 0) {
+  const baseArgs = flags.list('patch-from').flatMap((list) => list.split(','))
+  if (baseArgs.length > 0) {
     const { trustState } = await requireAuthority(publisher)
-    const ids = words.map((arg) => resolveRelease(trustState, arg))
+    const ids = baseArgs.map((arg) => resolveRelease(trustState, arg))
     return namedBases({ trustState, ...tree }, ids)
   }
   const authority = await openAuthority(publisher)
   return authority === null ? [] : defaultPatchBases({ trustState: authority.trustState, ...tree })
 }
 
-const STOP_SEED = 'stop ota-publish seed while packing: it holds the store with the earlier trees'
+const STOP_SEED = 'stop ota-publish seed while packing: it locks the store with the earlier trees'
 
 function missingTreeError({ out }: CommandContext, { base, why: reason }: MissingTree): OtaError {
   const name = out.id(base.release.id)
   if (reason === 'locked') {
-    const text = `the tree of ${name} is in a store that another command holds`
+    const text = `the tree of ${name} is in a store locked by another command`
     return new OtaError('LOCKED', text, { hint: STOP_SEED })
   }
   return new OtaError('INCOMPLETE', `the tree of release ${name} is not on this machine`, {

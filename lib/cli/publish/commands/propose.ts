@@ -39,14 +39,14 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
       : { nodes: parsed, doubt: null }
   const draft = proposeRelease(
     trustState,
-    await proposalOf(context, { desk: publisher, trustState, nodes })
+    await readProposal(context, { desk: publisher, trustState, nodes })
   )
-  if (draft.body.tag !== 'release') throw new OtaError('INTERNAL', 'a proposal is a release')
+  if (draft.body.tag !== 'release') throw new OtaError('INTERNAL', 'expected a release draft')
   const { release } = draft.body
   await validateParams(context, publisher, trustState, release)
   const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
-  const waits = precedingRollout(trustState, release)
+  const preceding = precedingRollout(trustState, release)
   const data = {
     request: path,
     release: draft.id,
@@ -57,13 +57,13 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     census: nodes,
     plan: planSummary(release.policy),
     leastMs: minPlanDurationMs(release.policy),
-    waitsFor: waits?.id ?? null
+    waitsFor: preceding?.id ?? null
   }
-  const before = waits === null ? '' : `the rollout of ${out.id(waits.id)} has ended`
+  const before = preceding === null ? '' : `the rollout of ${out.id(preceding.id)} has ended`
   out.result('propose', data, [
     headLine(out, draft.id, release),
     planLine(release.policy),
-    waits === null
+    preceding === null
       ? 'starts when it is committed'
       : `starts when ${before}, if it is still under way; --supersedes ends it`
   ])
@@ -73,7 +73,7 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   )
   // A plan file may set its own fleet size.
   if (doubt !== null && release.policy.plan.nodes === nodes) out.warn(doubt)
-  warnShortTime(context, release.policy, publisher.clock.wallMs())
+  warnEarlyEnd(context, release.policy, publisher.clock.wallMs())
   out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
 }
@@ -86,11 +86,11 @@ async function validateParams(
   release: Release
 ): Promise<void> {
   if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
-    out.warn('the last release is not here to compare with: where code differs, nodes restart')
+    out.warn('cannot compare: the last release is not available; nodes restart if code differs')
   }
 }
 
-async function proposalOf(
+async function readProposal(
   context: CommandContext,
   {
     desk: publisher,
@@ -105,11 +105,11 @@ async function proposalOf(
   if (kind === null) {
     throw new OtaError('USAGE', '--kind is missing', { hint: 'params, code or stateful' })
   }
-  const supersedes = namedBy(trustState, flags.text('supersedes') ?? plan.supersedes)
-  const fixes = namedBy(trustState, flags.text('fixes') ?? plan.fixes)
+  const supersedes = resolveOptionalRelease(trustState, flags.text('supersedes') ?? plan.supersedes)
+  const fixes = resolveOptionalRelease(trustState, flags.text('fixes') ?? plan.fixes)
   if (supersedes !== null && fixes !== null) {
-    throw new OtaError('USAGE', '--supersedes and --fixes exclude each other', {
-      hint: '--fixes ends the other release too, and moves its nodes first'
+    throw new OtaError('USAGE', '--supersedes and --fixes are mutually exclusive', {
+      hint: '--fixes also ends the other rollout, and upgrades its nodes first'
     })
   }
   return {
@@ -142,7 +142,7 @@ async function signedNumbers(
   }
 }
 
-/** Pack files, and at most one source file among them. */
+/** Reads the pack files and at most one source file. */
 async function readPacks(
   publisher: PublisherContext,
   paths: readonly string[]
@@ -151,10 +151,10 @@ async function readPacks(
   const packs: { file: PackFile; otaJson: Awaited<ReturnType<typeof readOtaJson>> }[] = []
   for (const path of paths) {
     const bytes = await publisher.disk.read(path)
-    if (bytes === null) throw new OtaError('USAGE', `there is no file ${path}`)
+    if (bytes === null) throw new OtaError('USAGE', `file not found: ${path}`)
     const parsed = readSourceFile(bytes, path)
     if (parsed !== null && source !== null) {
-      throw new OtaError('USAGE', `${path}: a release has one source`)
+      throw new OtaError('USAGE', `${path}: a release can have only one source`)
     }
     source ??= parsed
     if (parsed !== null) continue
@@ -168,29 +168,29 @@ async function readPacks(
 async function readNotes(publisher: PublisherContext, path: string | null): Promise<string> {
   if (path === null) return ''
   const bytes = await publisher.disk.read(path)
-  if (bytes === null) throw new OtaError('USAGE', `there is no file ${path}`)
+  if (bytes === null) throw new OtaError('USAGE', `file not found: ${path}`)
   const text = decodeUserText(bytes)
   if (typeof text === 'string') return text.normalize('NFC').trimEnd()
   throw new OtaError('USAGE', `${path}, ${formatParseError(text)}`, { hint: text.hint })
 }
 
-function namedBy(trustState: TrustState, arg: string | null): Bytes | null {
+function resolveOptionalRelease(trustState: TrustState, arg: string | null): Bytes | null {
   return arg === null ? null : resolveRelease(trustState, arg)
 }
 
-/** `self`, or the id of a release below which no node may go. */
+/** Parses `--floor`: `self`, or the id of the oldest release that nodes may run. */
 export function floorOf(trustState: TrustState, arg: string | null): Floor {
   if (arg === null) return { tag: 'none' }
   if (arg === 'self') return { tag: 'self' }
   return { tag: 'release', id: resolveRelease(trustState, arg) }
 }
 
-/** An `end` that lies before the last stage can open leaves the fleet on two releases. */
-function warnShortTime({ out }: CommandContext, policy: Policy, nowMs: number): void {
+/** Warns if the plan ends before its last stage can open, leaving the fleet on two releases. */
+function warnEarlyEnd({ out }: CommandContext, policy: Policy, nowMs: number): void {
   const { startAtMs, endAtMs } = policy.time
   if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
   out.warn(
-    `nobody starts it after its end, and its stages take ${formatDuration(minPlanDurationMs(policy))}`
+    `the plan ends before its stages can finish: they take ${formatDuration(minPlanDurationMs(policy))}`
   )
 }
 

@@ -48,53 +48,53 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const faults = readFaults(flags)
   const { effect } = faults
   if (seed + runs - 1 > SEED_MAX) {
-    throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} goes past ${SEED_MAX}`)
+    throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} exceeds ${SEED_MAX}`)
   }
   const signed = (
     await readPlan(context, createPublisherContext(context), requestedNodes, anyRelease)
   ).policy
-  const { policy: played, given } = toSimulatedPolicy(signed)
-  const policy = withLatencyMetric(played, faults)
+  const { policy: simulated, given } = toSimulatedPolicy(signed)
+  const policy = withLatencyMetric(simulated, faults)
   // With a selector, simulate only the selected nodes.
   const nodes = signed.who.selector === '' ? requestedNodes : signed.plan.nodes
   const plan = flags.text('plan') ?? presetFor(nodes)
   const { partition, offlinePpm, lie, shadows } = faults
   const cut = partition === null ? null : { ...partition }
   const lies = lie === null ? null : { ...lie }
-  const looks = shadows === null ? null : { ...shadows }
-  const others = { offlinePpm, cut, lies, shadows: looks }
+  const shadowFaults = shadows === null ? null : { ...shadows }
+  const others = { offlinePpm, cut, lies, shadows: shadowFaults }
   const facts = { nodes, plan, basePpm, effect: formatEffect(effect), runs, seed, given, ...others }
   const stages = policy.plan.small ? 'by rank' : pluralize(policy.plan.stages.length, 'stage')
-  const words = [
+  const headings = [
     pluralize(nodes, 'node'),
     `plan ${plan} (${stages})`,
     `base ${formatShare(basePpm)}`,
     ...describeFaults(faults),
-    ...(given.length === 0 ? [] : [`given ${given.join(', ')}`])
+    ...(given.length === 0 ? [] : [`assuming ${given.join(', ')}`])
   ]
-  out.result('rehearse', facts, words.join('  '))
+  out.result('rehearse', facts, headings.join('  '))
   if (policy.plan.small && effect.tag === 'latency') {
     out.warn('plan small has no control group and cannot detect higher latency')
   }
-  const stories: SimulationResult[] = []
+  const results: SimulationResult[] = []
   for (let i = 0; i < runs; i++) {
-    const story = await play(context, {
+    const result = await simulate(context, {
       ...faults,
       seed: seed + i,
       nodes,
       policy,
       basePpm
     })
-    if (story === null) return {}
-    stories.push(story)
-    reportRun(context, story, runs)
+    if (result === null) return {}
+    results.push(result)
+    reportRun(context, result, runs)
   }
-  const summary = summariseRuns(stories)
+  const summary = summariseRuns(results)
   if (runs > 1) {
     const lines = [
       ...summaryLines(summary, effect),
-      ...stallLines(stories),
-      ...distributionChart(stories)
+      ...stallLines(results),
+      ...distributionChart(results)
     ]
     out.result('summary', { ...summary }, lines)
   }
@@ -102,42 +102,42 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   if (page !== null) {
     const argv = withoutFlags(context.terminal.argv, ['--html'])
     const command = shellJoin(['ota-publish', ...argv])
-    const bytes = fromText(rehearsalPage({ facts: words, command, stories, summary }))
+    const bytes = fromText(rehearsalPage({ facts: headings, command, results, summary }))
     await writeOutputFile(context, createPublisherContext(context), { path: page, bytes })
     out.result('page', { path: page }, `${wroteMessage(context, page)}: open it in a browser`)
   }
   return { data: { ...summary } }
 }
 
-async function play(
+async function simulate(
   { out, signal }: CommandContext,
   options: SimulationOptions
 ): Promise<SimulationResult | null> {
   const played = (forMs: number): void =>
-    out.progress('rehearsing', `seed ${options.seed}, ${formatDuration(forMs)} played`)
+    out.progress('rehearsing', `seed ${options.seed}, ${formatDuration(forMs)} simulated`)
   return await runSimulation(options, { signal, played })
 }
 
-function reportRun({ out }: CommandContext, story: SimulationResult, runs: number): void {
-  const { moments, curve, ...facts } = story
-  const lines = [storyLine(story)]
+function reportRun({ out }: CommandContext, result: SimulationResult, runs: number): void {
+  const { moments, curve, ...facts } = result
+  const lines = [storyLine(result)]
   if (runs === 1) {
     lines.push(
-      restLine(story),
-      ...whyLines(story),
-      ...shadowLines(story),
-      ...formatTable(stageRows(story)),
-      ...(story.stages > 1 ? [evidenceText] : []),
-      ...adoptionChart(story)
+      restLine(result),
+      ...whyLines(result),
+      ...shadowLines(result),
+      ...formatTable(stageRows(result)),
+      ...(result.stages > 1 ? [evidenceText] : []),
+      ...adoptionChart(result)
     )
   }
   out.result(
     'run',
     {
       ...facts,
-      shadows: { ...story.shadows, causes: [...story.shadows.causes] },
+      shadows: { ...result.shadows, causes: [...result.shadows.causes] },
       curve: curve.map((point) => ({ ...point })),
-      exposedPpm: Math.round((story.exposed * PPM) / story.nodes)
+      exposedPpm: Math.round((result.exposed * PPM) / result.nodes)
     },
     lines
   )

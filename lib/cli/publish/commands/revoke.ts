@@ -17,7 +17,7 @@ import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
 import { commitDraft } from '../commit-draft.ts'
 
-/** `revoke`: ends invites or single slots at once, with one enrol key. */
+/** `revoke`: revokes invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
   const { out, args } = context
   const publisher = createPublisherContext(context)
@@ -27,17 +27,14 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   const targets = await parseTargets(publisher, trustState, args)
   const nowMs = publisher.clock.wallMs()
   const drafts = targets.map((item) => draftRevoke(trustState, item, nowMs))
-  const actor = await selectRoleKey(context, publisher, trust, 'enrol')
-  const { label } = actor
-  const names = targets.map((item) => nameOf(context, item)).join(', ')
+  const keyInfo = await selectRoleKey(context, publisher, trust, 'enrol')
+  const { label } = keyInfo
+  const names = targets.map((item) => formatTarget(context, item)).join(', ')
   const data = targets.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
   if (context.dryRun) return { data: { revoked: data, dryRun: true } }
   const name = escapeText(trust.name)
-  await confirmSigning(
-    context,
-    `you revoke ${names} of ${name}: those nodes are no members. go on?`
-  )
-  const key = await openRoleKey(context, publisher, actor)
+  await confirmSigning(context, `revoke ${names} of ${name} and end the membership of those nodes?`)
+  const key = await openRoleKey(context, publisher, keyInfo)
   const signed: { draft: Draft; entry: Awaited<ReturnType<typeof signDraft>> }[] = []
   try {
     for (const draft of drafts) {
@@ -51,9 +48,9 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
     await commitDraft({ ...context, yes: true }, publisher, {
       draft,
       entries: [entry],
-      word: 'the revoke',
+      requestName: 'the revoke',
       wait,
-      taken: { givenUp: [], answers: [] }
+      carryover: { givenUp: [], answers: [] }
     })
   }
   const revokes = signed.map(({ draft }) => draft.id)
@@ -65,21 +62,21 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
 async function parseTargets(
   publisher: PublisherContext,
   trustState: TrustState,
-  words: readonly string[]
+  args: readonly string[]
 ): Promise<readonly RevokeTarget[]> {
   const found = new Map<string, { invite: Bytes; slots: Set<number>; whole: boolean }>()
-  for (const arg of words) {
+  for (const arg of args) {
     const { name, slot } = await splitTarget(publisher, arg)
-    const { invite, slots } = await inviteNamed(publisher, trustState, name)
+    const { invite, slots } = await resolveInvite(publisher, trustState, name)
     if (slot !== null && slots !== null && slot >= slots) {
       throw new OtaError('USAGE', `slot ${slot} is outside the invite, which has ${slots}`, {
         hint: `slots are 0 to ${slots - 1}`
       })
     }
-    const held = found.get(toHex(invite)) ?? { invite, slots: new Set<number>(), whole: false }
-    if (slot === null) held.whole = true
-    else held.slots.add(slot)
-    found.set(toHex(invite), held)
+    const target = found.get(toHex(invite)) ?? { invite, slots: new Set<number>(), whole: false }
+    if (slot === null) target.whole = true
+    else target.slots.add(slot)
+    found.set(toHex(invite), target)
   }
   return [...found.values()].map(({ invite, slots, whole }) => ({
     invite,
@@ -87,7 +84,7 @@ async function parseTargets(
   }))
 }
 
-/** `INVITE` or `INVITE:SLOT`; a file whose own name ends like that is the whole of its invite. */
+/** Parses `INVITE` or `INVITE:SLOT`. An existing file name is never split. */
 async function splitTarget(
   publisher: PublisherContext,
   arg: string
@@ -95,12 +92,12 @@ async function splitTarget(
   const match = /^(.+):(\d{1,5})$/.exec(arg)
   if (match === null || (await publisher.disk.stat(arg)) !== null) return { name: arg, slot: null }
   const slot = Number(match[2])
-  if (slot > 65_535) throw new OtaError('USAGE', `there is no slot ${slot}`)
+  if (slot > 65_535) throw new OtaError('USAGE', `invalid slot ${slot}`)
   return { name: match[1] ?? '', slot }
 }
 
 /** Resolves an invite file, a full key, or the key prefix of a locally issued invite. */
-async function inviteNamed(
+async function resolveInvite(
   publisher: PublisherContext,
   trustState: TrustState,
   name: string
@@ -108,24 +105,24 @@ async function inviteNamed(
   if ((await publisher.disk.stat(name)) !== null || name.includes('/') || name.includes('.')) {
     const invite = await readInvite(publisher.disk, name)
     if (equal(invite.network, trustState.network)) return invite
-    throw new OtaError('WRONG_NETWORK', `${name} invites to another network than this home's`)
+    throw new OtaError('WRONG_NETWORK', `${name} is an invite for another network`)
   }
-  const own = (await listIssuedInvites(publisher)).filter((item) =>
+  const issued = (await listIssuedInvites(publisher)).filter((item) =>
     equal(item.network, trustState.network)
   )
-  if (/^[a-z0-9]{52}$/.test(name) && !own.some(({ invite }) => equal(invite, fromZ32(name)))) {
+  if (/^[a-z0-9]{52}$/.test(name) && !issued.some(({ invite }) => equal(invite, fromZ32(name)))) {
     return { invite: fromZ32(name), slots: null }
   }
   const key = findByIdPrefix(
     name,
-    own.map(({ invite }) => invite),
-    'invite made here'
+    issued.map(({ invite }) => invite),
+    'locally issued invite'
   )
-  const stored = own.find(({ invite }) => equal(invite, key))
+  const stored = issued.find(({ invite }) => equal(invite, key))
   return { invite: key, slots: stored?.slots ?? null }
 }
 
-function nameOf({ out }: CommandContext, { invite, slots }: RevokeTarget): string {
+function formatTarget({ out }: CommandContext, { invite, slots }: RevokeTarget): string {
   if (slots.length === 0) return `invite ${out.id(invite)}`
   return `slot ${slots.join(', ')} of invite ${out.id(invite)}`
 }

@@ -38,34 +38,36 @@ import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
 
-/** `review`: everything a request says, decoded from the bytes that will be signed. */
+/** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
   const reviewed = await showReview(context, await loadDraft(context))
   return { data: reviewed.data }
 }
 
-/** `sign`: the review once more, a question, and one answer file per key. */
+/** `sign`: shows the review, asks for confirmation and writes one answer file per key. */
 export async function sign(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const all = await loadDraft(context)
-  const { desk: publisher, draft, trust } = all
-  const reviewed = await showReview(context, all)
+  const loaded = await loadDraft(context)
+  const { desk: publisher, draft, trust } = loaded
+  const reviewed = await showReview(context, loaded)
   const keys = await selectSigningKeys(publisher, draft, { trust, label: flags.text('key') })
-  const named = flags.text('output')
-  if (named !== null && keys.length > 1) {
-    throw new OtaError('USAGE', `${keys.length} keys here have a part in it, -o names one file`, {
-      hint: `name one with --key: ${keys.map(({ label }) => label).join(', ')}`
+  const output = flags.text('output')
+  if (output !== null && keys.length > 1) {
+    throw new OtaError('USAGE', `${keys.length} local keys are eligible, but -o names one file`, {
+      hint: `select one with --key: ${keys.map(({ label }) => label).join(', ')}`
     })
   }
-  await confirmSigning(context, `you sign: ${reviewed.sentence}. go on?`)
-  const files = keys.map(({ label }) => named ?? `${baseOf(context.args[0] ?? '')}.${label}.sig`)
+  await confirmSigning(context, `sign ${reviewed.sentence}?`)
+  const files = keys.map(
+    ({ label }) => output ?? `${requestBaseName(context.args[0] ?? '')}.${label}.sig`
+  )
   if (context.dryRun) return { data: { [draft.body.tag]: draft.id, files } }
-  const entries = await signAll(context, all, { keys, files })
-  if (flags.has('append')) await appendOwn(context, publisher, draft, entries)
+  const entries = await signAll(context, loaded, { keys, files })
+  if (flags.has('append')) await appendToLocalFeeds(context, publisher, draft, entries)
   return { data: { [draft.body.tag]: draft.id, files } }
 }
 
-/** Signs with one key after the other; each answer is on disk before the next is asked for. */
+/** Signs with each key in turn, writing each answer before opening the next key. */
 async function signAll(
   context: CommandContext,
   { desk: publisher, draft, trust, named }: LoadedDraft,
@@ -102,29 +104,31 @@ function reportSignature(
 ): void {
   const { out } = context
   const count = tally(draft, entries, { trust, named })
-  const side = weakestQuorum(count)
+  const quorum = weakestQuorum(count)
   const counts = trust === null || isEligibleSigner(draft, trust, info.key)
-  const place = side === null || !counts ? '' : `  signature ${side.have} of ${side.need}`
+  const progress = quorum === null || !counts ? '' : `  signature ${quorum.have} of ${quorum.need}`
   const data = { ...tallyData(draft, count), key: info.label, file: path, counts }
-  out.result('sign', data, `${wroteMessage(context, path)}${place}`)
+  out.result('sign', data, `${wroteMessage(context, path)}${progress}`)
   if (trust === null) {
-    out.note('trust unknown here: whoever commits it sees whether this key counts')
+    out.note('trust unknown here: the eligibility of this key is checked at commit')
   }
   if (counts) return
   const version = trust?.version ?? 0
-  out.warn(`"${info.label}" has no part under trust ${version}: it counts once a trust lists it`)
-  out.note(`give ${path} to the commit of that trust: ota-publish trust commit REQ SIG... ${path}`)
+  out.warn(
+    `"${info.label}" is not eligible under trust ${version}: it counts once a trust lists it`
+  )
+  out.note(`pass ${path} when committing that trust: ota-publish trust commit REQ SIG... ${path}`)
 }
 
-/** `verify`: who signed, who is missing; exit 10 while it is not enough. */
+/** `verify`: lists present and missing signatures. Exits 10 without a quorum. */
 export async function verify(context: CommandContext): Promise<CommandResult> {
   const { desk: publisher, draft, trustState, trust, named } = await loadDraft(context)
-  const { own } = await answersOf(context, publisher, draft, trustState)
+  const { own } = await readAnswerArgs(context, publisher, draft, trustState)
   const count = tally(draft, [...draft.statement.entries, ...own], { trust, named })
   const data = tallyData(draft, count)
   const lines = count.sides.map(({ of, have, need, signers }) => {
-    const who = signers.map(({ label }) => label).join(', ') || 'nobody'
-    return `${draftName(draft)}  ${have} of ${need} signatures${of === '' ? '' : ` ${of}`}  ${who}`
+    const labels = signers.map(({ label }) => label).join(', ') || 'none'
+    return `${draftName(draft)}  ${have} of ${need} signatures${of === '' ? '' : ` ${of}`}  ${labels}`
   })
   const valid = pluralize(count.entries.length, 'valid signature')
   const unknown = `${draftName(draft)}  ${valid}, trust unknown`
@@ -140,18 +144,18 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
   const wait = readSeedCount(context, 2)
   const dropped = flags.list('drop')
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
-    throw new OtaError('USAGE', `--drop goes with a trust, this is ${draftName(draft)}`)
+    throw new OtaError('USAGE', `--drop applies only to a trust, not to ${draftName(draft)}`)
   }
   const givenUp = trustState === null ? [] : dropped.map((arg) => resolveRelease(trustState, arg))
-  const { own, releases } = await answersOf(context, publisher, draft, trustState)
+  const { own, releases } = await readAnswerArgs(context, publisher, draft, trustState)
   // Imported lazily because it loads the network stack.
   const { commitDraft } = await import('../commit-draft.ts')
   return await commitDraft(context, publisher, {
     draft,
     entries: [...draft.statement.entries, ...own],
-    word: context.args[0] ?? 'REQ',
+    requestName: context.args[0] ?? 'REQ',
     wait,
-    taken: { givenUp, answers: releases }
+    carryover: { givenUp, answers: releases }
   })
 }
 
@@ -180,7 +184,7 @@ async function loadDraft(context: CommandContext): Promise<LoadedDraft> {
   }
 }
 
-async function answersOf(
+async function readAnswerArgs(
   context: CommandContext,
   publisher: PublisherContext,
   draft: Draft,
@@ -195,8 +199,8 @@ function heldReleases(trustState: TrustState | null): readonly KnownRelease[] {
   return ids.map((id) => findHeldRelease(trustState, id)).filter((known) => known !== null)
 }
 
-/** `--append`: the answer travels on the signer's own feed too. */
-async function appendOwn(
+/** `--append`: also publishes the answer on the signer's feed. */
+async function appendToLocalFeeds(
   context: CommandContext,
   publisher: PublisherContext,
   draft: Draft,
@@ -204,9 +208,9 @@ async function appendOwn(
 ): Promise<void> {
   const { appendAnswer } = await import('../../../publish/network/local-feeds.ts')
   const feeds = await appendAnswer(context, publisher, draft, entries)
-  context.out.note(`appended to ${pluralize(feeds, 'own feed')}: keep ota-publish seed running`)
+  context.out.note(`appended to ${pluralize(feeds, 'local feed')}: keep ota-publish seed running`)
 }
 
-function baseOf(arg: string): string {
+function requestBaseName(arg: string): string {
   return arg === '-' ? 'request' : arg.replace(/\.req$/, '')
 }

@@ -44,19 +44,19 @@ export async function trustShow(context: CommandContext): Promise<CommandResult>
   return { data }
 }
 
-/** `trust propose`: the next trust as a request; the root keys of both trusts sign it. */
+/** `trust propose`: drafts the next trust, which the root keys of both trusts must sign. */
 export async function trustPropose(context: CommandContext): Promise<CommandResult> {
   const publisher = createPublisherContext(context)
   const { trustState } = await requireAuthority(publisher)
   const { flags } = context
   const add = []
-  for (const text of flags.list('add')) add.push(await newcomer(publisher, text))
+  for (const text of flags.list('add')) add.push(await readNewMember(publisher, text))
   const drop = flags.list('drop').map((text) => {
-    const { role, value } = pair(text, '--drop ROLE=LABEL')
+    const { role, value } = parseRolePair(text, '--drop ROLE=LABEL')
     return { role, label: value }
   })
-  const feeds = feedsOf(context)
-  return await draft(context, { desk: publisher, trustState }, { add, drop, feeds })
+  const feeds = readFeeds(context)
+  return await writeTrustDraft(context, { desk: publisher, trustState }, { add, drop, feeds })
 }
 
 /** `trust rotate`: replaces a signer in every role. */
@@ -66,8 +66,8 @@ export async function trustRotate(context: CommandContext): Promise<CommandResul
   const { body } = currentTrust(trustState)
   const label = context.flags.required('drop')
   const card = await readCard(publisher, context.flags.required('add'))
-  const feeds = feedsOf(context) ?? feedsWith(context, body.feeds, card)
-  return await draft(
+  const feeds = readFeeds(context) ?? feedsWith(context, body.feeds, card)
+  return await writeTrustDraft(
     context,
     { desk: publisher, trustState },
     { ...replaceSigner(body, label, card), feeds }
@@ -80,28 +80,28 @@ export async function trustRevoke(context: CommandContext): Promise<CommandResul
   const { trustState } = await requireAuthority(publisher)
   const { body } = currentTrust(trustState)
   const drop = context.args.flatMap((label) => dropEverywhere(body, label))
-  return await draft(
+  return await writeTrustDraft(
     context,
     { desk: publisher, trustState },
-    { add: [], drop, feeds: feedsOf(context) }
+    { add: [], drop, feeds: readFeeds(context) }
   )
 }
 
-type Moves = Pick<Rotation, 'add' | 'drop' | 'feeds'>
+type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds'>
 
-async function draft(
+async function writeTrustDraft(
   context: CommandContext,
   {
     desk: publisher,
     trustState
   }: { readonly desk: PublisherContext; readonly trustState: TrustState },
-  moves: Moves
+  edits: TrustEdits
 ): Promise<CommandResult> {
   const { flags, out } = context
   const before = currentTrust(trustState).body
   const request = proposeTrust(trustState, {
-    ...moves,
-    need: flags.list('need').map(needOf),
+    ...edits,
+    need: flags.list('need').map(parseThreshold),
     number: flags.count('number', 1, Number.MAX_SAFE_INTEGER),
     signed: (await highestSigned(publisher, trustState.network, { tag: 'trust' })) ?? 0,
     raiseEpoch: flags.has('raise-epoch'),
@@ -110,7 +110,7 @@ async function draft(
     allowSplit: flags.has('allow-split'),
     nowMs: publisher.clock.wallMs()
   })
-  if (request.body.tag !== 'trust') throw new OtaError('INTERNAL', 'a rotation is a trust')
+  if (request.body.tag !== 'trust') throw new OtaError('INTERNAL', 'expected a trust draft')
   const next = request.body.trust
   const path = flags.text('output') ?? `t${next.version}.req`
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(request) })
@@ -128,8 +128,8 @@ async function draft(
   return { data }
 }
 
-/** Feeds of `--feed`; null keeps those there are. */
-function feedsOf({ flags }: CommandContext): readonly Bytes[] | null {
+/** Parses `--feed`. Null keeps the current feeds. */
+function readFeeds({ flags }: CommandContext): readonly Bytes[] | null {
   const feeds = flags.list('feed')
   return feeds.length === 0 ? null : feeds.map(fromZ32)
 }
@@ -141,26 +141,26 @@ function feedsWith(
   card: Card
 ): readonly Bytes[] | null {
   if (feeds.length < FEEDS_MAX) return [...feeds, card.feed]
-  out.warn(`the feeds stay as they are, without that of ${card.label}: name them all with --feed`)
+  out.warn(`feed limit reached: the feed of ${card.label} was not added; list feeds with --feed`)
   return null
 }
 
-function needOf(text: string): Rotation['need'][number] {
-  const { role, value } = pair(text, '--need ROLE=K')
+function parseThreshold(text: string): Rotation['need'][number] {
+  const { role, value } = parseRolePair(text, '--need ROLE=K')
   const number = Number(value)
-  const least = role === 'build' ? 0 : 1
-  if (/^\d+$/.test(value) && Number.isSafeInteger(number) && number >= least) {
+  const min = role === 'build' ? 0 : 1
+  if (/^\d+$/.test(value) && Number.isSafeInteger(number) && number >= min) {
     return { role, threshold: number }
   }
-  throw new OtaError('USAGE', `--need ${text}: a threshold is a whole number from ${least}`)
+  throw new OtaError('USAGE', `--need ${text}: the threshold must be an integer of at least ${min}`)
 }
 
-/** `ROLE=CARD`, and `build=ORG=CARD`: a builder attests for an organisation. */
-async function newcomer(
+/** Parses `ROLE=CARD`, or `build=ORG=CARD` for a builder. */
+async function readNewMember(
   publisher: PublisherContext,
   text: string
 ): Promise<Rotation['add'][number]> {
-  const { role, value } = pair(text, '--add ROLE=CARD')
+  const { role, value } = parseRolePair(text, '--add ROLE=CARD')
   if (role !== 'build') return { role, card: await readCard(publisher, value), organisation: null }
   const at = value.indexOf('=')
   if (at < 1 || at === value.length - 1) {
@@ -172,7 +172,7 @@ async function newcomer(
   return { role, card, organisation: value.slice(0, at) }
 }
 
-function pair(text: string, form: string): { role: RoleName; value: string } {
+function parseRolePair(text: string, form: string): { role: RoleName; value: string } {
   const at = text.indexOf('=')
   const name = text.slice(0, at)
   const value = text.slice(at + 1)
@@ -181,7 +181,7 @@ function pair(text: string, form: string): { role: RoleName; value: string } {
     // Cast: the keys of ROLE are the role names.
     return { role: name as RoleName, value }
   }
-  throw new OtaError('USAGE', `there is no role "${name}"`, {
+  throw new OtaError('USAGE', `unknown role "${name}"`, {
     hint: `roles are ${Object.keys(ROLE).join(', ')}`
   })
 }

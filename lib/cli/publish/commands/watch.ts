@@ -39,10 +39,10 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
   const { signal, flags } = context
   const publisher = createPublisherContext(context)
   const authority = await requireAuthority(publisher)
-  const about =
+  const releaseId =
     context.args[0] === undefined ? null : resolveRelease(authority.trustState, context.args[0])
   const printer = new StatusPrinter(context, publisher, authority)
-  const asked = new Set<string>()
+  const prompted = new Set<string>()
   const network = await readNetworkOptions(context, publisher)
   return await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
     const observer = new RolloutObserver(publisher, authority, peer)
@@ -50,12 +50,12 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
     do {
       const rows = observer
         .poll()
-        .filter(({ release }) => about === null || equal(about, release.id))
+        .filter(({ release }) => releaseId === null || equal(releaseId, release.id))
       const data = printer.print(rows, observer)
       if (flags.has('once')) return { data }
       for (const row of rows) {
-        if (!isOpenHalt(row) || asked.has(toHex(row.release.id))) continue
-        asked.add(toHex(row.release.id))
+        if (!isOpenHalt(row) || prompted.has(toHex(row.release.id))) continue
+        prompted.add(toHex(row.release.id))
         await offerAbort(context, publisher, authority, row)
       }
       await sleep(publisher.clock, POLL_MS, signal)
@@ -87,7 +87,7 @@ class StatusPrinter {
       this.#rows = lines.flat().join('\n')
       for (const [index, row] of rows.entries()) {
         out.result('rollout', rolloutData(row), lines[index] ?? null)
-        if (isOpenHalt(row) && !this.#mayAsk()) out.note(`next: ${abortCommand(row)}`)
+        if (isOpenHalt(row) && !this.#canPrompt()) out.note(`next: ${abortCommand(row)}`)
       }
     }
     const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
@@ -100,7 +100,7 @@ class StatusPrinter {
     return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons) }
   }
 
-  #mayAsk(): boolean {
+  #canPrompt(): boolean {
     return !this.#context.flags.has('once') && hasTerminal(this.#context)
   }
 }
@@ -127,9 +127,9 @@ export async function offerAbort(
   const { out } = context
   const { trustState } = authority
   const { release, view } = row
-  const what = `release ${out.id(release.id)} "${escapeText(release.body.label)}"`
+  const subject = `release ${out.id(release.id)} "${escapeText(release.body.label)}"`
   const reasons = view.reasons.length === 0 ? '' : ` (${view.reasons.join('; ')})`
-  out.note(`${what} of ${release.body.channel} is ${haltReason(row)}${reasons}`)
+  out.note(`${subject} of ${release.body.channel} is ${haltReason(row)}${reasons}`)
   if (!(await context.confirm('draft an abort and sign it?'))) {
     out.note(`later: ${abortCommand(row)}`)
     return
@@ -147,7 +147,7 @@ export async function offerAbort(
   const path = `abort-${out.id(release.id)}.req`
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   out.note(wroteMessage(context, path))
-  const files = await signHere(context, path)
+  const files = await signLocally(context, path)
   out.result(
     'abort',
     { release: release.id, control: draft.id, request: path, files: [...files] },
@@ -157,7 +157,7 @@ export async function offerAbort(
 }
 
 /** Returns the answer files written; none if the user cannot or does not sign. */
-async function signHere(context: CommandContext, path: string): Promise<readonly string[]> {
+async function signLocally(context: CommandContext, path: string): Promise<readonly string[]> {
   const { sign } = await import('./sign.ts')
   try {
     const { data } = await sign({ ...context, args: [path] })
@@ -184,17 +184,17 @@ async function printNextSteps(
   { draft, path, files, authority }: Signed
 ): Promise<void> {
   const trust = authority.trustState.trust?.body ?? null
-  const given = context.dryRun ? [] : files
-  const { own: entries } = await readAnswers(publisher, given, draft, [])
-  const side = weakestQuorum(tally(draft, entries, { trust }))
-  if (side === null) throw new OtaError('TRUST_GAP', `${draftName(draft)} names an unknown trust`)
+  const written = context.dryRun ? [] : files
+  const { own: entries } = await readAnswers(publisher, written, draft, [])
+  const quorum = weakestQuorum(tally(draft, entries, { trust }))
+  if (quorum === null) throw new OtaError('TRUST_GAP', `${draftName(draft)} names an unknown trust`)
   const answers = files.length === 0 ? 'SIG...' : files.join(' ')
   const commit = `ota-publish commit ${path} ${answers}`
-  if (side.have >= side.need) {
-    context.out.note(`${side.have} of ${side.need} signatures; it goes out with: ${commit}`)
+  if (quorum.have >= quorum.need) {
+    context.out.note(`${quorum.have} of ${quorum.need} signatures; publish it with: ${commit}`)
     return
   }
-  const others = side.missing.map(({ label }) => escapeText(label)).join(' or ')
-  context.out.note(`${side.have} of ${side.need} signatures: send ${path} to ${others}`)
+  const others = quorum.missing.map(({ label }) => escapeText(label)).join(' or ')
+  context.out.note(`${quorum.have} of ${quorum.need} signatures: send ${path} to ${others}`)
   context.out.note(`they run: ota-publish sign ${path}; with their answers: ${commit} SIG...`)
 }

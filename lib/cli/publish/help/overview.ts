@@ -3,40 +3,41 @@ export const overview = `Usage: ota-publish COMMAND [FLAG]...
 
 Ships new versions of a program, signed by k of n people, to every machine that runs it.
 
-Begin
-  keys new                 your signing key; also keys list, export, import
-  init                     begin a network; --solo: alone, at once
-  join                     follow a network, or print what others join with
+Setup
+  keys new                 create a signing key; also keys list, export, import
+  init                     create a network; --solo for a single signer
+  join                     join a network, or print its join string
   invite, revoke           grant or revoke node membership
-  trust show               who may do what; also trust propose, rotate, revoke
+  trust show               show roles and signers; also trust propose, rotate, revoke
 
 Release
-  pack TREE                read a folder as it will be shipped
-  propose PACK             make a release of it: a request that others sign
-  review REQ               see everything that a signature vouches for
-  sign REQ                 sign it, on your own machine
-  verify REQ SIG...        see who signed and who is missing
+  pack TREE                prepare a folder for release
+  propose PACK             draft a release and write its signing request
+  review REQ               show the contents of a request
+  sign REQ                 sign a request
+  verify REQ SIG...        list present and missing signatures
   commit REQ SIG...        publish a request that has its quorum
   seed                     serve releases until nodes have them
-  watch                    see how a release spreads
+  watch                    show rollout progress
 
-Stop, and go on
-  brake RELEASE            stop it for a day, with one key
-  pause, resume RELEASE    stop it until a resume
-  abort RELEASE            end it permanently and roll nodes back
-  widen RELEASE            advance it to a later stage
+Rollout control
+  brake RELEASE            hold a rollout for up to a day, with one key
+  pause, resume RELEASE    pause or resume a rollout
+  abort RELEASE            end a rollout permanently and roll nodes back
+  widen RELEASE            advance a rollout to a later stage
 
-Also
+Other
   rehearse                 run a rollout on a simulated fleet
-  attest, endorse RELEASE  vouch for it from outside: a builder, an auditor
+  attest, endorse RELEASE  approve a release as a builder or auditor
   era show                 list fleet-wide switchovers; also era announce,
                            date, cancel
   beacon run               let nodes detect withheld updates
-  export                   carry releases as a file, or by a web server
-  log, show ID, version    what this home holds
+  export                   write releases to a bundle file or mirror folder
+  log, show ID, version    list statements, show one, or print the version
 
-REQ is a request and SIG an answer to it: small files without secrets. Every command takes --json,
---quiet, --verbose, --yes, --dry-run, --timeout and --home DIR. What else it takes, with an example:
+REQ is a signing request and SIG a signature file; neither contains secrets. Every command accepts
+--json, --quiet, --verbose, --yes, --dry-run, --timeout and --home DIR. For other flags and
+examples:
 ota-publish help COMMAND
 
 Example:

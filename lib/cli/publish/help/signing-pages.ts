@@ -1,40 +1,40 @@
-/** Flags of commands that go online, for their pages. */
+/** Help for the flags of commands that go online. */
 export const network = `
-  --peers HOST:PORT#KEY,...  dialled always
-  --bootstrap HOST:PORT,...  instead of the public DHT; none: peers only
-  --host ADDRESS --port N    where to listen; a fixed port keeps its key
-  --invite FILE              takes a slot, once, where nodes talk to members only`
+  --peers HOST:PORT#KEY,...  peers to always connect to
+  --bootstrap HOST:PORT,...  DHT nodes to use instead of the public DHT; "none" uses only --peers
+  --host ADDRESS --port N    listen address; with a fixed port the peer key is stable
+  --invite FILE              claim a slot in a members-only network; needed only once`
 
 export const secret = `
   --passphrase-fd N          read the pass phrase from a descriptor: --passphrase-fd 3 3<FILE`
 
-const elsewhere = `
-  --sign-with CMD            a program signs: the exact bytes on its stdin, 64 raw bytes back; no
-                             shell, words as in 'a b' or "a b"
-  --sign-with ssh-agent      the agent at SSH_AUTH_SOCK signs, with an Ed25519 key`
+const externalSignerHelp = `
+  --sign-with CMD            sign with a program that reads the bytes on stdin and prints a raw
+                             64-byte signature; no shell is used, but 'a b' and "a b" quoting works
+  --sign-with ssh-agent      sign with an Ed25519 key from the agent at SSH_AUTH_SOCK`
 
-const draft = `
-  --need ROLE=K              a new threshold
-  --feed KEY                 the feeds from now on, all of them
-  --raise-epoch              undo a fast-forward of numbers by stolen keys
+const trustDraftHelp = `
+  --need ROLE=K              set the threshold of a role
+  --feed KEY                 replace the feed list; repeat for each feed
+  --raise-epoch              reset sequence numbers after a fast-forward attack with stolen keys
   --protocol N               minimum gossip version; older nodes stop updating
   --expires D                default 365d
   --number N                 the version; default the next one not seen or signed locally
-  --allow-split              thresholds that two groups without a common signer can meet
+  --allow-split              allow thresholds that two disjoint groups of signers can meet
   -o, --output REQ           default tN.req`
 
-/** Pages of the ceremony: keys, trust, review, sign, commit. */
+/** Help pages for the key, trust and signing commands. */
 export const ceremonyPages: Readonly<Record<string, string>> = {
   'keys new': `Usage: ota-publish keys new --label L [-o CARD]
        ota-publish keys new --label L --sign-with CMD|ssh-agent --public KEY [-o CARD]
 
-Makes a signing key under a pass phrase and a feed of its own, and writes the card to pass on.
-The feed key carries no authority and is stored unencrypted in the home, 0600.
-With --sign-with the signing key stays where it is: the file has its draw secret alone.
+Creates an encrypted signing key and its feed, and writes a public card to share. The feed key has
+no authority and is stored unencrypted in the home, mode 0600. With --sign-with the signing key is
+external and the key file holds only the draw secret.
   --label L                  1 to 32 of a-z 0-9 . -
-  --public KEY               FILE.pub of ssh-keygen -t ed25519, or the key in z32${elsewhere}
-  --memory SIZE              what each try of the pass phrase costs: 64MiB to 1GiB, default 256MiB;
-                             every signature with the key needs it too
+  --public KEY               FILE.pub of ssh-keygen -t ed25519, or the key in z32${externalSignerHelp}
+  --memory SIZE              key derivation memory, needed each time the key is unlocked: 64MiB to
+                             1GiB, default 256MiB
   -o, --output CARD          default L.card${secret}
 
 Example:
@@ -47,15 +47,15 @@ Example:
 `,
   'keys export': `Usage: ota-publish keys export --label L [-o FILE]
 
-Writes the key file, still encrypted, to carry to another machine. Its feed stays here, and so does
-the journal of what it signed: sign with it on one machine only.
+Writes the encrypted key file for transfer to another machine. The feed and signing journal are not
+included, so sign with the key on one machine only.
 
 Example:
     $ ota-publish keys export --label signer-a -o signer-a.key
 `,
   'keys import': `Usage: ota-publish keys import FILE
 
-Takes a key file that "keys export" wrote.
+Imports a key file written by "keys export".
 
 Example:
     $ ota-publish keys import signer-a.key
@@ -63,19 +63,19 @@ Example:
   init: `Usage: ota-publish init --name NAME --card CARD... (--enroller CARD... | --open) [-o REQ]
        ota-publish init --name NAME --solo [--open] [--key LABEL]
 
-Begins a network: trust 1 as a request that every key in it must sign.
-  --card CARD                a signer, in roles root, release and brake; repeat it
-  --root K --release K --brake K   how many must sign; default a majority, brake 1
-  --enroller CARD            who may invite nodes; --open: anyone may join
-  --beacon CARD              an online key that says what is newest; it can only make nodes wait
-  --draw CARD                who may draw the order of a release
-  --builder ORG=CARD         who builds from source and attests, for an organisation
+Creates a network: writes a request for trust 1, which every listed key must sign.
+  --card CARD                a signer, in roles root, release and brake; repeatable
+  --root K --release K --brake K   signatures required; default a majority, brake 1
+  --enroller CARD            a key that may invite nodes; with --open, anyone may join
+  --beacon CARD              an online key that announces the latest state; can only delay nodes
+  --draw CARD                a key that may randomise the rollout order
+  --builder ORG=CARD         a builder that attests releases for an organisation
   --attest N                 organisations that must attest a release; default 1 with builders
-  --access any|members       whom nodes talk to; default any
+  --access any|members       which peers nodes accept; default any
   --expires D                default 365d
-  --allow-split              thresholds that two groups without a common signer can meet
-  --solo                     one key in every role: made if there is none, signed and committed
-  --memory SIZE              of the key that --solo makes, see "keys new"
+  --allow-split              allow thresholds that two disjoint groups of signers can meet
+  --solo                     use one key (created if needed) in every role, then sign and commit
+  --memory SIZE              key derivation memory for --solo; see "keys new"
   -o, --output REQ           default t1.req${secret} (--solo)
 
 Example:
@@ -90,73 +90,74 @@ Example:
 `,
   'trust propose': `Usage: ota-publish trust propose [--add ROLE=CARD]... [--drop ROLE=LABEL]...
 
-The next trust as a request; the root keys of both trusts sign it.
-Roles: root release brake beacon draw build enrol; a builder comes as build=ORG=CARD.${draft}
+Drafts the next trust. The root keys of both the current and the new trust must sign it.
+Roles: root release brake beacon draw build enrol; add a builder as build=ORG=CARD.${trustDraftHelp}
 
 Example:
     $ ota-publish trust propose --drop release=signer-c --add release=signer-d.card
 `,
   'trust rotate': `Usage: ota-publish trust rotate --drop LABEL --add CARD [-o REQ]
 
-Replaces a signer in all of their roles. The new signer signs the live
-releases too ("sign ID" or "sign REQ"), and the answers go to "trust commit" beside the others.
+Replaces a signer in all of their roles. The new signer also signs the live releases ("sign ID" or
+"sign REQ"); pass those signatures to "trust commit" with the others.
   --drop LABEL               the signer to remove
-  --add CARD                 the signer to add${draft}
+  --add CARD                 the signer to add${trustDraftHelp}
 
 Example:
     $ ota-publish trust rotate --drop signer-b --add signer-d.card -o t2.req
 `,
   'trust revoke': `Usage: ota-publish trust revoke LABEL... [--need ROLE=K]... [-o REQ]
 
-Removes signers from all of their roles.${draft}
+Removes signers from all of their roles.${trustDraftHelp}
 
 Example:
     $ ota-publish trust revoke signer-c -o t2.req
 `,
   review: `Usage: ota-publish review REQ|ID [--build DIR]... [--platform P]
 
-Everything that a signature would vouch for, decoded from the bytes that will be signed, and what
-changed since the last release: files, hooks, state, egress, policy, plan, attestations, roles.
-  --build DIR                your own build: its digest and core key must be the release's
+Shows a request, decoded from the bytes that will be signed, and the changes since the last release:
+files, hooks, state, egress, policy, plan, attestations and roles.
+  --build DIR                your own build: its digest and core key must match the release
   --build P=DIR              the same, one for each platform
   --exclude PATTERN          leave paths out of --build, as in "pack"
-  --signatures DIR           as "pack": code signatures that lie beside what you built
-  --platform P               which platform DIR is, if the release has several
+  --signatures DIR           code signatures to add to --build; see "pack"
+  --platform P               the platform of --build, if the release has several
 
 Example:
     $ ota-publish review r1.req --build ./my-build
 `,
   sign: `Usage: ota-publish sign REQ|ID [--key LABEL] [--build DIR] [-o SIG]
 
-Shows the review, asks, and writes one answer per key of yours that has a part in it. Needs no
-network: the request file and your build are enough. A release is signed by a key that only the
-next trust lists too: its answer goes to the commit of that trust.
-  --build DIR                refuse unless your own build gives the same tree; P=DIR: of platform P
+Shows the review, asks for confirmation and writes a signature file for each eligible local key.
+Works offline. A key listed only in the next trust can also sign a release: pass its signature when
+committing that trust.
+  --build DIR                sign only if your own build matches; use P=DIR for platform P
   --exclude PATTERN          leave paths out of --build, as in "pack"
-  --signatures DIR           as "pack": code signatures that lie beside what you built
-  --platform P               which platform DIR is, if the release has several
-  --key LABEL                which key, if several here have a part
-  --append                   put it on your own feed too${elsewhere}
+  --signatures DIR           code signatures to add to --build; see "pack"
+  --platform P               the platform of --build, if the release has several
+  --key LABEL                the key to sign with, if several are eligible
+  --append                   also append the signature to your feed${externalSignerHelp}
   -o, --output SIG           default REQ.LABEL.sig${secret}
-                             several keys: a line each, in the order they are asked for
+                             for several keys, one line each in prompt order
 
 Example:
     $ ota-publish sign r1.req --build ./my-build -o r1.b.sig
 `,
   verify: `Usage: ota-publish verify REQ|ID [SIG]...
 
-Who signed and who is missing; exit 10 while it is not enough.
+Lists present and missing signatures. Exits 10 if the quorum is not met.
 
 Example:
     $ ota-publish verify r1.req r1.a.sig r1.b.sig
 `,
   commit: `Usage: ota-publish commit REQ|ID [SIG]... [--seeds N | --alone]
 
-Validates the signed request, builds tree and patch cores from what was packed here, appends to
-every live feed of this home, and ends when N other peers (default 2) hold all trees. Beside a trust
-it takes answers to releases that are here: they count under that trust, and go out behind it.
-  --alone                    do not wait for others: for the first release
-  --drop RELEASE             a release that a new trust may leave without quorum
+Validates the signed request, builds tree and patch cores from the local packs, appends to every
+live local feed, and waits until N peers (default 2) have all trees. When committing a trust, you
+can also pass signatures for stored releases: they count under that trust and are published after
+it.
+  --alone                    do not wait for peers, as for the first release
+  --drop RELEASE             allow a new trust to leave RELEASE without a quorum
   --timeout D                default 10m${network}
 
 Example:

@@ -18,13 +18,16 @@ export interface EvidenceView {
   readonly id: Bytes
   readonly type: 'brake' | 'attest' | 'beacon' | 'endorse'
   readonly key: Bytes
-  /** As the newest trust that lists the key gives it. */
+  /** The signer's label in the newest trust that lists the key. */
   readonly label: string
-  /** When its signer dated it, unix ms. */
+  /** The signer's timestamp, in Unix milliseconds. */
   readonly issued: number
-  /** `live`, `over`, `lifted`; `equal` or `DISPUTE`; `newest` of a beacon. */
+  /**
+   * Status: `live`, `over` or `lifted` for a brake, `equal` or `DISPUTE` for an attestation,
+   * `newest` for a beacon.
+   */
   readonly standing: string
-  /** In words, escaped. */
+  /** Escaped description. */
   readonly text: string
   readonly facts: { readonly [name: string]: OutputValue }
 }
@@ -37,10 +40,10 @@ export function evidenceViews(
   // Skip the pool's one-byte markers.
   return stored
     .filter(({ wire }) => wire.byteLength > 1)
-    .flatMap((one) => viewOf(trustState, one, nowMs) ?? [])
+    .flatMap((record) => toView(trustState, record, nowMs) ?? [])
 }
 
-function viewOf(
+function toView(
   trustState: TrustState,
   { wire, receivedMs }: PersistedRecord,
   nowMs: number
@@ -53,8 +56,8 @@ function viewOf(
     label: signerLabels(trustState, [signer])[0] ?? toShortZ32(signer),
     issued: tsS * SECOND
   }
-  const about = releaseOf(trustState, subject)
-  const what = about === null ? 'a release not here' : `release ${toShortZ32(about.id)}`
+  const release = findRelease(trustState, subject)
+  const releaseText = release === null ? 'an unknown release' : `release ${toShortZ32(release.id)}`
   switch (body.tag) {
     case 'brake': {
       const { reason, note } = body.brake
@@ -62,10 +65,10 @@ function viewOf(
       const untilMs = receivedMs + lastsMs
       const isOver = nowMs >= untilMs
       const standing = isLifted(trustState, common.id) ? 'lifted' : isOver ? 'over' : 'live'
-      const left = standing === 'live' ? `, ${formatDuration(untilMs - nowMs)} left` : ''
-      const text = `${what}  ${reason}: "${escapeText(note)}"${left}`
+      const remaining = standing === 'live' ? `, ${formatDuration(untilMs - nowMs)} left` : ''
+      const text = `${releaseText}  ${reason}: "${escapeText(note)}"${remaining}`
       const facts = {
-        release: about?.id ?? null,
+        release: release?.id ?? null,
         reason,
         note,
         received: receivedMs,
@@ -74,7 +77,11 @@ function viewOf(
       return { ...common, type: 'brake', standing, text, facts }
     }
     case 'attest':
-      return { ...common, type: 'attest', ...describeAttestation(trustState, evidence, what) }
+      return {
+        ...common,
+        type: 'attest',
+        ...describeAttestation(trustState, evidence, releaseText)
+      }
     case 'beacon': {
       const { trustVersion, trustId, digest } = body.beacon
       const text = `trust ${trustVersion}  digest ${toShortZ32(digest)}  number ${evidence.seq}`
@@ -86,9 +93,10 @@ function viewOf(
       const untilMs = evidence.ttlS === 0 ? null : (tsS + evidence.ttlS) * SECOND
       const isOver = untilMs !== null && nowMs >= untilMs
       const standing = given ? (isOver ? 'over' : 'given') : 'taken back'
-      const left = untilMs === null || isOver ? '' : `, for ${formatDuration(untilMs - nowMs)} more`
-      const facts = { release: about?.id ?? null, given, until: untilMs }
-      return { ...common, type: 'endorse', standing, text: `${what}${left}`, facts }
+      const remaining =
+        untilMs === null || isOver ? '' : `, for ${formatDuration(untilMs - nowMs)} more`
+      const facts = { release: release?.id ?? null, given, until: untilMs }
+      return { ...common, type: 'endorse', standing, text: `${releaseText}${remaining}`, facts }
     }
     case 'enrol':
     case 'outcome':
@@ -102,20 +110,20 @@ function viewOf(
   }
 }
 
-function describeAttestation(trustState: TrustState, evidence: Evidence, what: string) {
+function describeAttestation(trustState: TrustState, evidence: Evidence, releaseText: string) {
   const { body, subject, stage } = evidence
   const treeDigest = body.tag === 'attest' ? body.attest.treeDigest : evidence.subject
-  const release = releaseOf(trustState, subject)
+  const release = findRelease(trustState, subject)
   const artifact = release?.body.artifacts[stage]
   const isEqual = artifact !== undefined && equal(artifact.treeDigest, treeDigest)
   const isOver = isLifted(trustState, evidenceId(evidence))
   const standing = isOver ? 'lifted' : isEqual ? 'equal' : 'DISPUTE'
   const platform = artifact === undefined ? `artifact ${stage}` : escapeText(artifact.platform)
-  const text = `${what} for ${platform}  built ${toShortZ32(treeDigest)}`
+  const text = `${releaseText} for ${platform}  built ${toShortZ32(treeDigest)}`
   return { standing, text, facts: { release: release?.id ?? null, artifact: stage, treeDigest } }
 }
 
-function releaseOf({ held }: TrustState, subject: Bytes) {
+function findRelease({ held }: TrustState, subject: Bytes) {
   for (const { parsed } of held.values()) {
     if (parsed.tag !== 'release') continue
     if (equal(parsed.known.id.subarray(0, subject.byteLength), subject)) return parsed.known

@@ -15,7 +15,7 @@ function firstInstall({ tree }: Artifact, solidBytes: number | null) {
 }
 
 /** An update uses the smaller of the patch and the missing chunks. */
-function updateOf({ patchBytes, chunkBytes }: Download) {
+function cheapestUpdate({ patchBytes, chunkBytes }: Download) {
   const isPatch = patchBytes !== null && patchBytes <= chunkBytes
   return isPatch ? { way: 'patch', bytes: patchBytes } : { way: 'chunks', bytes: chunkBytes }
 }
@@ -24,7 +24,7 @@ export function downloadLines(out: Output, artifact: Artifact, downloads: Downlo
   const first = firstInstall(artifact, downloads.solidBytes)
   const updates = downloads.updates.map((download) => {
     const { release, treeDigest } = download
-    const { way, bytes } = updateOf(download)
+    const { way, bytes } = cheapestUpdate(download)
     const from =
       release === null
         ? `tree ${out.id(treeDigest)}`
@@ -42,7 +42,7 @@ export function downloadData(artifact: Artifact, downloads: Downloads) {
     firstInstall: first,
     updates: downloads.updates.map((download) => {
       const { release, treeDigest, patchBytes, chunkBytes } = download
-      const { way, bytes } = updateOf(download)
+      const { way, bytes } = cheapestUpdate(download)
       const label = release?.body.label ?? null
       const sharePpm = ppmOf(bytes, first.bytes)
       const from = release?.id ?? null
@@ -51,20 +51,20 @@ export function downloadData(artifact: Artifact, downloads: Downloads) {
   } satisfies OutputValue
 }
 
-export function packLines(out: Output, artifact: Artifact, made: PatchCoreResult): string[] {
+export function packLines(out: Output, artifact: Artifact, result: PatchCoreResult): string[] {
   const { platform, tree, patch } = artifact
   const files = pluralize(artifact.entries, 'file')
   const ids = `tree ${out.id(artifact.treeDigest)}  ${platform}  ${files}`
   const size = `${formatSize(artifact.bytes)}  core ${out.id(tree.key)}`
   const patches = patch === null ? 'no patches' : `patches ${out.id(patch.key)}`
-  return [`${ids}  ${size}  ${patches}  ota.json ok`, ...downloadLines(out, artifact, made)]
+  return [`${ids}  ${size}  ${patches}  ota.json ok`, ...downloadLines(out, artifact, result)]
 }
 
 /** The pack result for `--json`. */
 export function packData(
   artifact: Artifact,
-  made: PatchCoreResult,
-  more: {
+  result: PatchCoreResult,
+  details: {
     readonly path: string
     readonly lint: readonly Lint[]
     readonly missing: readonly MissingTree[]
@@ -80,46 +80,47 @@ export function packData(
     blocks: tree.blocks,
     coreBytes: tree.bytes,
     patch: patch === null ? null : { ...patch },
-    ...downloadData(artifact, made),
-    withoutPatch: more.missing.map(({ base, why: reason }) => ({
+    ...downloadData(artifact, result),
+    withoutPatch: details.missing.map(({ base, why: reason }) => ({
       from: base.release.id,
       why: reason
     })),
-    pack: more.path,
-    warnings: more.lint.map((one) => ({ ...one }))
+    pack: details.path,
+    warnings: details.lint.map((warning) => ({ ...warning }))
   } satisfies OutputValue
 }
 
-const lints: Readonly<Record<Lint['code'], { readonly why: string; readonly what: string }>> = {
-  ARCHIVE_INSIDE: {
-    why: 'is an archive, nothing inside can be patched',
-    what: 'ship its members as files, or store them uncompressed'
-  },
-  INCOMPRESSIBLE: {
-    why: 'does not compress, every node pays for all of it',
-    what: 'ship it neither packed nor encrypted'
-  },
-  NOT_DELTA_ABLE: {
-    why: 'has little in common with the last release, every node fetches it anew',
-    what: 'no packer, no encryption, no build times inside'
+const lints: Readonly<Record<Lint['code'], { readonly reason: string; readonly remedy: string }>> =
+  {
+    ARCHIVE_INSIDE: {
+      reason: 'is an archive, nothing inside can be patched',
+      remedy: 'ship its members as files, or store them uncompressed'
+    },
+    INCOMPRESSIBLE: {
+      reason: 'does not compress, so every node downloads it in full',
+      remedy: 'ship it uncompressed and unencrypted'
+    },
+    NOT_DELTA_ABLE: {
+      reason: 'has little in common with the last release, so every node downloads it again',
+      remedy: 'avoid packers, encryption and embedded build timestamps'
+    }
   }
-}
 
-/** A warning of `pack`: the file, and what to do about it. */
+/** Formats a `pack` warning with its remedy. */
 export function lintText({ code, path, bytes }: Lint): string {
-  const { why: reason, what } = lints[code]
-  return `${escapeText(path)} (${formatSize(bytes)}) ${reason}: ${what}`
+  const { reason, remedy } = lints[code]
+  return `${escapeText(path)} (${formatSize(bytes)}) ${reason}: ${remedy}`
 }
 
 function sizeText(way: string, bytes: number): string {
   return `${formatSize(bytes)} (${way === 'solid' ? 'solid stream' : way})`
 }
 
-function ppmOf(bytes: number, of: number): number {
-  return of === 0 ? PPM : Math.round((bytes / of) * PPM)
+function ppmOf(bytes: number, total: number): number {
+  return total === 0 ? PPM : Math.round((bytes / total) * PPM)
 }
 
-function shareText(bytes: number, of: number): string {
-  const percent = ppmOf(bytes, of) / 10_000
+function shareText(bytes: number, total: number): string {
+  const percent = ppmOf(bytes, total) / 10_000
   return percent < 0.1 ? `${percent.toFixed(3)} %` : `${percent.toFixed(1)} %`
 }

@@ -7,16 +7,16 @@ import { formatDuration } from '../../../base/quantities.ts'
 /** Describes a rollout plan and its minimum duration. */
 export function planLine(policy: Policy): string {
   const { plan } = policy
-  const least = formatDuration(minPlanDurationMs(policy))
+  const minDuration = formatDuration(minPlanDurationMs(policy))
   if (plan.small) {
     const nodes = pluralize(plan.members, 'node')
-    return `plan small for ${nodes}: widths ${widths(plan.members)}; at least ${least}`
+    return `plan small for ${nodes}: widths ${widths(plan.members)}; at least ${minDuration}`
   }
   const shares = plan.stages.map(stageText).join(' ')
-  return `plan for ${pluralize(plan.nodes, 'node')}: ${shares}; at least ${least}`
+  return `plan for ${pluralize(plan.nodes, 'node')}: ${shares}; at least ${minDuration}`
 }
 
-/** `plan small`, `plan 5 % 25 % 100 %`: the plan in three words. */
+/** Returns a short description such as `plan small` or `plan 3 stages`. */
 export function planSummary({ plan }: Policy): string {
   if (plan.small) return 'plan small'
   return `plan ${plan.stages.length === 1 ? 'one stage' : `${plan.stages.length} stages`}`
@@ -34,5 +34,5 @@ function widths(members: number): string {
 
 function stageText({ sharePpm, approve }: Stage): string {
   const percent = Math.round((sharePpm / PPM) * 10_000) / 100
-  return approve === 0 ? `${percent} %` : `${percent} % (asks)`
+  return approve === 0 ? `${percent} %` : `${percent} % (needs approval)`
 }

@@ -41,12 +41,12 @@ export function rolloutData(row: ChannelStatus) {
       organisations: organisationsOf(row),
       disputes: disputesData(row)
     },
-    ...assentData(row),
+    ...approvalData(row),
     next: row.halted && !row.aborted ? abortCommand(row) : null
   }
 }
 
-function assentData({ assent }: ChannelStatus): { readonly [key: string]: OutputValue } {
+function approvalData({ assent }: ChannelStatus): { readonly [key: string]: OutputValue } {
   const { shadows, votes, endorsement } = assent
   return {
     shadows: shadows && { ...shadows },
@@ -81,9 +81,9 @@ export function abortCommand(row: ChannelStatus): string {
   return `ota-publish abort ${toShortZ32(row.release.id)} --reason "${haltReason(row)}"`
 }
 
-/** Why it was halted, as the reason of an abort. */
+/** Describes a halt, for use as an abort reason. */
 export function haltReason({ view }: ChannelStatus): string {
-  const control = view.small ? '' : ` beside ${view.controls} controls`
+  const control = view.small ? '' : ` against ${view.controls} controls`
   const figures = `${pluralize(view.failures, 'failure')} in ${view.treated} treated${control}`
   return `halted: ${figures}`
 }
@@ -95,7 +95,7 @@ function stateOf({ view, halted, aborted, completed }: ChannelStatus): string {
   return view.phase === 'none' ? 'no rollout' : view.phase
 }
 
-/** A rollout in one line, and one more for votes, each brake and each dispute. */
+/** Formats a rollout as one line, plus lines for votes, brakes and disputes. */
 export function rolloutLines(context: CommandContext, row: ChannelStatus): readonly string[] {
   const { out } = context
   const { channel, release, view, nodes, running } = row
@@ -126,33 +126,33 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
     parts.push(`${organisationsOf(row).length} of ${row.attestNeed} organisations attest`)
   }
   const reasons = view.reasons.length === 0 ? '' : `  (${view.reasons.join('; ')})`
-  return [parts.join('  ') + reasons, ...assentLines(row), ...againstLines(context, row)]
+  return [parts.join('  ') + reasons, ...approvalLines(row), ...blockerLines(context, row)]
 }
 
 /** Shows any shadow results, votes and endorsement. */
-function assentLines({
+function approvalLines({
   assent: { shadows, votes, endorsement }
 }: ChannelStatus): readonly string[] {
   const lines: string[] = []
   if (shadows !== null) {
     const { ok, failed, unable } = shadows
-    lines.push(`first shadows: ${ok} passed, ${failed} failed, ${unable} could not look`)
+    lines.push(`first shadows: ${ok} passed, ${failed} failed, ${unable} could not run`)
   }
   if (votes !== null) lines.push(`votes: ${votes.text}`)
   if (endorsement !== null) lines.push(`endorsement: ${endorsement.text}`)
   return lines.map((line) => `  ${escapeText(line)}`)
 }
 
-function againstLines({ out }: CommandContext, row: ChannelStatus): readonly string[] {
+function blockerLines({ out }: CommandContext, row: ChannelStatus): readonly string[] {
   const brakes = row.brakes.live.map(({ id, label, reason, note, untilMs }) => {
-    const why = escapeText(reason === 'other' ? note : `${reason}: ${note}`)
+    const reasonText = escapeText(reason === 'other' ? note : `${reason}: ${note}`)
     const until = formatTime(untilMs)
-    const acts = row.brakes.acts ? '' : ', too few keys to act'
-    return `  brake ${out.id(id)} by ${escapeText(label)}  "${why}"  until ${until}${acts}`
+    const thresholdNote = row.brakes.acts ? '' : ', too few keys to act'
+    return `  brake ${out.id(id)} by ${escapeText(label)}  "${reasonText}"  until ${until}${thresholdNote}`
   })
   const disputes = disputesOf(row).map(({ id, label, organisation, treeDigest }) => {
-    const who = `${escapeText(organisation)} (${escapeText(label)})`
-    return `  DISPUTE ${out.id(id)} of ${who}: built ${out.id(treeDigest)}, the release is blocked`
+    const builder = `${escapeText(organisation)} (${escapeText(label)})`
+    return `  DISPUTE ${out.id(id)} of ${builder}: built ${out.id(treeDigest)}, the release is blocked`
   })
   return [...brakes, ...disputes]
 }
@@ -162,11 +162,11 @@ export function freshnessData({ freshness, claim }: BeaconStatus): {
   readonly [key: string]: OutputValue
 } {
   const age = freshness.state === 'none' ? null : freshness.ageMs
-  const named =
+  const claimInfo =
     claim === null
       ? null
       : { code: claim.code, by: [...claim.by], majority: claim.majority, trust: claim.trustVersion }
-  return { state: freshness.state, ageMs: age, claim: named }
+  return { state: freshness.state, ageMs: age, claim: claimInfo }
 }
 
 /** Describes freshness, or trust expiry if there are no beacons. */
@@ -178,10 +178,12 @@ export function freshnessLine(
   const days = trust === null ? 0 : Math.floor((trust.expiresMs - nowMs) / DAY)
   const none = `freshness none: no beacon, trust expires in ${pluralize(days, 'day')}`
   if (freshness.state === 'none') return none
-  const old = freshness.ageMs === null ? 'none was heard' : `${formatDuration(freshness.ageMs)} old`
+  const old = freshness.ageMs === null ? 'missing' : `${formatDuration(freshness.ageMs)} old`
   const age = freshness.state === 'fresh' ? '' : `: the newest beacon is ${old}`
-  const what = claim?.code === 'TRUST_WITHHELD' ? `trust ${claim.trustVersion}` : 'statements'
-  const named =
-    claim === null ? '' : `; ${claim.by.map(escapeText).join(', ')} names ${what} not seen here`
-  return `freshness ${freshness.state}${age}${named}`
+  const withheld = claim?.code === 'TRUST_WITHHELD' ? `trust ${claim.trustVersion}` : 'statements'
+  const claimInfo =
+    claim === null
+      ? ''
+      : `; ${claim.by.map(escapeText).join(', ')} reports ${withheld} not seen here`
+  return `freshness ${freshness.state}${age}${claimInfo}`
 }

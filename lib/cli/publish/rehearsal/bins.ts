@@ -1,12 +1,12 @@
-/** Bars of a histogram. */
-const count = 40
+/** Number of histogram bins. */
+const BIN_COUNT = 40
 
-/** How many of some values from 0 to 1 fall into each of forty equal parts. */
+/** Counts values from 0 to 1 into equal-width bins. */
 export function binned(shares: readonly number[]): readonly number[] {
-  const counts = Array.from({ length: count }, () => 0)
+  const counts = Array.from({ length: BIN_COUNT }, () => 0)
   for (const share of shares) {
-    const at = Math.min(count - 1, Math.floor(share * count))
-    counts[at] = (counts[at] ?? 0) + 1
+    const index = Math.min(BIN_COUNT - 1, Math.floor(share * BIN_COUNT))
+    counts[index] = (counts[index] ?? 0) + 1
   }
   return counts
 }

@@ -7,45 +7,45 @@ import { style } from './style.ts'
 import { formatEnding, evidenceText, formatExposure, stageRows, whyLines } from './text-report.ts'
 
 export interface RehearsalReport {
-  /** The fleet and the plan, a few words each. */
+  /** Short descriptions of the fleet and plan. */
   readonly facts: readonly string[]
-  /** The command line that gives the same page again. */
+  /** The command line that reproduces the report. */
   readonly command: string
-  readonly stories: readonly SimulationResult[]
+  readonly results: readonly SimulationResult[]
   readonly summary: SimulationSummary
 }
 
 /** Renders a rehearsal as a self-contained HTML page. */
-export function rehearsalPage({ facts, command, stories, summary }: RehearsalReport): string {
-  const [only] = stories
-  const isOne = stories.length === 1 && only !== undefined
-  const title = isOne ? formatEnding(only) : endingsWords(summary)
+export function rehearsalPage({ facts, command, results, summary }: RehearsalReport): string {
+  const [only] = results
+  const isOne = results.length === 1 && only !== undefined
+  const title = isOne ? formatEnding(only) : formatEndings(summary)
   return [
     '<!doctype html><html lang="en"><meta charset="utf-8">',
     '<meta name="viewport" content="width=device-width">',
     `<title>${escape(title)}</title><style>${style}</style><main>`,
     `<h1>${escape(title)}</h1>`,
     `<p class="facts">${facts.map((fact) => `<span>${escape(fact)}</span>`).join(' ')}</p>`,
-    ...(isOne ? renderSingleRun(only) : renderRuns(stories, summary)),
+    ...(isOne ? renderSingleRun(only) : renderRuns(results, summary)),
     `<footer><p>Simulated. The same seed gives the same result:</p>`,
     `<pre>${escape(command)}</pre></footer></main></html>`,
     ''
   ].join('\n')
 }
 
-function renderSingleRun(story: SimulationResult): readonly string[] {
-  const { exposed, failed, upgraded, nodes } = story
-  const [head = [], ...rows] = stageRows(story)
+function renderSingleRun(result: SimulationResult): readonly string[] {
+  const { exposed, failed, upgraded, nodes } = result
+  const [head = [], ...rows] = stageRows(result)
   return [
-    numbers([
-      [formatExposure(story), `of the fleet had it: ${pluralize(exposed, 'node')}`],
-      [String(failed), `${failed === 1 ? 'node' : 'nodes'} it failed on`],
+    renderFigures([
+      [formatExposure(result), `of the fleet exposed: ${pluralize(exposed, 'node')}`],
+      [String(failed), `${failed === 1 ? 'node' : 'nodes'} failed`],
       [String(upgraded), `of ${pluralize(nodes, 'node')} run it in the end`]
     ]),
-    ...whyLines(story).map((reason) => `<p class="note">${escape(reason)}</p>`),
+    ...whyLines(result).map((reason) => `<p class="note">${escape(reason)}</p>`),
     '<h2>Share of the fleet on the new release</h2>',
-    curvesPlot([story]),
-    '<p class="note">A dotted line: a stage opens.</p>',
+    curvesPlot([result]),
+    '<p class="note">Dotted lines mark the start of each stage.</p>',
     '<h2>Stages</h2>',
     `<div class="wide"><table><thead>${row('th', head)}<tbody>`,
     ...rows.map((cells) => row('td', cells)),
@@ -55,42 +55,42 @@ function renderSingleRun(story: SimulationResult): readonly string[] {
 }
 
 function renderRuns(
-  stories: readonly SimulationResult[],
+  results: readonly SimulationResult[],
   summary: SimulationSummary
 ): readonly string[] {
   const { endings, exposedPpm, endedMs, failed, runs } = summary
-  const halted = stories.filter(({ ending }) => ending === 'halted')
+  const halted = results.filter(({ ending }) => ending === 'halted')
   const drawn = runs > maxPlotLines ? `, the first ${maxPlotLines} of ${runs}` : ''
-  const keys = endingsOf(endings).map(
+  const keys = sortedEndings(endings).map(
     ([ending, count]) => `<span class="key ${ending}">${count} ${ending}</span>`
   )
   return [
-    numbers([
-      [exposedPpm === null ? 'none' : formatShare(exposedPpm), 'of the fleet had it at a halt'],
-      [String(failed), `${failed === 1 ? 'node' : 'nodes'} it failed on`],
+    renderFigures([
+      [exposedPpm === null ? 'none' : formatShare(exposedPpm), 'of the fleet exposed at a halt'],
+      [String(failed), `${failed === 1 ? 'node' : 'nodes'} failed`],
       [formatDuration(endedMs), 'until the rollout ended']
     ]),
-    '<p class="note">Medians: half of the plays had less.</p>',
+    '<p class="note">Values are medians across runs.</p>',
     '<h2>Share of the fleet on the new release</h2>',
-    curvesPlot(stories),
-    `<p class="note">${keys.join(' ')} One line a play${drawn}.</p>`,
+    curvesPlot(results),
+    `<p class="note">${keys.join(' ')} One line per run${drawn}.</p>`,
     ...(halted.length === 0
       ? []
-      : ['<h2>Share of the fleet that had it when it was halted</h2>', exposurePlot(halted)]),
+      : ['<h2>Share of the fleet exposed at the halt</h2>', exposurePlot(halted)]),
     '<h2>Time until the rollout ended</h2>',
-    timesPlot(stories)
+    timesPlot(results)
   ]
 }
 
-/** `58 of 100 plays completed, 42 halted`. */
-function endingsWords({ runs, endings }: SimulationSummary): string {
-  const [[first, most] = ['unfinished', 0], ...others] = endingsOf(endings)
+/** For example, `58 of 100 runs completed, 42 halted`. */
+function formatEndings({ runs, endings }: SimulationSummary): string {
+  const [[first, firstCount] = ['unfinished', 0], ...others] = sortedEndings(endings)
   const rest = others.map(([ending, count]) => `, ${count} ${ending}`).join('')
-  return `${most} of ${pluralize(runs, 'play')} ${first}${rest}`
+  return `${firstCount} of ${pluralize(runs, 'run')} ${first}${rest}`
 }
 
 /** Lists the outcomes that occurred, most frequent first. */
-function endingsOf(
+function sortedEndings(
   endings: SimulationSummary['endings']
 ): readonly (readonly [SimulationEnding, number])[] {
   const order: readonly SimulationEnding[] = ['halted', 'completed', 'stalled', 'unfinished']
@@ -100,8 +100,8 @@ function endingsOf(
     .toSorted(([, a], [, b]) => b - a)
 }
 
-function numbers(all: readonly (readonly [string, string])[]): string {
-  const items = all.map(([value, what]) => `<li><b>${escape(value)}</b> ${escape(what)}</li>`)
+function renderFigures(all: readonly (readonly [string, string])[]): string {
+  const items = all.map(([value, caption]) => `<li><b>${escape(value)}</b> ${escape(caption)}</li>`)
   return `<ul class="numbers">${items.join('')}</ul>`
 }
 

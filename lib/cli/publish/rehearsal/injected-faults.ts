@@ -21,27 +21,27 @@ export interface InjectedFaults {
 /** Parses the fault flags of `rehearse`. Throws `USAGE`. */
 export function readFaults(flags: Flags): InjectedFaults {
   return {
-    effect: effectOf(flags.text('effect') ?? 'none'),
-    partition: partitionOf(flags.text('partition')),
+    effect: parseEffect(flags.text('effect') ?? 'none'),
+    partition: parsePartition(flags.text('partition')),
     offlinePpm: flags.share('offline') ?? 0,
-    lie: lieOf(flags.text('liars')),
-    tiers: tiersOf(flags.text('tiers')),
-    shadows: shadowsOf(flags.text('shadows'))
+    lie: parseMisreporting(flags.text('liars')),
+    tiers: parseTiers(flags.text('tiers')),
+    shadows: parseShadowFaults(flags.text('shadows'))
   }
 }
 
 export function describeFaults(faults: InjectedFaults): readonly string[] {
   const { effect, partition, offlinePpm, lie, tiers, shadows } = faults
-  const words = [`effect ${formatEffect(effect)}`]
-  if (partition !== null) words.push(`partition ${formatShare(partition.sharePpm)}`)
-  if (offlinePpm > 0) words.push(`offline ${formatShare(offlinePpm)}`)
-  if (lie !== null) words.push(`liars ${formatShare(lie.sharePpm)} ${lie.how}`)
+  const parts = [`effect ${formatEffect(effect)}`]
+  if (partition !== null) parts.push(`partition ${formatShare(partition.sharePpm)}`)
+  if (offlinePpm > 0) parts.push(`offline ${formatShare(offlinePpm)}`)
+  if (lie !== null) parts.push(`liars ${formatShare(lie.sharePpm)} ${lie.how}`)
   const [, normal, critical] = tiers
   if (normal + critical > 0) {
-    words.push(`normal ${formatShare(normal)}, critical ${formatShare(critical)}`)
+    parts.push(`normal ${formatShare(normal)}, critical ${formatShare(critical)}`)
   }
-  if (shadows !== null) words.push(`shadows ${formatShare(shadows.sharePpm)} ${shadows.how}`)
-  return words
+  if (shadows !== null) parts.push(`shadows ${formatShare(shadows.sharePpm)} ${shadows.how}`)
+  return parts
 }
 
 /** Formats an effect in `--effect` syntax. */
@@ -60,8 +60,8 @@ export function formatEffect(effect: Effect): string {
   }
 }
 
-/** `none`, `crash=` how often, `latency=+` how much later, `restart=+` how many more fail. */
-function effectOf(arg: string): Effect {
+/** Parses `none`, `crash=FACTOR`, `latency=+PERCENT` or `restart=+SHARE`. */
+function parseEffect(arg: string): Effect {
   if (arg === 'none') return { tag: 'none' }
   const [, factor, part] = /^crash=(\d+(?:\.\d+)?)x(?:@([1-8]))?$/.exec(arg) ?? []
   const times = Number(factor ?? NaN)
@@ -74,17 +74,15 @@ function effectOf(arg: string): Effect {
   if (percent > 0 && percent <= 10_000) return { tag: 'latency', percent }
   const added = /^restart=\+(.+)$/.exec(arg)?.[1]
   if (added !== undefined) return { tag: 'restart', addPpm: parseShare(added, '--effect') }
-  const forms =
-    'none, a factor like crash=5x, more time like latency=+20%, ' +
-    'or what a start alone adds like restart=+1%'
-  throw new OtaError('USAGE', `--effect is ${forms}, got "${arg}"`)
+  const forms = 'none or a value like crash=5x, latency=+20% or restart=+1%'
+  throw new OtaError('USAGE', `--effect must be ${forms}, got "${arg}"`)
 }
 
-function partitionOf(arg: string | null): Partition | null {
+function parsePartition(arg: string | null): Partition | null {
   if (arg === null) return null
   const [, share, from, time] = /^([^@]+)@(\w+)\+(\w+)$/.exec(arg) ?? []
   if (share === undefined || from === undefined || time === undefined) {
-    throw new OtaError('USAGE', `--partition is like 30%@2h+6h, got "${arg}"`)
+    throw new OtaError('USAGE', `--partition must look like 30%@2h+6h, got "${arg}"`)
   }
   const sharePpm = parseShare(share, '--partition')
   return {
@@ -94,38 +92,38 @@ function partitionOf(arg: string | null): Partition | null {
   }
 }
 
-/** `30%,10%`: how much of the fleet is declared normal, and critical. */
-function tiersOf(arg: string | null): Tiers {
+/** Parses the shares of normal and critical nodes, such as `30%,10%`. */
+function parseTiers(arg: string | null): Tiers {
   const shares = (arg ?? '0,0').split(',').map((item) => parseShare(item, '--tiers'))
   const [normal = 0, critical = 0, ...more] = shares
   if (shares.length !== 2 || more.length > 0 || normal + critical > PPM) {
-    throw new OtaError('USAGE', `--tiers are two shares, normal and critical, got "${arg}"`, {
+    throw new OtaError('USAGE', `--tiers must be two shares, normal and critical, got "${arg}"`, {
       hint: 'write them like 30%,10%'
     })
   }
   return [PPM - normal - critical, normal, critical]
 }
 
-const liesKnown = ['failed', 'ok', 'controls', 'silent', 'lost'] as const
+const MISREPORTING_MODES = ['failed', 'ok', 'controls', 'silent', 'lost'] as const
 
-function lieOf(arg: string | null): Misreporting | null {
+function parseMisreporting(arg: string | null): Misreporting | null {
   if (arg === null) return null
   const [share = '', mode = 'failed'] = arg.split(':')
-  const how = liesKnown.find((item) => item === mode)
+  const how = MISREPORTING_MODES.find((item) => item === mode)
   if (how === undefined) {
-    throw new OtaError('USAGE', `--liars is a share and what they say, got "${arg}"`, {
-      hint: `write it like 2%:${liesKnown.join(' or 2%:')}`
+    throw new OtaError('USAGE', `--liars must be SHARE[:MODE], got "${arg}"`, {
+      hint: `write it like 2%:${MISREPORTING_MODES.join(' or 2%:')}`
     })
   }
   return { sharePpm: parseShare(share, '--liars'), how }
 }
 
-function shadowsOf(arg: string | null): ShadowFaults | null {
+function parseShadowFaults(arg: string | null): ShadowFaults | null {
   if (arg === null) return null
   const [share = '', mode = 'failed'] = arg.split(':')
   const how = (['failed', 'unable'] as const).find((item) => item === mode)
   if (how === undefined) {
-    throw new OtaError('USAGE', `--shadows is a share, then :failed or :unable, got "${arg}"`)
+    throw new OtaError('USAGE', `--shadows must be SHARE[:failed|unable], got "${arg}"`)
   }
   return { sharePpm: parseShare(share, '--shadows'), how }
 }

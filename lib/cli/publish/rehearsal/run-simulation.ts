@@ -20,10 +20,10 @@ export interface Play {
 /** Runs one simulation, yielding each simulated hour. Returns null if aborted. */
 export async function runSimulation(
   options: SimulationOptions,
-  play: Play
+  control: Play
 ): Promise<SimulationResult | null> {
-  const { signal, played } = play
-  if (options.nodes >= (play.largeNodes ?? largeNodes)) {
+  const { signal, played } = control
+  if (options.nodes >= (control.largeNodes ?? largeNodes)) {
     const file = join(import.meta.dirname, 'thread.js')
     return await runInThread({ file, input: options, youngMb, signal, onProgress: played })
   }

@@ -19,21 +19,21 @@ interface Tick {
 
 /** Plots adoption over time, one line per run, coloured by outcome. */
 export function curvesPlot(all: readonly SimulationResult[]): string {
-  const stories = all.slice(0, maxPlotLines)
-  const longestMs = Math.max(...stories.map(({ restedMs }) => restedMs), HOUR)
-  const top = roundAbove(Math.max(...stories.map(highest)))
-  const lines = stories.map(({ curve, nodes, ending }) => {
+  const results = all.slice(0, maxPlotLines)
+  const longestMs = Math.max(...results.map(({ restedMs }) => restedMs), HOUR)
+  const top = roundAbove(Math.max(...results.map(highest)))
+  const lines = results.map(({ curve, nodes, ending }) => {
     const points = curve.map(({ atMs, upgraded }) => {
       return `${x(atMs / longestMs)} ${y(upgraded / nodes / top)}`
     })
     const line = `<path class="line ${ending}" d="M${points.join('L')}"/>`
-    if (stories.length > 1 || points.length === 0) return line
+    if (results.length > 1 || points.length === 0) return line
     const right = x((curve.at(-1)?.atMs ?? 0) / longestMs)
     const below = `M0 ${side}L${points.join('L')}L${right} ${side}Z`
     return `<path class="area ${ending}" d="${below}"/>${line}`
   })
-  const [only] = stories
-  const opened = stories.length === 1 && only !== undefined ? stagesPath(only, longestMs) : ''
+  const [only] = results
+  const opened = results.length === 1 && only !== undefined ? stagesPath(only, longestMs) : ''
   return plot([opened, ...lines], timeTicks(longestMs), shareTicks(top))
 }
 
@@ -51,8 +51,8 @@ function stagesPath({ moments }: SimulationResult, longestMs: number): string {
 }
 
 /** Histogram of exposure at the halt. */
-export function exposurePlot(stories: readonly SimulationResult[]): string {
-  const shares = stories.map(({ exposed, nodes }) => exposed / nodes)
+export function exposurePlot(results: readonly SimulationResult[]): string {
+  const shares = results.map(({ exposed, nodes }) => exposed / nodes)
   const top = roundAbove(Math.max(0, ...shares))
   return histogram(
     shares.map((share) => share / top),
@@ -61,37 +61,37 @@ export function exposurePlot(stories: readonly SimulationResult[]): string {
 }
 
 /** Histogram of run durations. */
-export function timesPlot(stories: readonly SimulationResult[]): string {
-  const longestMs = Math.max(...stories.map(({ endedMs }) => endedMs), HOUR)
+export function timesPlot(results: readonly SimulationResult[]): string {
+  const longestMs = Math.max(...results.map(({ endedMs }) => endedMs), HOUR)
   return histogram(
-    stories.map(({ endedMs }) => endedMs / longestMs),
+    results.map(({ endedMs }) => endedMs / longestMs),
     timeTicks(longestMs)
   )
 }
 
-function histogram(shares: readonly number[], across: readonly Tick[]): string {
+function histogram(shares: readonly number[], xTicks: readonly Tick[]): string {
   const counts = binned(shares)
   const max = Math.max(...counts, 1)
-  const wide = side / counts.length
+  const barWidth = side / counts.length
   const bars = counts.map((count, i) => {
     const top = y(count / max)
-    return `<path class="bar" d="M${i * wide + 1} ${side}V${top}H${(i + 1) * wide - 1}V${side}Z"/>`
+    return `<path class="bar" d="M${i * barWidth + 1} ${side}V${top}H${(i + 1) * barWidth - 1}V${side}Z"/>`
   })
-  return plot(bars, across, [
+  return plot(bars, xTicks, [
     { at: 0, text: '0' },
     { at: 1, text: String(max) }
   ])
 }
 
-/** The drawing is stretched to the width there is; the words beside it keep their size. */
-function plot(parts: readonly string[], across: readonly Tick[], up: readonly Tick[]): string {
-  const grid = up.map(({ at }) => `M0 ${y(at)}H${side}`).join('')
+/** The plot stretches to the available width; its labels keep their size. */
+function plot(parts: readonly string[], xTicks: readonly Tick[], yTicks: readonly Tick[]): string {
+  const grid = yTicks.map(({ at }) => `M0 ${y(at)}H${side}`).join('')
   return [
     '<figure>',
-    `<div class="up">${up.map((tick) => mark(tick, 'bottom')).join('')}</div>`,
+    `<div class="up">${yTicks.map((tick) => mark(tick, 'bottom')).join('')}</div>`,
     `<svg viewBox="0 0 ${side} ${side}" preserveAspectRatio="none" aria-hidden="true">`,
     `<path class="grid" d="${grid}"/>${parts.join('')}</svg>`,
-    `<div class="across">${across.map((tick) => mark(tick, 'left')).join('')}</div>`,
+    `<div class="across">${xTicks.map((tick) => mark(tick, 'left')).join('')}</div>`,
     '</figure>'
   ].join('')
 }
@@ -104,7 +104,7 @@ function shareTicks(top: number): readonly Tick[] {
   return [0, 0.5, 1].map((at) => ({ at, text: `${Math.round(at * top * 1_000) / 10} %` }))
 }
 
-/** Round times in one unit, at most six beside the zero. */
+/** Returns zero and up to six round times, all in one unit. */
 function timeTicks(longestMs: number): readonly Tick[] {
   const days = Math.ceil(longestMs / DAY / maxTicks) * DAY
   const stepMs = steps.find((step) => longestMs / step <= maxTicks) ?? days

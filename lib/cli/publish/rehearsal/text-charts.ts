@@ -8,7 +8,7 @@ const columns = 60
 const rows = 10
 const bars = ' ▁▂▃▄▅▆▇█'
 
-/** The share of the fleet on the new release over time, as a picture of characters. */
+/** Charts the share of the fleet on the new release over time. */
 export function adoptionChart({ curve, nodes, restedMs }: SimulationResult): readonly string[] {
   if (curve.length === 0 || restedMs <= 0) return []
   const shares = Array.from({ length: columns }, (_, i) => {
@@ -32,10 +32,10 @@ export function adoptionChart({ curve, nodes, restedMs }: SimulationResult): rea
 }
 
 /** Histograms of exposure and duration across runs. */
-export function distributionChart(stories: readonly SimulationResult[]): readonly string[] {
-  const halted = stories.filter(({ ending }) => ending === 'halted')
+export function distributionChart(results: readonly SimulationResult[]): readonly string[] {
+  const halted = results.filter(({ ending }) => ending === 'halted')
   const exposure = halted.map(({ exposed, nodes }) => exposed / nodes)
-  const times = stories.map(({ endedMs }) => endedMs)
+  const times = results.map(({ endedMs }) => endedMs)
   const longest = Math.max(...times, 1)
   const ended = histogram(times.map((ms) => ms / longest))
   const out = [`time to the end      0 |${ended}| ${formatDuration(longest)}`]
@@ -54,7 +54,7 @@ function pointAt(curve: readonly CurvePoint[], atMs: number): CurvePoint | undef
   return curve.findLast((point) => point.atMs <= atMs) ?? curve[0]
 }
 
-/** The next round share, where the scale of a picture ends. */
+/** Rounds a share up to a convenient axis maximum. */
 export function roundAbove(share: number): number {
   const ends = [1, 2, 4, 6, 8, 10, 20, 40, 60, 80].map((percents) => percents / 100)
   return ends.find((end) => share <= end) ?? 1

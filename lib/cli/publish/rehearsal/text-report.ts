@@ -6,7 +6,7 @@ import type { SimulationSummary } from '../../../sim/summary.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration, formatShare } from '../../../base/quantities.ts'
 
-/** How one play ended: `halted in stage 1 of 18 after 4.1 h`. */
+/** Describes how a run ended: `halted in stage 1 of 18 after 4.1 h`. */
 export function formatEnding({ ending, stage, stages, endedMs }: SimulationResult): string {
   const inStage = stage === 0 ? ' in its first shadows' : ` in stage ${stage} of ${stages}`
   const where = ending === 'completed' || stages <= 1 ? '' : inStage
@@ -19,42 +19,42 @@ export function formatExposure({ exposed, nodes }: SimulationResult): string {
 }
 
 /** Summarises one run. */
-export function storyLine(story: SimulationResult): string {
-  const { seed, exposed, failed } = story
-  const nodes = `${formatExposure(story)} exposed (${pluralize(exposed, 'node')})`
-  return `seed ${seed}: ${formatEnding(story)}: ${nodes}, ${pluralize(failed, 'failure')}`
+export function storyLine(result: SimulationResult): string {
+  const { seed, exposed, failed } = result
+  const nodes = `${formatExposure(result)} exposed (${pluralize(exposed, 'node')})`
+  return `seed ${seed}: ${formatEnding(result)}: ${nodes}, ${pluralize(failed, 'failure')}`
 }
 
 /** Describes the final state. */
 export function restLine({ ending, upgraded, nodes }: SimulationResult): string {
   const rest = `${upgraded} of ${pluralize(nodes, 'node')} run the new release`
-  return ending === 'halted' ? `after the take-back ${rest}` : `at the end ${rest}`
+  return ending === 'halted' ? `after the rollback ${rest}` : `at the end ${rest}`
 }
 
 /** Explains why a rollout did not finish and how to continue. */
-export function whyLines(story: SimulationResult): readonly string[] {
-  const { ending } = story
+export function whyLines(result: SimulationResult): readonly string[] {
+  const { ending } = result
   if (ending === 'halted' || ending === 'completed') return []
-  const reasons = lastReasons(story)
+  const reasons = lastReasons(result)
   const lines = reasons.length === 0 ? [] : [`why: ${reasons.join('; ')}`]
   if (ending !== 'stalled') return lines
-  const widen = story.stages > 1 ? 'widen lets it go on, ' : ''
-  return [...lines, `then people decide: resume measures anew, ${widen}abort ends it`]
+  const widen = result.stages > 1 ? 'widen advances it, ' : ''
+  return [...lines, `next steps: resume measures again, ${widen}abort ends it`]
 }
 
-/** The reasons that many plays stalled for, the most frequent first. */
-export function stallLines(stories: readonly SimulationResult[]): readonly string[] {
+/** Lists the reasons runs stalled, most frequent first. */
+export function stallLines(results: readonly SimulationResult[]): readonly string[] {
   const counts = new Map<string, number>()
-  for (const story of stories) {
-    if (story.ending !== 'stalled') continue
+  for (const result of results) {
+    if (result.ending !== 'stalled') continue
     // Group reasons that differ only in numbers.
-    for (const reason of lastReasons(story)) {
+    for (const reason of lastReasons(result)) {
       const kind = reason.replaceAll(/\d+/g, 'n')
       counts.set(kind, (counts.get(kind) ?? 0) + 1)
     }
   }
   const all = [...counts].toSorted(([, a], [, b]) => b - a)
-  return all.map(([reason, count]) => `stalled, ${count} of ${stories.length}: ${reason}`)
+  return all.map(([reason, count]) => `stalled, ${count} of ${results.length}: ${reason}`)
 }
 
 function lastReasons({ moments }: SimulationResult): readonly string[] {
@@ -63,16 +63,16 @@ function lastReasons({ moments }: SimulationResult): readonly string[] {
 
 /** Legend for the E column. */
 export const evidenceText =
-  'E: how strongly the reports say that it is worse than tolerated; 10 holds, 100 halts'
+  'E: strength of the evidence that the release is worse than tolerated; 10 holds, 100 halts'
 
-/** What the first shadows found, where not all of them passed. */
+/** Reports the first shadow results unless all passed. */
 export function shadowLines({ shadows }: SimulationResult): readonly string[] {
   const { ok, failed, unable } = shadows
   if (failed + unable === 0) return []
-  return [`first shadows: ${ok} passed, ${failed} failed, ${unable} could not look`]
+  return [`first shadows: ${ok} passed, ${failed} failed, ${unable} could not run`]
 }
 
-/** A head, and a row per stage that opened; counts are those of the moment it ended. */
+/** Returns a header and one row per opened stage, with the counts at the end of that stage. */
 export function stageRows({ moments }: SimulationResult): readonly (readonly string[])[] {
   const rows = stagesOf(moments).map(({ stage, opened, baked, last, phases }) => [
     String(stage),
@@ -116,17 +116,17 @@ interface StageRow {
 function stagesOf(moments: readonly PhaseSnapshot[]): readonly StageRow[] {
   const numbers = new Set(moments.map(({ stage }) => stage).filter((stage) => stage > 0))
   return [...numbers].flatMap((stage) => {
-    const own = moments.filter((moment) => moment.stage === stage)
-    const [opened] = own
-    const last = moments.find((moment) => moment.stage > stage) ?? own[own.length - 1]
+    const snapshots = moments.filter((moment) => moment.stage === stage)
+    const [opened] = snapshots
+    const last = moments.find((moment) => moment.stage > stage) ?? snapshots[snapshots.length - 1]
     if (opened === undefined || last === undefined) return []
-    const baked = own.find(({ phase }) => phase === 'baking')
-    const after = own.map(({ phase }) => phase).filter((phase) => !quiet.has(phase))
+    const baked = snapshots.find(({ phase }) => phase === 'baking')
+    const after = snapshots.map(({ phase }) => phase).filter((phase) => !routinePhases.has(phase))
     return [{ stage, opened, baked, last, phases: last.stage > stage ? [...after, 'on'] : after }]
   })
 }
 
-const quiet: ReadonlySet<string> = new Set(['filling', 'baking'])
+const routinePhases: ReadonlySet<string> = new Set(['filling', 'baking'])
 
 function hours(ms: number): string {
   return `${(ms / 3_600_000).toFixed(1)} h`

@@ -13,39 +13,39 @@ export function assentLines(out: Output, { policy, head }: Release): readonly st
 
 function shadowLine({ others, plan }: Release['policy']): string {
   const { shadow, first, failures, waitMs } = others
-  if (shadow === 'off') return 'shadow first: no, nodes go by their own rule'
+  if (shadow === 'off') return 'shadow first: no, nodes use their own setting'
   if (plan.small) {
     return shadow === 'require'
-      ? 'shadow first: each node in its turn, and none that cannot'
-      : 'shadow first: each node in its turn, where it can'
+      ? 'shadow first: required on each node before it upgrades'
+      : 'shadow first: on each node before it upgrades, where supported'
   }
-  const rest =
+  const fallback =
     shadow === 'require'
-      ? 'it waits until one was able'
-      : `after ${formatDuration(waitMs)} without any it is unchecked, and one node goes alone`
-  const who = `the first ${first} able nodes try it before anybody cuts over`
-  return `shadow first: ${who}; ${pluralize(failures, 'failure')} halt it; ${rest}`
+      ? 'the rollout waits for at least one result'
+      : `with no result after ${formatDuration(waitMs)}, a single node upgrades unchecked`
+  const subject = `the first ${first} capable nodes test it before any cutover`
+  return `shadow first: ${subject}; ${pluralize(failures, 'failure')} halt it; ${fallback}`
 }
 
 function voteLines({ policy, head }: Pick<Release, 'policy' | 'head'>): readonly string[] {
   const { votesNeedPpm, votesAgainstPpm, votesWithinMs } = policy.others
-  if (votesNeedPpm === 0) return ['votes of operators: none asked for']
+  if (votesNeedPpm === 0) return ['operator votes: not required']
   const ballot = ballotOf(policy.ext)
   const { turnoutPpm, weight } =
     typeof ballot === 'string' ? { turnoutPpm: 0, weight: policy.plan.nodes } : ballot
   const turnout = turnoutPpm === 0 ? '' : `, ${percent(turnoutPpm)} of a weight of ${weight} voting`
   const veto =
-    votesAgainstPpm === 0 ? '' : `; ${percent(votesAgainstPpm)} of ${weight} no refuse it`
+    votesAgainstPpm === 0 ? '' : `; rejected if ${percent(votesAgainstPpm)} of ${weight} vote no`
   const until = formatTime(head.issuedMs + votesWithinMs)
-  return [`votes of operators: needs ${percent(votesNeedPpm)} yes${turnout}${veto}; until ${until}`]
+  return [`operator votes: needs ${percent(votesNeedPpm)} yes${turnout}${veto}; until ${until}`]
 }
 
 function endorseLines(out: Output, ext: Release['ext']): readonly string[] {
   const endorser = endorserOf(ext)
   if (endorser === 'none') return []
-  if (endorser === 'unreadable') return ['endorsement: who must give it cannot be read: nodes hold']
-  const who = `"${escapeText(endorser.name)}" ${out.id(endorser.key)}`
-  return [`endorsement: ${who} must endorse it, beside the signers`]
+  if (endorser === 'unreadable') return ['endorsement: unreadable endorser, so nodes will hold']
+  const subject = `"${escapeText(endorser.name)}" ${out.id(endorser.key)}`
+  return [`endorsement: ${subject} must endorse it, in addition to the signers`]
 }
 
 function percent(ppm: number): string {

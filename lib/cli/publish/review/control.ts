@@ -10,9 +10,9 @@ import { formatShare } from '../../../base/quantities.ts'
 import { extLines } from './trust.ts'
 
 const EFFECTS: Readonly<Record<Control['action'], string>> = {
-  pause: 'nobody starts it and no stage moves while this stands; a quorum resume lifts it',
-  abort: 'it ends for good, and nodes take it back, spread over ten minutes',
-  resume: 'it goes on; what is lifted stays lifted',
+  pause: 'no node starts it and no stage advances until a quorum resumes it',
+  abort: 'the rollout ends permanently and nodes roll back over ten minutes',
+  resume: 'the rollout continues; blocks are lifted permanently',
   widen: 'waiting is skipped; the first bake, a halt and the signed plan are not'
 }
 
@@ -32,30 +32,31 @@ export function controlLines(
   lines.push(...floorLines(out, control, trustState))
   if (action === 'widen') lines.push(`  to stage ${stageText(control, trustState)}`)
   for (const id of lifts) lines.push(`  lifts ${liftedText(out, id, trustState)}`)
-  if (action === 'resume' && lifts.length === 0) lines.push('  lifts nothing: goes on after a halt')
+  if (action === 'resume' && lifts.length === 0)
+    lines.push('  lifts nothing: continues after a halt')
   if (exclude.length > 0) {
     const keys = exclude.map((key) => out.id(key)).join(' ')
-    lines.push(`  ${pluralize(exclude.length, 'reporting key')} count no more: ${keys}`)
+    lines.push(`  ${pluralize(exclude.length, 'reporting key')} excluded: ${keys}`)
   }
   if (reason !== '') lines.push(`  reason "${escapeText(reason)}"`)
   return [...lines, ...extLines(control.ext)]
 }
 
-/** The end of an invite, or of some of its slots. */
+/** Formats an invite revocation for review. */
 export function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): string[] {
-  const what = slots.length === 0 ? 'all of it' : `slots ${slots.join(' ')}`
+  const scope = slots.length === 0 ? 'all slots' : `slots ${slots.join(' ')}`
   return [
-    `revoke of invite ${out.id(invite)}: ${what}`,
-    '  the nodes in it count as absent; statements and bytes are served to them all the same',
+    `revoke of invite ${out.id(invite)}: ${scope}`,
+    '  its nodes count as absent, but can still download statements and releases',
     `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
     ...extLines(ext)
   ]
 }
 
-/** `release cque4cxk  stable epoch 1 seq 4 "1.2.0"`, as far as this home knows it. */
+/** For example, `release cque4cxk  stable epoch 1 seq 4 "1.2.0"`; only the id if unknown. */
 function releaseText(out: Output, id: Bytes, trustState: TrustState | null): string {
   const known = trustState === null ? null : findHeldRelease(trustState, id)
-  if (known === null) return `release ${out.id(id)}, which is not here`
+  if (known === null) return `release ${out.id(id)} (not stored locally)`
   const { channel, epoch, seq, label } = known.body
   return `release ${out.id(id)}  ${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
 }
@@ -66,20 +67,20 @@ function floorLines(out: Output, { floor }: Control, trustState: TrustState | nu
   return [`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`]
 }
 
-/** Stages count from 1, in the field as in `watch`. */
+/** Stages are numbered from 1, both in the statement and in `watch`. */
 function stageText({ release, stage }: Control, trustState: TrustState | null): string {
   const plan = (trustState === null ? null : findHeldRelease(trustState, release))?.body.policy.plan
   const share = plan?.stages[stage - 1]?.sharePpm
-  if (plan === undefined || share === undefined) return `${stage}, whose plan is not here`
+  if (plan === undefined || share === undefined) return `${stage} (plan not stored locally)`
   return `${stage} of ${plan.stages.length}: ${formatShare(share)} of the fleet`
 }
 
 function liftedText(out: Output, id: Bytes, trustState: TrustState | null): string {
-  const held = trustState?.held.get(toHex(id))?.parsed
-  if (held?.tag === 'control') {
-    const { action, reason } = held.known.body
+  const statement = trustState?.held.get(toHex(id))?.parsed
+  if (statement?.tag === 'control') {
+    const { action, reason } = statement.known.body
     return `${action} ${out.id(id)}${reason === '' ? '' : ` "${escapeText(reason)}"`}`
   }
-  if (held?.tag === 'release') return `the floor of release ${out.id(id)}`
-  return `${out.id(id)}: a brake, a dispute, or a statement that is not here`
+  if (statement?.tag === 'release') return `the floor of release ${out.id(id)}`
+  return `${out.id(id)}: a brake, a dispute, or an unknown statement`
 }

@@ -12,19 +12,19 @@ export function eraLines(era: Era): string[] {
   const { action, name, seq, bit, noticeMs, thresholdPpm, censuses, head } = era
   if (action === 'date' && isTooSoon(era)) {
     throw new OtaError('ERA_TOO_SOON', `this date leaves less than ${formatDuration(noticeMs)}`, {
-      hint: 'no node would follow it: draft a later one'
+      hint: 'nodes would reject it: draft a later date'
     })
   }
   const share = `${formatShare(thresholdPpm)} of the fleet`
-  const asks = `${share} in ${pluralize(censuses, 'hourly census', 'hourly censuses')} in a row`
-  const says = {
-    announce: [`nothing changes yet; a date needs ${asks}`],
+  const requirement = `${share} in ${pluralize(censuses, 'hourly census', 'hourly censuses')} in a row`
+  const effects = {
+    announce: [`nothing changes yet; a date needs ${requirement}`],
     date: dateLines(era),
-    cancel: ['it does not begin; announced again it starts from nothing']
+    cancel: ['the era will not begin; a new announcement starts from scratch']
   }
   return [
-    `${action} era "${escapeText(name)}"  word ${seq}, bit ${bit}`,
-    ...says[action].map((line) => `  ${line}`),
+    `${action} era "${escapeText(name)}"  seq ${seq}, bit ${bit}`,
+    ...effects[action].map((line) => `  ${line}`),
     `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
     ...extLines(era.ext)
   ]
@@ -34,18 +34,18 @@ function dateLines(era: Era): readonly string[] {
   const { source, counter, at, onShort, thresholdPpm } = era
   const when = source === 'time' ? formatTime(at) : `${escapeText(counter)} ${at} of the app`
   const stops = 'nodes whose release does not support it stop their app then'
-  if (thresholdPpm === 0) return [`begins at ${when}, forced: it asks for no share`, stops]
-  if (onShort === 'force') return [`begins at ${when}, whatever the share is by then`, stops]
-  const then = onShort === 'fail' ? 'is given up' : 'waits for another date'
+  if (thresholdPpm === 0) return [`begins at ${when}, forced: no minimum support`, stops]
+  if (onShort === 'force') return [`begins at ${when}, regardless of support at that time`, stops]
+  const fallback = onShort === 'fail' ? 'is abandoned' : 'waits for another date'
   const share = formatShare(thresholdPpm)
-  return [`begins at ${when} if ${share} support it a day before, else it ${then}`, stops]
+  return [`begins at ${when} if ${share} support it a day before, else it ${fallback}`, stops]
 }
 
 /** One line of `era show`. */
 export function eraRow(plan: EraPlan, { share }: Readiness, nowMs: number): readonly string[] {
-  const heard = `${formatShare(share.ppm)} of ${pluralize(share.voices, 'node')} support it`
+  const support = `${formatShare(share.ppm)} of ${pluralize(share.voices, 'node')} support it`
   const need = plan.thresholdPpm === 0 ? 'forced' : `needs ${formatShare(plan.thresholdPpm)}`
-  return [escapeText(plan.name), standText(plan, nowMs), heard, need]
+  return [escapeText(plan.name), statusText(plan, nowMs), support, need]
 }
 
 /** An era for `--json`. */
@@ -68,7 +68,7 @@ export function eraData(plan: EraPlan, { share, ready, inRow }: Readiness, nowMs
   }
 }
 
-function standText(plan: EraPlan, nowMs: number): string {
+function statusText(plan: EraPlan, nowMs: number): string {
   const { stand, date } = plan
   if (date === null) return stand === 'void' ? 'its date is void: too soon' : stand
   if (date.source === 'counter') return `begins at ${escapeText(date.counter)} ${date.at}`

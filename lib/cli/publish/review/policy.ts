@@ -12,22 +12,23 @@ const units: readonly (readonly [number, string])[] = [
 /** Converts a policy change from milliseconds and ppm to plan-file units, without rounding. */
 export function formatPolicyChange({ path, from, to }: Difference): Difference {
   const [, name = path, unit = ''] = /^(.*?)(AtMs|Ms|Ppm)$/.exec(path) ?? []
-  const read =
-    unit === 'AtMs' ? momentOf : unit === 'Ms' ? durationOf : unit === 'Ppm' ? shareOf : null
-  if (read === null) return { path, from, to }
-  const all = (text: string) => text.replaceAll(/\b\d+\b/g, (digits) => read(Number(digits)))
-  return { path: name, from: all(from), to: all(to) }
+  const format =
+    unit === 'AtMs' ? timeText : unit === 'Ms' ? durationText : unit === 'Ppm' ? shareText : null
+  if (format === null) return { path, from, to }
+  const formatNumbers = (text: string) =>
+    text.replaceAll(/\b\d+\b/g, (digits) => format(Number(digits)))
+  return { path: name, from: formatNumbers(from), to: formatNumbers(to) }
 }
 
-function momentOf(ms: number): string {
+function timeText(ms: number): string {
   return ms === 0 ? 'none' : formatTime(ms)
 }
 
-function durationOf(ms: number): string {
-  const [unit, name] = units.find(([one]) => ms > 0 && ms % one === 0) ?? [1, 'ms']
+function durationText(ms: number): string {
+  const [unit, name] = units.find(([unitMs]) => ms > 0 && ms % unitMs === 0) ?? [1, 'ms']
   return ms === 0 ? '0' : `${ms / unit}${name}`
 }
 
-function shareOf(ppm: number): string {
+function shareText(ppm: number): string {
   return `${ppm / 10_000}%`
 }

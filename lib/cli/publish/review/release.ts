@@ -20,7 +20,7 @@ import { extLines } from './trust.ts'
 const FILES_SHOWN = 40
 const VALUES_SHOWN = 24
 
-/** Which release it is, in one line. */
+/** Identifies a release in one line. */
 export function headLine(out: Output, id: Bytes, release: Release): string {
   return [
     `release ${out.id(id)}`,
@@ -37,9 +37,9 @@ export function releaseLines(out: Output, draft: Draft, review: ReleaseReview): 
   const built = review.artifacts.filter(({ ownBuild }) => ownBuild !== null)
   const lines = built.map(({ artifact, ownBuild }) => {
     const ids = `${out.id(artifact.treeDigest)} and core key ${out.id(artifact.tree.key)}`
-    return `digest of ${escapeText(ownBuild ?? '')} ${ids} equal the release`
+    return `digest of ${escapeText(ownBuild ?? '')} ${ids} match the release`
   })
-  lines.push(headLine(out, draft.id, release), lastLine(out, review))
+  lines.push(headLine(out, draft.id, release), comparisonLine(out, review))
   if (release.notes !== '') lines.push(`notes "${escapeText(release.notes)}"`)
   lines.push(...orderLines(out, release))
   if (release.source !== null) lines.push(...sourceLines(out, release.source, review.recipe))
@@ -49,7 +49,7 @@ export function releaseLines(out: Output, draft: Draft, review: ReleaseReview): 
   lines.push(...policyLines(out, review), planLine(release.policy), attestLine(review))
   lines.push(...assentLines(out, release))
   if (release.policy.how.control === 'sham-restart') {
-    lines.push('controls restart what they run, as others start this release')
+    lines.push('control nodes restart their current release when treated nodes upgrade')
   }
   lines.push(
     review.isSteerable
@@ -127,8 +127,8 @@ export function releaseData(draft: Draft, review: ReleaseReview) {
   }
 }
 
-function lastLine(out: Output, { last }: ReleaseReview): string {
-  if (last === null) return 'compared with nothing: no release before it is here'
+function comparisonLine(out: Output, { last }: ReleaseReview): string {
+  if (last === null) return 'no earlier release available for comparison'
   const { label, epoch, seq } = last.body
   const order = `epoch ${epoch} seq ${seq}`
   return `compared with release ${out.id(last.id)}  ${order}  label "${escapeText(label)}"`
@@ -137,7 +137,7 @@ function lastLine(out: Output, { last }: ReleaseReview): string {
 function orderLines(out: Output, release: Release): string[] {
   const lines: string[] = []
   if (release.supersedes !== null) lines.push(`supersedes ${out.id(release.supersedes)}: ends it`)
-  if (release.fixes !== null) lines.push(`fixes ${out.id(release.fixes)}: its nodes move first`)
+  if (release.fixes !== null) lines.push(`fixes ${out.id(release.fixes)}: its nodes upgrade first`)
   const { floor } = release
   if (floor.tag === 'self') lines.push('floor self: no node goes below this release')
   if (floor.tag === 'release') lines.push(`floor ${out.id(floor.id)}: no node goes below it`)
@@ -146,16 +146,16 @@ function orderLines(out: Output, release: Release): string[] {
 
 function artifactLines(out: Output, review: ArtifactReview, anyBuilt: boolean): string[] {
   const { artifact, files, otaJson, isUncompared } = review
-  const lines = [headOf(out, artifact)]
+  const lines = [artifactHeading(out, artifact)]
   if (anyBuilt && review.ownBuild === null) {
-    lines.push(`${escapeText(artifact.platform)} was not built here: its files are the drafter's`)
+    lines.push(`${escapeText(artifact.platform)} was not built here: its files are unverified`)
   }
-  if (files === null) lines.push('files not here to be listed: give --build DIR')
+  if (files === null) lines.push('file list unavailable: pass --build DIR')
   else {
     const { added, removed, changed } = files
     lines.push(`files +${added.length} -${removed.length} ~${changed.length}`)
     if (isUncompared)
-      lines.push('the files of the last release are not here: all are listed as new')
+      lines.push('the files of the last release are unavailable: all are listed as new')
     lines.push(...fileList(out, '+', added.map(fileText)))
     lines.push(...fileList(out, '-', removed.map(fileText)))
     lines.push(
@@ -169,13 +169,13 @@ function artifactLines(out: Output, review: ArtifactReview, anyBuilt: boolean): 
   if (otaJson !== null)
     lines.push(...otaLines(otaJson), ...changeList(out, 'ota.json', review.changes))
   if (review.params !== null) lines.push(...paramsLines(out, review.params))
-  for (const fault of review.stateFaults) {
-    lines.push(`no node goes on from the last release: ${escapeText(fault)}`)
+  for (const problem of review.stateFaults) {
+    lines.push(`nodes cannot upgrade from the last release: ${escapeText(problem)}`)
   }
   return lines
 }
 
-function headOf(out: Output, artifact: Artifact): string {
+function artifactHeading(out: Output, artifact: Artifact): string {
   const { platform, component, tree, patch } = artifact
   const name = component === '' ? platform : `${component} for ${platform}`
   const size = `${artifact.entries} files  ${formatSize(artifact.bytes)}`
@@ -187,9 +187,9 @@ function headOf(out: Output, artifact: Artifact): string {
 /** Signers need not rebuild patches: nodes verify the result against the tree digest. */
 function patchLines(out: Output, { artifact, downloads }: ArtifactReview): string[] {
   const { patch } = artifact
-  if (patch === null) return ['no patches: nodes fetch what they lack of the core']
+  if (patch === null) return ['no patches: nodes download the missing chunks']
   const size = formatSize(patch.bytes)
-  const lines = [`patches ${size}, not rebuilt here: they only transport, the tree digest decides`]
+  const lines = [`patches ${size}, not rebuilt here: nodes verify the result by its tree digest`]
   if (downloads === null) return lines
   return [...lines, ...downloadLines(out, artifact, downloads).map((line) => `  ${line}`)]
 }
@@ -219,10 +219,10 @@ function otaLines(otaJson: OtaJson): string[] {
 
 /** Lists parameter changes and the restart they cause. */
 function paramsLines(out: Output, { named, changes, restart }: ParamsReview): string[] {
-  if (!named) return ['parameters none named: nodes keep theirs, new ones take the defaults']
+  if (!named) return ['parameters not set: existing nodes keep theirs, new nodes use the defaults']
   if (changes.length === 0) return ['parameters as in the last release']
-  const what = typeof restart === 'string' ? restart : restart.map(escapeText).join(', ')
-  const starts = `for these ${what === 'all' ? 'the whole app' : what} starts anew`
+  const subject = typeof restart === 'string' ? restart : restart.map(escapeText).join(', ')
+  const starts = `these changes restart ${subject === 'all' ? 'the whole app' : subject}`
   return [...changeList(out, 'parameters', changes), `  ${starts}`]
 }
 
@@ -233,7 +233,7 @@ function stateText({ state, migrate }: OtaJson): string {
   if (from.length > 0) parts.push(`from ${from.join(' ')}`)
   if (downTo.length > 0) parts.push(`back to ${downTo.join(' ')}`)
   parts.push(migrate === null ? 'no transition program' : 'with a transition program')
-  if (lossOk) parts.push('may lose state on the way back')
+  if (lossOk) parts.push('may lose state on rollback')
   return parts.join(', ')
 }
 
@@ -251,7 +251,7 @@ function fileData({ path, bytes, note }: FileLine) {
 }
 
 function fileList(out: Output, sign: string, texts: readonly string[]): string[] {
-  return cutList(
+  return truncateList(
     out,
     texts.map((text) => `  ${sign} ${text}`),
     { shown: FILES_SHOWN, sign }
@@ -259,21 +259,21 @@ function fileList(out: Output, sign: string, texts: readonly string[]): string[]
 }
 
 function policyLines(out: Output, { policy, last }: ReleaseReview): string[] {
-  const beside = last === null ? 'the defaults' : 'the last release'
+  const baseline = last === null ? 'the defaults' : 'the last release'
   if (policy.length === 0) return [`policy ${last === null ? 'default' : 'as the last release'}`]
-  return changeList(out, `policy against ${beside}:`, policy.map(formatPolicyChange))
+  return changeList(out, `policy against ${baseline}:`, policy.map(formatPolicyChange))
 }
 
-function changeList(out: Output, what: string, changes: readonly Difference[]): string[] {
+function changeList(out: Output, subject: string, changes: readonly Difference[]): string[] {
   if (changes.length === 0) return []
   const lines = changes.map(
     ({ path, from, to }) => `  ${escapeText(path)}: ${escapeText(to)}, was ${escapeText(from)}`
   )
-  const shown = cutList(out, lines, { shown: VALUES_SHOWN, sign: '~' })
-  return [`${what} ${pluralize(changes.length, 'value')} changed`, ...shown]
+  const shown = truncateList(out, lines, { shown: VALUES_SHOWN, sign: '~' })
+  return [`${subject} ${pluralize(changes.length, 'value')} changed`, ...shown]
 }
 
-function cutList(
+function truncateList(
   out: Output,
   lines: readonly string[],
   { shown, sign }: { readonly shown: number; readonly sign: string }
@@ -284,7 +284,7 @@ function cutList(
 }
 
 function attestLine({ attest }: ReleaseReview): string {
-  if (attest === null) return 'attestations: the trust is not here to say how many'
+  if (attest === null) return 'attestations: required number unknown without the trust'
   if (attest === 0) return 'attestations none needed'
-  return `attestations of ${pluralize(attest, 'organisation')} before any node installs it`
+  return `attestations from ${pluralize(attest, 'organisation')} required before installation`
 }

@@ -21,14 +21,14 @@ import { warnOfSecrets } from '../output/secret-warnings.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
-  /** What is signed, in one phrase. */
+  /** Summary for the confirmation prompt. */
   readonly sentence: string
 }
 
 export interface ReviewInput {
   readonly desk: PublisherContext
   readonly draft: Draft
-  /** Null: this home follows no network. */
+  /** Null if this home follows no network. */
   readonly trustState: TrustState | null
   /** Null if the trust is unknown. */
   readonly trust: Trust | null
@@ -42,9 +42,9 @@ interface RenderedReview {
 }
 
 /**
- * Shows everything that a signature on `draft` would vouch for, decoded from the bytes that are
- * signed and nothing else, and what it changes. Throws `BUILD_MISMATCH` for a `--build` that gives
- * another tree, `UNSUPPORTED` for what this version cannot show.
+ * Prints the contents of `draft`, decoded only from the bytes to be signed, and the changes it
+ * makes. Throws `BUILD_MISMATCH` if a `--build` tree differs, and `UNSUPPORTED` for content this
+ * version cannot display.
  */
 export async function showReview(
   context: CommandContext,
@@ -52,17 +52,17 @@ export async function showReview(
 ): Promise<ReviewResult> {
   const { out } = context
   const { draft, trust } = input
-  const builds = await buildsOf(context)
+  const builds = await readBuilds(context)
   if (builds.length > 0 && draft.body.tag !== 'release') {
-    throw new OtaError('USAGE', `--build goes with a release, this is ${draftName(draft)}`)
+    throw new OtaError('USAGE', `--build applies only to a release, not to ${draftName(draft)}`)
   }
   const { data, lines, sentence, secrets = [] } = await render(context, input, builds)
   const unknown =
     trust === null ? ['trust unknown here: cannot determine the eligible signers'] : []
   out.result('review', data, [...lines, ...(isFirstTrust(draft) ? [] : unknown)])
   if (trust !== null && !input.trustState?.trust && !isFirstTrust(draft)) {
-    const what = `trust ${trust.version}, which was signed here`
-    out.note(`judged by ${what}: whether it is in force is not known on this machine`)
+    const subject = `trust ${trust.version}, which was signed here`
+    out.note(`checked against ${subject}: this machine cannot tell whether it is current`)
   }
   warnOfSecrets(out, secrets)
   return { data, sentence }
@@ -88,12 +88,12 @@ async function render(
       const options = { trustState, trust, builds, here: thisPlatform(), remember }
       const review = await reviewRelease(publisher, release, options)
       const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
-      const what = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
+      const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
       return {
         data: releaseData(draft, review),
         lines: releaseLines(out, draft, review),
         secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
-        sentence: `${what}, for everyone on "${release.channel}"`
+        sentence: `${subject}, for everyone on "${release.channel}"`
       }
     }
     case 'trust':
@@ -134,39 +134,41 @@ function showTrust(
   next: Trust,
   before: Trust | null
 ): RenderedReview {
-  const moved = before === null ? {} : diffRoleMembers(before, next)
+  const memberDiff = before === null ? {} : diffRoleMembers(before, next)
   const { version, epoch, expiresMs } = next
   const changes =
     before === null
-      ? ['no trust before it is here: all of it is new']
+      ? ['no earlier trust available for comparison']
       : [`against trust ${before.version}:`, ...trustChanges(out, before, next)]
   return {
-    data: { trust: draft.id, version, epoch, expiresMs, ...moved },
+    data: { trust: draft.id, version, epoch, expiresMs, ...memberDiff },
     lines: [...trustLines(out, next), ...(version === 1 ? [] : changes), ...explainTrust(next)],
     sentence: `${draftName(draft)} of ${escapeText(next.name)}`
   }
 }
 
-/** `--build TREE` or `--build PLATFORM=TREE`, each its own; `--platform` names that of one. */
-async function buildsOf(context: CommandContext): Promise<readonly OwnBuild[]> {
+/**
+ * Parses each `--build TREE` or `--build PLATFORM=TREE`. `--platform` applies to the first form.
+ */
+async function readBuilds(context: CommandContext): Promise<readonly OwnBuild[]> {
   const { flags } = context
   const platform = flags.text('platform')
-  const words = flags.list('build')
-  if (platform !== null && words.length === 0) {
-    throw new OtaError('USAGE', '--platform says which platform --build is, and there is none')
+  const buildArgs = flags.list('build')
+  if (platform !== null && buildArgs.length === 0) {
+    throw new OtaError('USAGE', '--platform requires --build')
   }
   const exclude = flags.list('exclude')
-  if (exclude.length > 0 && words.length === 0) {
+  if (exclude.length > 0 && buildArgs.length === 0) {
     throw new OtaError('USAGE', '--exclude applies to --build; to change the release, pack again')
   }
   const publisher = createPublisherContext(context)
-  const builds = words.map(async (arg) => {
-    const named = /^([a-z0-9]+-[a-z0-9]+)=(.+)$/.exec(arg)
-    const name = named?.[2] ?? arg
+  const builds = buildArgs.map(async (arg) => {
+    const match = /^([a-z0-9]+-[a-z0-9]+)=(.+)$/.exec(arg)
+    const name = match?.[2] ?? arg
     return {
       folder: await resolveTree(context, publisher, name),
       name,
-      platform: named?.[1] ?? platform,
+      platform: match?.[1] ?? platform,
       exclude
     }
   })

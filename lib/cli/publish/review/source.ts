@@ -14,7 +14,7 @@ export function sourceLines(out: Output, source: Source, recipe: Recipe | null):
       `tools ${escapeText(source.toolchain)}`
   ]
   if (recipe !== null) return [...lines, ...recipeLines(recipe, out.options.long)]
-  return [...lines, '  recipe not here to be listed: ota-publish pack --git REPO --tag T shows it']
+  return [...lines, '  recipe unavailable: ota-publish pack --git REPO --tag T shows it']
 }
 
 /** `long` lists every dependency. */
@@ -25,7 +25,7 @@ export function recipeLines(recipe: Recipe, long: boolean): string[] {
   const more = dependencies.length - shown.length
   return [
     ...steps.map((argv, index) => `  step ${index + 1}: ${argv.map(escapeText).join(' ')}`),
-    `  gives ${escapeText(out)}`,
+    `  output ${escapeText(out)}`,
     ...(env.size === 0 ? [] : [`  environment ${variables.join(' ')}`]),
     dependencies.length === 0
       ? '  dependencies none'

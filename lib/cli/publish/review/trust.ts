@@ -7,7 +7,7 @@ import type { Output } from '../../shared/output.ts'
 import { escapeText, formatTable } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 
-/** The name of a role by its wire number; `role 9` for one of a later version. */
+/** Returns the name for a role's wire number, or `role 9` if it is unknown. */
 export function roleName(role: number): string {
   const found = Object.entries(ROLE).find(([, number]) => number === role)
   return found?.[0] ?? `role ${role}`
@@ -21,12 +21,12 @@ export function trustLines(out: Output, trust: Trust): string[] {
   const feeds = trust.feeds.map((feed) => out.id(feed)).join(', ')
   rows.push(['feeds', String(trust.feeds.length), feeds])
   const { name, version, epoch, membership, access, protoLow, protoHigh } = trust
-  const who = membership === 'open' ? 'anyone may join' : 'who is invited may join'
-  const talks = access === 'members' ? ', nodes talk to members only' : ''
+  const joinRule = membership === 'open' ? 'anyone may join' : 'joining requires an invite'
+  const accessRule = access === 'members' ? ', nodes talk to members only' : ''
   return [
     `trust ${version} of ${escapeText(name)}  epoch ${epoch}  membership ${membership}`,
     ...formatTable(rows),
-    `${who}${talks}; gossip protocol ${protoLow} to ${protoHigh}`,
+    `${joinRule}${accessRule}; gossip protocol ${protoLow} to ${protoHigh}`,
     `issued ${formatTime(trust.issuedMs)}, expires ${formatTime(trust.expiresMs)}`,
     ...extLines(trust.ext)
   ]
@@ -40,33 +40,33 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
   for (const feed of before.feeds) {
     if (!next.feeds.some((other) => equal(other, feed))) lines.push(`  - feed ${out.id(feed)}`)
   }
-  const was = (what: string, now: string | number, old: string | number): void => {
-    if (now !== old) lines.push(`  ~ ${what} ${now}, was ${old}`)
+  const addChange = (field: string, now: string | number, old: string | number): void => {
+    if (now !== old) lines.push(`  ~ ${field} ${now}, was ${old}`)
   }
-  was('epoch', next.epoch, before.epoch)
+  addChange('epoch', next.epoch, before.epoch)
   if (next.epoch > before.epoch) {
-    lines.push(`    releases of epoch ${before.epoch} and below count no more; seq begins anew`)
+    lines.push(`    releases of epoch ${before.epoch} and below become invalid; seq restarts`)
   }
-  was('name', escapeText(next.name), escapeText(before.name))
-  was('membership', next.membership, before.membership)
-  was('access', next.access, before.access)
-  was('gossip protocol', range(next), range(before))
+  addChange('name', escapeText(next.name), escapeText(before.name))
+  addChange('membership', next.membership, before.membership)
+  addChange('access', next.access, before.access)
+  addChange('gossip protocol', range(next), range(before))
   if (next.protoLow > before.protoLow) {
-    lines.push(`    programs that speak up to ${next.protoLow - 1} take nothing new until updated`)
+    lines.push(`    nodes on protocol ${next.protoLow - 1} or older get no updates until upgraded`)
   }
-  was('expires', formatTime(next.expiresMs), formatTime(before.expiresMs))
+  addChange('expires', formatTime(next.expiresMs), formatTime(before.expiresMs))
   if (next.version > before.version + 1) {
     lines.push(
-      `  ~ skips ${next.version - before.version - 1} before it: trust ${before.version} is`
+      `  ~ version ${next.version}, was ${before.version}: skips ${next.version - before.version - 1}`
     )
   }
-  return lines.length === 0 ? ['  nothing changes but the dates'] : lines
+  return lines.length === 0 ? ['  only the dates change'] : lines
 }
 
 /** Lists unknown extensions. Tags below 128 are critical and make current nodes hold. */
 export function extLines(ext: readonly Ext[]): string[] {
   return ext.map(({ tag, bytes }) => {
-    const meaning = tag < 128 ? 'critical, nodes of today hold' : 'nodes of today ignore it'
+    const meaning = tag < 128 ? 'critical, current nodes will hold' : 'current nodes ignore it'
     return `unknown field ${tag}, ${bytes.byteLength} bytes: ${meaning}`
   })
 }
@@ -82,13 +82,17 @@ function memberChanges(out: Output, before: Trust, next: Trust): string[] {
 
 function thresholdChanges(before: Trust, next: Trust): string[] {
   const roles = new Map(before.roles.map((role) => [role.role, role]))
-  const changed = next.roles.filter((role) => need(roles.get(role.role)) !== need(role))
-  const gone = before.roles.filter(({ role }) => !next.roles.some((other) => other.role === role))
+  const changed = next.roles.filter(
+    (role) => thresholdText(roles.get(role.role)) !== thresholdText(role)
+  )
+  const removed = before.roles.filter(
+    ({ role }) => !next.roles.some((other) => other.role === role)
+  )
   return [
     ...changed.map((role) => {
-      return `  ~ ${roleName(role.role)} needs ${need(role)}, was ${need(roles.get(role.role))}`
+      return `  ~ ${roleName(role.role)} needs ${thresholdText(role)}, was ${thresholdText(roles.get(role.role))}`
     }),
-    ...gone.map(({ role }) => `  ~ there is no role ${roleName(role)} any more`)
+    ...removed.map(({ role }) => `  ~ role ${roleName(role)} removed`)
   ]
 }
 
@@ -96,8 +100,8 @@ function range({ protoLow, protoHigh }: Trust): string {
   return `${protoLow} to ${protoHigh}`
 }
 
-function need(role: Role | undefined): string {
-  return role === undefined ? 'nobody' : `${role.threshold} of ${role.members.length}`
+function thresholdText(role: Role | undefined): string {
+  return role === undefined ? 'none' : `${role.threshold} of ${role.members.length}`
 }
 
 interface Assignment {
