@@ -103,7 +103,7 @@ async function addReleaseSignatures(
   const unlisted = countUnlistedAnswers(draft.body.trust, answers)
   if (unlisted > 0)
     out.warn(
-      `${pluralize(unlisted, 'release signature')} ignored: ${draftName(draft)} does not list the keys`
+      `${pluralize(unlisted, 'release signature')} ignored: signer not in ${draftName(draft)}`
     )
   const updated = mergeReleaseSignatures(draft.body.trust, answers)
   for (const bytes of updated) {

@@ -99,14 +99,14 @@ export function keyMemory(context: CommandContext): number | null {
 
 /** Reads a new passphrase, prompting twice on a terminal. */
 export async function newPassphrase(context: CommandContext, label: string): Promise<Bytes> {
-  const first = await askPassphrase(context, `new pass phrase for ${label}: `)
+  const first = await askPassphrase(context, `new passphrase for ${label}: `)
   if (context.flags.has('passphrase-fd')) return first
   try {
-    if (first.byteLength === 0) throw new OtaError('USAGE', 'the pass phrase is empty')
+    if (first.byteLength === 0) throw new OtaError('USAGE', 'the passphrase is empty')
     const second = await context.secret('repeat it: ', 'passphrase-fd')
     const isSame = equal(first, second)
     second.fill(0)
-    if (!isSame) throw new OtaError('USAGE', 'the two pass phrases differ')
+    if (!isSame) throw new OtaError('USAGE', 'the two passphrases differ')
     return first
   } catch (error) {
     first.fill(0)

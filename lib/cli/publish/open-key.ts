@@ -41,11 +41,11 @@ export class Passphrases {
   async of(label: string): Promise<Bytes> {
     const { flags, secret } = this.#context
     const fd = flags.count('passphrase-fd', 0, 1_023)
-    if (fd === null) return await secret(`pass phrase of ${label}: `, 'passphrase-fd')
+    if (fd === null) return await secret(`passphrase for ${label}: `, 'passphrase-fd')
     this.#lines ??= splitLines(await readDescriptor(fd, PASSPHRASES_BYTES_MAX), fd)
     const line = this.#lines.length === 1 ? this.#lines[0] : this.#lines[this.#used++]
     if (line !== undefined && line.byteLength > 0) return copy(line)
-    throw new OtaError('USAGE', `descriptor ${fd} has no pass phrase for ${label}`, {
+    throw new OtaError('USAGE', `descriptor ${fd} has no passphrase for ${label}`, {
       hint: 'give one line for all keys, or one line per key in the order they are asked for'
     })
   }

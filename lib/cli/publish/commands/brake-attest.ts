@@ -79,8 +79,8 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
       )
   })
   const { id, peers } = published
-  const thresholdNote = need === 1 ? '' : `; takes effect once ${need} brake keys have signed`
-  const text = `brake ${out.id(id)} by ${label}: ${subject} is on hold for ${forText}${thresholdNote}`
+  const pending = need === 1 ? '' : `; takes effect once ${need} brake keys have signed`
+  const text = `brake ${out.id(id)} by ${label}: ${subject} is on hold for ${forText}${pending}`
   out.result('brake', { ...data, brake: id, peers }, [text, deliveryMessage(peers)])
   return { data: { ...data, brake: id, peers } }
 }

@@ -190,7 +190,7 @@ function warnEarlyEnd({ out }: CommandContext, policy: Policy, nowMs: number): v
   const { startAtMs, endAtMs } = policy.time
   if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
   out.warn(
-    `the plan ends before its stages can finish: they take ${formatDuration(minPlanDurationMs(policy))}`
+    `the plan ends too early: its stages take ${formatDuration(minPlanDurationMs(policy))}`
   )
 }
 

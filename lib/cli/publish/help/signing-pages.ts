@@ -6,9 +6,9 @@ export const network = `
   --invite FILE              claim a slot in a members-only network; needed only once`
 
 export const secret = `
-  --passphrase-fd N          read the pass phrase from a descriptor: --passphrase-fd 3 3<FILE`
+  --passphrase-fd N          read the passphrase from a descriptor: --passphrase-fd 3 3<FILE`
 
-const externalSignerHelp = `
+const signWithHelp = `
   --sign-with CMD            sign with a program that reads the bytes on stdin and prints a raw
                              64-byte signature; no shell is used, but 'a b' and "a b" quoting works
   --sign-with ssh-agent      sign with an Ed25519 key from the agent at SSH_AUTH_SOCK`
@@ -32,7 +32,7 @@ Creates an encrypted signing key and its feed, and writes a public card to share
 no authority and is stored unencrypted in the home, mode 0600. With --sign-with the signing key is
 external and the key file holds only the draw secret.
   --label L                  1 to 32 of a-z 0-9 . -
-  --public KEY               FILE.pub of ssh-keygen -t ed25519, or the key in z32${externalSignerHelp}
+  --public KEY               FILE.pub of ssh-keygen -t ed25519, or the key in z32${signWithHelp}
   --memory SIZE              key derivation memory, needed each time the key is unlocked: 64MiB to
                              1GiB, default 256MiB
   -o, --output CARD          default L.card${secret}
@@ -136,7 +136,7 @@ committing that trust.
   --signatures DIR           code signatures to add to --build; see "pack"
   --platform P               the platform of --build, if the release has several
   --key LABEL                the key to sign with, if several are eligible
-  --append                   also append the signature to your feed${externalSignerHelp}
+  --append                   also append the signature to your feed${signWithHelp}
   -o, --output SIG           default REQ.LABEL.sig${secret}
                              for several keys, one line each in prompt order
 

@@ -145,14 +145,14 @@ function approvalLines({
 
 function blockerLines({ out }: CommandContext, row: ChannelStatus): readonly string[] {
   const brakes = row.brakes.live.map(({ id, label, reason, note, untilMs }) => {
-    const reasonText = escapeText(reason === 'other' ? note : `${reason}: ${note}`)
+    const text = escapeText(reason === 'other' ? note : `${reason}: ${note}`)
     const until = formatTime(untilMs)
-    const thresholdNote = row.brakes.acts ? '' : ', too few keys to act'
-    return `  brake ${out.id(id)} by ${escapeText(label)}  "${reasonText}"  until ${until}${thresholdNote}`
+    const pending = row.brakes.acts ? '' : ', too few keys to act'
+    return `  brake ${out.id(id)} by ${escapeText(label)}  "${text}"  until ${until}${pending}`
   })
   const disputes = disputesOf(row).map(({ id, label, organisation, treeDigest }) => {
     const builder = `${escapeText(organisation)} (${escapeText(label)})`
-    return `  DISPUTE ${out.id(id)} of ${builder}: built ${out.id(treeDigest)}, the release is blocked`
+    return `  DISPUTE ${out.id(id)} of ${builder}: built ${out.id(treeDigest)}, release blocked`
   })
   return [...brakes, ...disputes]
 }

@@ -72,10 +72,10 @@ export function timesPlot(results: readonly SimulationResult[]): string {
 function histogram(shares: readonly number[], xTicks: readonly Tick[]): string {
   const counts = binned(shares)
   const max = Math.max(...counts, 1)
-  const barWidth = side / counts.length
+  const step = side / counts.length
   const bars = counts.map((count, i) => {
     const top = y(count / max)
-    return `<path class="bar" d="M${i * barWidth + 1} ${side}V${top}H${(i + 1) * barWidth - 1}V${side}Z"/>`
+    return `<path class="bar" d="M${i * step + 1} ${side}V${top}H${(i + 1) * step - 1}V${side}Z"/>`
   })
   return plot(bars, xTicks, [
     { at: 0, text: '0' },

@@ -16,9 +16,9 @@ export function eraLines(era: Era): string[] {
     })
   }
   const share = `${formatShare(thresholdPpm)} of the fleet`
-  const requirement = `${share} in ${pluralize(censuses, 'hourly census', 'hourly censuses')} in a row`
+  const needed = `${share} in ${pluralize(censuses, 'hourly census', 'hourly censuses')} in a row`
   const effects = {
-    announce: [`nothing changes yet; a date needs ${requirement}`],
+    announce: [`nothing changes yet; a date needs ${needed}`],
     date: dateLines(era),
     cancel: ['the era will not begin; a new announcement starts from scratch']
   }

@@ -57,7 +57,7 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
   addChange('expires', formatTime(next.expiresMs), formatTime(before.expiresMs))
   if (next.version > before.version + 1) {
     lines.push(
-      `  ~ version ${next.version}, was ${before.version}: skips ${next.version - before.version - 1}`
+      `  ~ version jumps from ${before.version} to ${next.version}`
     )
   }
   return lines.length === 0 ? ['  only the dates change'] : lines
@@ -83,14 +83,14 @@ function memberChanges(out: Output, before: Trust, next: Trust): string[] {
 function thresholdChanges(before: Trust, next: Trust): string[] {
   const roles = new Map(before.roles.map((role) => [role.role, role]))
   const changed = next.roles.filter(
-    (role) => thresholdText(roles.get(role.role)) !== thresholdText(role)
+    (role) => need(roles.get(role.role)) !== need(role)
   )
   const removed = before.roles.filter(
     ({ role }) => !next.roles.some((other) => other.role === role)
   )
   return [
     ...changed.map((role) => {
-      return `  ~ ${roleName(role.role)} needs ${thresholdText(role)}, was ${thresholdText(roles.get(role.role))}`
+      return `  ~ ${roleName(role.role)} needs ${need(role)}, was ${need(roles.get(role.role))}`
     }),
     ...removed.map(({ role }) => `  ~ role ${roleName(role)} removed`)
   ]
@@ -100,7 +100,7 @@ function range({ protoLow, protoHigh }: Trust): string {
   return `${protoLow} to ${protoHigh}`
 }
 
-function thresholdText(role: Role | undefined): string {
+function need(role: Role | undefined): string {
   return role === undefined ? 'none' : `${role.threshold} of ${role.members.length}`
 }
 
