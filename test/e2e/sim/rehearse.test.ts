@@ -30,7 +30,7 @@ test('the same seed prints the same output, including the result', async (t) => 
   const lines = first.stdout.split('\n')
   t.is(lines[0], '400 nodes  plan short (5 stages)  base 1.0 %  effect crash=100x')
   t.ok(/^seed 5: halted in stage 1 of 5 after [\d.]+ (h|min): /.test(lines[1] ?? ''), lines[1])
-  t.is(lines[2], 'after the take-back 0 of 400 nodes run the new release')
+  t.is(lines[2], 'after the rollback 0 of 400 nodes run the new release')
   t.ok(lines[3]?.startsWith('stage  opened'), lines[3])
   t.unlike((await rehearse(...argv.slice(0, -1), '6')).stdout, first.stdout)
 })
@@ -89,18 +89,16 @@ test('approvals are assumed, and a stall prints its reason', async (t) => {
   const small = await rehearse('--nodes', '4', '--base', '0', '--plan', file)
   const [head = '', first = ''] = small.stdout.split('\n')
   const assumed = 'approvals, votes, attestations, for whom it is, start and end'
-  t.ok(head.endsWith(`  given ${assumed}`), head)
+  t.ok(head.endsWith(`  assuming ${assumed}`), head)
   t.ok(first.startsWith('seed 1: completed'), first)
   const lost = await rehearse('--nodes', '60', '--liars', '100%:lost', '--base', '0')
   const lines = lost.stdout.split('\n')
   t.ok(lines[1]?.startsWith('seed 1: stalled in stage 1 '), lines[1])
   t.ok(lines[3]?.startsWith('why: '), lines[3])
-  t.ok(lines[4]?.startsWith('then people decide: '), lines[4])
+  t.ok(lines[4]?.startsWith('next steps: '), lines[4])
 })
 
-const effects =
-  '--effect is none, a factor like crash=5x, more time like latency=+20%, ' +
-  'or what a start alone adds like restart=+1%'
+const effects = '--effect must be none or a value like crash=5x, latency=+20% or restart=+1%'
 
 test('each usage error prints its message and exits with 2', async (t) => {
   const cases: readonly [readonly string[], string][] = [
@@ -108,20 +106,17 @@ test('each usage error prints its message and exits with 2', async (t) => {
     [['--nodes', '1e4'], '--nodes must be a whole number from 1 to 1000000, got "1e4"'],
     [['--runs', '0'], '--runs must be a whole number from 1 to 10000, got "0"'],
     [['--seed', 'x'], '--seed must be a whole number from 0 to 4294967295, got "x"'],
-    [
-      ['--seed', '4294967295', '--runs', '2'],
-      '--seed 4294967295 with --runs 2 goes past 4294967295'
-    ],
+    [['--seed', '4294967295', '--runs', '2'], '--seed 4294967295 with --runs 2 exceeds 4294967295'],
     [['--base', '0.5'], '--base is 0.5: a bare number between 0 and 1 is refused'],
     [['--base', '200'], '--base must be a percentage from 0 to 100, got "200"'],
     [['--effect', 'latency=20%'], `${effects}, got "latency=20%"`],
     [['--effect', 'crash=0x'], `${effects}, got "crash=0x"`],
     [['--effect', 'crash=5'], `${effects}, got "crash=5"`],
-    [['--partition', '30%'], '--partition is like 30%@2h+6h, got "30%"'],
+    [['--partition', '30%'], '--partition must look like 30%@2h+6h, got "30%"'],
     [['--partition', '30%@soon+6h'], '--partition must be a duration, got "soon"'],
     [['--offline', '0.2'], '--offline is 0.2: a bare number between 0 and 1 is refused'],
-    [['--liars', '2%:maybe'], '--liars is a share and what they say, got "2%:maybe"'],
-    [['--shadows', '2%:maybe'], '--shadows is a share, then :failed or :unable, got "2%:maybe"'],
+    [['--liars', '2%:maybe'], '--liars must be SHARE[:MODE], got "2%:maybe"'],
+    [['--shadows', '2%:maybe'], '--shadows must be SHARE[:failed|unable], got "2%:maybe"'],
     [['--plan', 'nope'], '--plan: "nope" is neither a preset nor a file'],
     [['--htlm', 'x'], 'unknown flag --htlm']
   ]
@@ -139,7 +134,7 @@ test('S115 a release that fails in its shadows is halted before any node cuts ov
   const lines = stdout.split('\n')
   t.ok(lines[0]?.endsWith('shadows 100.0 % failed'), lines[0])
   t.ok(/^seed 1: halted in its first shadows after \d+ min: 0.0 % exposed/.test(lines[1] ?? ''))
-  t.ok(/^first shadows: 0 passed, \d failed, 0 could not look$/.test(lines[3] ?? ''), lines[3])
+  t.ok(/^first shadows: 0 passed, \d failed, 0 could not run$/.test(lines[3] ?? ''), lines[3])
 })
 
 test('the HTML report is self-contained and deterministic', async (t) => {
@@ -156,7 +151,7 @@ test('the HTML report is self-contained and deterministic', async (t) => {
   t.is(page, again)
   t.is(page.match(/class="line halted"/g)?.length, 3, 'one line per run')
   t.is(page.match(/<svg/g)?.length, 3, 'three plots')
-  t.ok(page.includes('<h1>3 of 3 plays halted</h1>'), 'the heading states the result')
+  t.ok(page.includes('<h1>3 of 3 runs halted</h1>'), 'the heading states the result')
   t.ok(page.includes('ota-publish rehearse --nodes 20 --effect crash=100x --runs 3<'))
   t.absent(/https?:|src=|@import|<script/.test(page), 'nothing is fetched')
 })

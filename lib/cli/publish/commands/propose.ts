@@ -189,9 +189,7 @@ export function floorOf(trustState: TrustState, arg: string | null): Floor {
 function warnEarlyEnd({ out }: CommandContext, policy: Policy, nowMs: number): void {
   const { startAtMs, endAtMs } = policy.time
   if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
-  out.warn(
-    `the plan ends too early: its stages take ${formatDuration(minPlanDurationMs(policy))}`
-  )
+  out.warn(`the plan ends too early: its stages take ${formatDuration(minPlanDurationMs(policy))}`)
 }
 
 function warnShortBakes(context: CommandContext, bakes: readonly number[]): void {

@@ -56,9 +56,7 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
   }
   addChange('expires', formatTime(next.expiresMs), formatTime(before.expiresMs))
   if (next.version > before.version + 1) {
-    lines.push(
-      `  ~ version jumps from ${before.version} to ${next.version}`
-    )
+    lines.push(`  ~ version jumps from ${before.version} to ${next.version}`)
   }
   return lines.length === 0 ? ['  only the dates change'] : lines
 }
@@ -82,9 +80,7 @@ function memberChanges(out: Output, before: Trust, next: Trust): string[] {
 
 function thresholdChanges(before: Trust, next: Trust): string[] {
   const roles = new Map(before.roles.map((role) => [role.role, role]))
-  const changed = next.roles.filter(
-    (role) => need(roles.get(role.role)) !== need(role)
-  )
+  const changed = next.roles.filter((role) => need(roles.get(role.role)) !== need(role))
   const removed = before.roles.filter(
     ({ role }) => !next.roles.some((other) => other.role === role)
   )

@@ -18,7 +18,7 @@ test('two of three signers create a network and publish a release', async (t) =>
   cpSync(signers.file('build'), signers.file('my-build'), { recursive: true })
   const review = await signers.run('b', 'review', 'r1.req', '--build', 'my-build')
   t.is(review.exit, 0)
-  t.ok(/^digest of my-build \w{8} and core key \w{8} equal the release\n/.test(review.stdout))
+  t.ok(/^digest of my-build \w{8} and core key \w{8} match the release\n/.test(review.stdout))
   t.ok(/^ {2}\+ main\.js {2}21 B\n {2}\+ ota\.json {2}\d+ B$/m.test(review.stdout), 'every file')
   t.ok(review.stdout.includes('hooks none  state none  egress none'))
   t.ok(review.stdout.endsWith('order can be steered by the drafter: no drawer is named\n'))

@@ -191,7 +191,7 @@ test('pack warns about files that make downloads larger', async (t) => {
   const warned = first.stderr.split('\n').filter((line) => line.includes('warning'))
   t.is(warned.length, 2, first.stderr)
   t.ok(warned.some((line) => /assets\.gz \(30\d\.\d kB\) is an archive.*ship its mem/.test(line)))
-  t.ok(warned.some((line) => /sealed\.bin \(1\.0 MB\) does not compress.*neither/.test(line)))
+  t.ok(warned.some((line) => /sealed\.bin \(1\.0 MB\) does not compress.*unencrypted/.test(line)))
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', 'file:r1.req']
   await signers.must('a', 'propose', 'file:r1.pack', ...kind)
   await signers.must('a', 'commit', 'file:r1.req', ...(await signers.sign('r1', 'a')), '--alone')

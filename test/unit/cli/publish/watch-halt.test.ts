@@ -121,7 +121,7 @@ test('watch offers to sign an abort after a halt', async (t) => {
 
   const no = await promptAbort(signers, release, ['n'])
   t.is(no.exit, 0)
-  t.ok(no.text.includes('halted: 9 failures in 40 treated beside 120 controls'), no.text)
+  t.ok(no.text.includes('halted: 9 failures in 40 treated against 120 controls'), no.text)
   t.ok(no.text.includes(`later: ota-publish abort ${short}`))
   t.absent(existsSync(signers.file(`abort-${short}.req`)))
 
