@@ -25,7 +25,7 @@ export async function exportRelease(context: CommandContext): Promise<CommandRes
   const authority = await requireAuthority(publisher)
   const mirror = flags.text('mirror')
   if (mirror !== null && flags.text('output') !== null) {
-    throw new OtaError('USAGE', '-o and --mirror are mutually exclusive', {
+    throw new OtaError('USAGE', 'cannot export a file and a mirror at the same time', {
       hint: 'give either -o FILE or --mirror DIR'
     })
   }

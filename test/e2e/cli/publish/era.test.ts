@@ -62,7 +62,7 @@ test(
       ...offline
     )
     const review = await signers.run('a', 'review', 'date.req')
-    t.ok(review.stdout.includes('forced: it asks for no share'))
+    t.ok(review.stdout.includes('forced: no minimum support'))
     await signAndCommit('date')
     t.ok((await signers.run('a', 'era', 'show', ...offline)).stdout.includes('begins '))
 

@@ -14,7 +14,7 @@ test('usage errors are reported before any prompt or write', async (t) => {
     [
       ['keys', 'new', '--label', 'b', '--memory', '1MiB'],
       2,
-      '--memory is from 64MiB to 1GiB, got "1MiB"'
+      '--memory must be 64MiB to 1GiB, got "1MiB"'
     ],
     [['comit', 'x'], 2, 'unknown command "comit"'],
     [[...init], 2, 'init needs a --card for every signer'],
@@ -22,7 +22,7 @@ test('usage errors are reported before any prompt or write', async (t) => {
     [
       [...init, ...card, '--open', '--enroller', 'a.card'],
       2,
-      '--open and --enroller exclude each other'
+      '--open and --enroller are mutually exclusive'
     ],
     [
       [...init, ...card, '--open', '--root', '0'],
@@ -35,7 +35,7 @@ test('usage errors are reported before any prompt or write', async (t) => {
       '--root must be a whole number from 1 to 64, got "1.5"'
     ],
     [[...init, ...card, '--open', '--root', '2'], 2, 'role root needs 2 of 1 keys'],
-    [[...init, '--solo', ...card], 2, '--solo and --card exclude each other'],
+    [[...init, '--solo', ...card], 2, '--solo and --card are mutually exclusive'],
     [['init', ...card, '--open'], 2, '--name is missing'],
     [
       ['propose', 'x.pack', '--channel', 'c', '--kind', 'code'],

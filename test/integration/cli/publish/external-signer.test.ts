@@ -69,7 +69,7 @@ test('an external program signs the exact request bytes, and no seed is stored',
   const file = signers.file('home-h/keys/h.key')
   t.is(statSync(file).mode & 0o777, 0o600)
   const listed = await signers.run('h', 'keys', 'list')
-  t.ok(/^h {2}key \w{8} {2}feed \w{8} {2}signs elsewhere\n$/.test(listed.stdout))
+  t.ok(/^h {2}key \w{8} {2}feed \w{8} {2}external signer\n$/.test(listed.stdout))
 
   await signers.newKeys('a')
   const cards = ['--card', 'file:a.card', '--card', 'file:h.card', '--draw', 'file:h.card']
@@ -171,7 +171,7 @@ test('a signing program that fails, hangs or returns bad output is rejected', as
   t.is(quote.exit, 2)
   t.is(errorOf(quote), "--sign-with: a quote ' is not closed")
   const lone = await signers.run('h', 'keys', 'new', '--label', 'h', '--public', token.key)
-  t.is(errorOf(lone), '--sign-with and --public go together')
+  t.is(errorOf(lone), '--sign-with and --public must be used together')
 })
 
 test('the journal also guards external keys, even after a failed signature', async (t) => {
@@ -296,7 +296,7 @@ test('a missing or misbehaving ssh-agent is reported', async (t) => {
     token.key
   ]
   const unset = await signers.run('s', ...newKeyArgs)
-  t.is(errorOf(unset), 'there is no ssh-agent: SSH_AUTH_SOCK is not set')
+  t.is(errorOf(unset), 'no ssh-agent: SSH_AUTH_SOCK is not set')
   signers.person('gone', { SSH_AUTH_SOCK: signers.file('gone') })
   const gone = await signers.run('gone', ...newKeyArgs)
   t.is(gone.exit, 1)

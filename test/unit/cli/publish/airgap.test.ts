@@ -21,14 +21,14 @@ test('a signer behind an air gap reviews, rebuilds and signs with the request al
   const offline = signers.person('far')
   const imported = await offline.run('keys', 'import', signers.file('usb/gap.key'))
   t.is(imported.exit, 0)
-  t.ok(imported.stderr.includes('sign with it on one machine only'))
+  t.ok(imported.stderr.includes('sign with this key on one machine only'))
   Object.assign(offline, { passphrase: 'pass phrase of gap' })
 
   const review = await signers.run('far', 'review', 'file:usb/r1.req', '--build', 'file:usb/build')
   t.is(review.exit, 0, errorOf(review))
-  t.ok(/^digest of .*usb\/build \w{8} and core key \w{8} equal the release$/m.test(review.stdout))
-  t.ok(review.stdout.includes('compared with nothing: no release before it is here'))
-  t.ok(review.stdout.includes('attestations: the trust is not here to say how many'))
+  t.ok(/^digest of .*usb\/build \w{8} and core key \w{8} match the release$/m.test(review.stdout))
+  t.ok(review.stdout.includes('no earlier release available for comparison'))
+  t.ok(review.stdout.includes('attestations: required number unknown without the trust'))
   t.ok(review.stdout.endsWith('trust unknown here: cannot determine the eligible signers\n'))
 
   const sign = [
@@ -43,7 +43,7 @@ test('a signer behind an air gap reviews, rebuilds and signs with the request al
   const signed = await signers.run('far', ...sign)
   t.is(signed.exit, 0, errorOf(signed))
   t.ok(
-    signed.stderr.includes('trust unknown here: whoever commits it sees whether this key counts')
+    signed.stderr.includes('trust unknown here: the eligibility of this key is checked at commit')
   )
   t.absent(/signature \d of/.test(signed.stdout), 'no signature count is shown')
   const verified = await signers.run('far', 'verify', 'file:usb/r1.req', 'file:usb/r1.sig')

@@ -39,7 +39,7 @@ test('a parameter release is validated and compared with the previous release', 
   const lines = stdout.split('\n')
   t.ok(lines.includes('parameters 1 value changed'))
   t.ok(lines.includes('  rate: 50, was 20'))
-  t.ok(lines.includes('  for these nothing starts anew'))
+  t.ok(lines.includes('  these changes restart nothing'))
   const review = await signers.must('a', 'review', 'file:r2.req')
   const [{ params }] = review['artifacts'] as [{ params: object }]
   t.alike(params, {
@@ -58,5 +58,5 @@ test('a parameter release is validated and compared with the previous release', 
   writeVersion(signers, '1.2.0', null)
   await signers.propose('a', 'r4')
   const noParams = await signers.run('a', 'review', 'file:r4.req')
-  t.ok(noParams.stdout.includes('parameters none named: nodes keep theirs'))
+  t.ok(noParams.stdout.includes('parameters not set: existing nodes keep theirs'))
 })

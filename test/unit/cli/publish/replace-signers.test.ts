@@ -89,7 +89,9 @@ test('a key without a role can sign only releases, with a warning', async (t) =>
   const signed = await signers.run('a', ...late, '--json')
   t.is(signed.exit, 0, errorOf(signed))
   t.is(signed.lines.find(({ tag }) => tag === 'sign')?.data['counts'], false)
-  t.ok(signed.stderr.includes('"late" has no part under trust 1: it counts once a trust lists it'))
+  t.ok(
+    signed.stderr.includes('"late" is not eligible under trust 1: it counts once a trust lists it')
+  )
   const unnamed = await signers.must('a', 'sign', release.slice(0, 8), '-o', 'file:r1.a2.sig')
   t.alike(unnamed['files'], [signers.file('r1.a2.sig')], 'keys with a role are preferred')
 
@@ -138,7 +140,7 @@ test('trust rotate and trust revoke apply to every role of a signer', async (t) 
     '-y'
   )
   t.is(done.exit, 0, errorOf(done))
-  t.ok(done.stderr.includes('took along 1 release signed again'))
+  t.ok(done.stderr.includes('added new signatures to 1 release'))
 
   const unknown = await signers.run('a', 'trust', 'revoke', 'a')
   t.is(errorOf(unknown), 'trust 2 lists no "a"')

@@ -82,7 +82,7 @@ test('review explains why nodes cannot upgrade from the previous release (S50)',
   signers.writeBuild('build', '2.0.0', { state: { class: 'snapshot', schema: 2 }, check })
   await signers.propose('a', 'r2')
   const { stdout } = await signers.run('a', 'review', 'file:r2.req')
-  const from = 'no node goes on from the last release'
+  const from = 'nodes cannot upgrade from the last release'
   const lines = stdout.split('\n').filter((line) => line.startsWith(from))
   t.alike(lines, [
     `${from}: state schema 1 is not among those it goes on from (none)`,
@@ -130,12 +130,12 @@ test('builds are checked per platform, and unchecked platforms are listed', asyn
     'darwin-arm64'
   )
   t.is(one.exit, 0, errorOf(one))
-  t.ok(one.stdout.includes("linux-arm64 was not built here: its files are the drafter's"))
+  t.ok(one.stdout.includes('linux-arm64 was not built here: its files are unverified'))
   t.ok(one.stdout.includes('  + only-mac  1 B'))
   const both = ['--build', 'linux-arm64=file:my-linux', '--build', 'darwin-arm64=file:my-mac']
   const all = await signers.run('b', 'sign', 'file:r1.req', ...both, '-y', '-o', 'file:r1.b.sig')
   t.is(all.exit, 0, errorOf(all))
-  t.is(all.stdout.match(/equal the release/g)?.length, 2)
+  t.is(all.stdout.match(/match the release/g)?.length, 2)
   t.absent(all.stdout.includes('was not built here'))
 
   const crossed = ['--build', 'linux-arm64=file:my-mac', '--build', 'darwin-arm64=file:my-linux']
@@ -205,9 +205,9 @@ test('a trust review lists added and removed signers and all other changes', asy
     /^ {2}\+ build=d \w{8} for other$/m,
     /^ {2}~ build needs 2 of 2, was 1 of 1$/m,
     /^ {2}~ epoch 2, was 1$/m,
-    /^ {4}releases of epoch 1 and below count no more; seq begins anew$/m,
+    /^ {4}releases of epoch 1 and below become invalid; seq restarts$/m,
     /^ {2}~ gossip protocol 2 to 2, was 1 to 2$/m,
-    /^ {4}programs that speak up to 1 take nothing new until updated$/m,
+    /^ {4}nodes on protocol 1 or older get no updates until upgraded$/m,
     /^ {2}~ expires .*, was .*$/m,
     /^build {4}2 of 2 {2}d \w{8} for other, n \w{8} for acme$/m
   ]) {
@@ -216,7 +216,7 @@ test('a trust review lists added and removed signers and all other changes', asy
   signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1')
   const release1 = await signers.run('a', 'review', 'file:r1.req')
-  t.ok(release1.stdout.includes('attestations of 1 organisation before any node installs it'))
+  t.ok(release1.stdout.includes('attestations from 1 organisation required before installation'))
 })
 
 test('a control review shows its release and every limit it sets', async (t) => {
@@ -230,7 +230,7 @@ test('a control review shows its release and every limit it sets', async (t) => 
   await signers.must('a', ...abort)
   const shown = await signers.run('a', 'review', 'file:abort.req')
   const named = `release ${r2}  stable epoch 1 seq 2 "2.0.0"`
-  t.ok(shown.stdout.startsWith(`abort of ${named}\n  it ends for good`), shown.stdout)
+  t.ok(shown.stdout.startsWith(`abort of ${named}\n  the rollout ends permanently`), shown.stdout)
   t.ok(shown.stdout.includes(`  floor: no node goes below release ${r1}  stable epoch 1 seq 1`))
   t.ok(shown.stdout.includes('  reason "loses\\u{200b} data"'))
   const answers = await signers.sign('abort', 'a', 'b')
