@@ -48,7 +48,7 @@ export function parseSize(text: string, label: string): number {
 export function parseShare(text: string, label: string): number {
   const ppm = sharePpm(text)
   if (ppm === 'ambiguous') {
-    throw new OtaError('USAGE', `${label} is ${text}: a bare number between 0 and 1 is refused`, {
+    throw new OtaError('USAGE', `${label} is ${text}: a bare number between 0 and 1 is ambiguous`, {
       hint: `write ${text}% or ${Number(text) * 100}`
     })
   }

@@ -54,11 +54,11 @@ export function lookAlikeHint(text: string): string | null {
   const found = lookAlikes.exec(text)?.[0]
   if (found === undefined) return null
   const code = found.codePointAt(0) ?? 0
-  if (quotes.test(found)) return `${found} is no plain quote: write "`
+  if (quotes.test(found)) return `${found} is a typographic quote: replace it with "`
   if (code >= 0xff01 && code <= 0xff5e) {
-    return `${found} is a wide character: write ${String.fromCodePoint(code - 0xfee0)}`
+    return `${found} is a full-width character: write ${String.fromCodePoint(code - 0xfee0)}`
   }
-  return `${showCharacter(found)} cannot be seen: delete it, or write a space`
+  return `${showCharacter(found)} is invisible: delete it, or replace it with a space`
 }
 
 /** Replaces invisible characters with their code points. */

@@ -57,13 +57,13 @@ export function decodeRecipe(bytes: Bytes): Recipe {
   )
   get('build').oneOf(1)
   const steps = get('steps').list(stepsMax).map(readHook)
-  if (steps.length === 0) get('steps').fail('names no step')
+  if (steps.length === 0) get('steps').fail('must list at least one step')
   const vendor = get('vendor').or([], (item) => item.set(16, readTreePath))
   const out = readTreePath(get('out'))
   const overlapping = [...vendor, recipeFile].find(
     (path) => isWithin(path, out) || isWithin(out, path)
   )
-  if (overlapping !== undefined) get('out').fail(`is, holds or lies in "${overlapping}"`)
+  if (overlapping !== undefined) get('out').fail(`overlaps "${overlapping}"`)
   return {
     toolchain: readToolchain(get('toolchain')),
     steps,
@@ -96,7 +96,8 @@ function readToolchain(field: Field): Recipe['toolchain'] {
     if (!/^[A-Za-z0-9][A-Za-z0-9._+-]{0,31}$/.test(name)) version.fail('invalid program name')
     tools.set(name, version.text(32, /^[A-Za-z0-9][A-Za-z0-9._+-]*$/))
   }
-  if (tools.size === 0) field.fail('names no program', 'as "toolchain": { "node": "20.20.2" }')
+  if (tools.size === 0)
+    field.fail('must list at least one program', 'for example "toolchain": { "node": "20.20.2" }')
   const size = toolchainText(tools).length
   if (size > toolchainBytesMax) field.fail(`at most ${toolchainBytesMax} bytes, have ${size}`)
   return tools
@@ -109,8 +110,8 @@ function readDependencies(field: Field, vendor: readonly string[]): readonly Dep
     const path = readTreePath(get('path'))
     if (!vendor.some((folder) => isWithin(path, folder))) {
       get('path').fail(
-        `"${path}" lies in no folder of vendor`,
-        'name the folder of all dependencies: "vendor": ["vendor"]'
+        `"${path}" is not inside a vendor folder`,
+        'list the folders that contain dependencies: "vendor": ["vendor"]'
       )
     }
     const other = dependencies.find((earlier) => isWithin(path, earlier.path))

@@ -70,7 +70,7 @@ export function checkPointer(value: unknown): Pointer {
   const fields = asRecord(value)
   const version = asCount(fields['v'])
   if (version > 1) {
-    throw new OtaError('JOURNAL_NEWER', `the pointer has format ${version}, known is 1`)
+    throw new OtaError('JOURNAL_NEWER', `unsupported pointer format ${version}, expected 1`)
   }
   const phase = fields['phase']
   if (version !== 1 || (phase !== 'trial' && phase !== 'committed')) throw invalid('pointer')
@@ -118,5 +118,5 @@ function damaged(cause?: unknown): OtaError {
 }
 
 function invalid(subject: string): OtaError {
-  return new OtaError('JOURNAL_DAMAGED', `the record holds no valid ${subject}`)
+  return new OtaError('JOURNAL_DAMAGED', `the record has an invalid ${subject}`)
 }

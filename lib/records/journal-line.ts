@@ -186,7 +186,7 @@ export function checkLine(value: unknown): JournalLine {
   const fields = asRecord(value)
   const version = asCount(fields['v'])
   if (version > 1) {
-    throw new OtaError('JOURNAL_NEWER', `the journal has format ${version}, known is 1`)
+    throw new OtaError('JOURNAL_NEWER', `unsupported journal format ${version}, expected 1`)
   }
   if (version !== 1) throw invalidField('v')
   return {

@@ -31,7 +31,7 @@ export function parseMirrorLocation(address: string): MirrorLocation {
       login: login === ':' ? '' : login
     }
   }
-  const text = `"${withoutLogin(address)}" is no address of a mirror, as https://HOST/PATH`
+  const text = `"${withoutLogin(address)}" is not a mirror address such as https://HOST/PATH`
   throw new OtaError('CONFIG_INVALID', text, {
     hint: 'use http://HOST/PATH, https://HOST/PATH or the absolute path of a folder'
   })

@@ -102,6 +102,6 @@ export function decodeCoreTable(bytes: Bytes, core: CoreRef): readonly BlockEntr
 }
 
 function wrongSizes({ blocks, bytes }: CoreRef): OtaError {
-  const text = `the table of a core does not hold ${blocks} blocks of ${bytes} bytes in all`
+  const text = `the core's block table does not list ${blocks} blocks totalling ${bytes} bytes`
   return new OtaError('LENGTH_EXCEEDED', text)
 }

@@ -50,11 +50,11 @@ const era: Codec<Era> = refine(
 
 function checkEra({ action, source, counter, at }: Era, fail: Fail): void {
   if (action !== 'date' && (source !== 'time' || counter !== '' || at !== 0)) {
-    fail('NOT_CANONICAL', `a date on ${action}`)
+    fail('NOT_CANONICAL', `${action} must not have a date`)
   }
   if (action === 'date' && at === 0) fail('NOT_CANONICAL', 'date without a time or counter value')
   if (action === 'date' && (source === 'counter') !== (counter !== '')) {
-    fail('NOT_CANONICAL', 'counter name present exactly when the source is a counter')
+    fail('NOT_CANONICAL', 'a counter name is required if and only if the source is a counter')
   }
 }
 

@@ -88,9 +88,10 @@ const inviteFields: Codec<InviteFields> = refine(
 function checkInvite({ labels, issuedMs, notAfterMs }: InviteFields, fail: Fail): void {
   // Different readers could resolve a duplicate label differently.
   if (new Set(labels.map((label) => label.name)).size < labels.length) {
-    fail('NOT_CANONICAL', 'a label name twice')
+    fail('NOT_CANONICAL', 'duplicate label name')
   }
-  if (notAfterMs !== 0 && notAfterMs < issuedMs) fail('NOT_CANONICAL', 'ends before it is issued')
+  if (notAfterMs !== 0 && notAfterMs < issuedMs)
+    fail('NOT_CANONICAL', 'expires before it is issued')
 }
 
 const certificateFields: Codec<CertificateFields> = struct({
@@ -184,12 +185,12 @@ export function decodeMembership(bytes: Bytes, network?: Bytes): Membership {
 
 function checkMatch(invitePart: Invite, certificatePart: Certificate, fail: Fail): void {
   if (!equal(invitePart.invite, certificatePart.invite))
-    fail('NOT_CANONICAL', 'certificate of another invite')
+    fail('NOT_CANONICAL', 'the certificate belongs to another invite')
   if (certificatePart.slot >= invitePart.slots) {
     fail('NOT_CANONICAL', `slot ${certificatePart.slot}, the invite has ${invitePart.slots}`)
   }
   const late = invitePart.notAfterMs !== 0 && certificatePart.issuedMs > invitePart.notAfterMs
   if (certificatePart.issuedMs < invitePart.issuedMs || late) {
-    fail('NOT_CANONICAL', 'certificate issued outside the time of its invite')
+    fail('NOT_CANONICAL', 'certificate issued outside the validity period of its invite')
   }
 }

@@ -217,7 +217,7 @@ const plan: Codec<Policy['plan']> = refine(
     fillWithinMs: ms
   }),
   ({ small, members }, fail) => {
-    if (!small && members !== 0) fail(INVALID, 'members named in a plan that is not small')
+    if (!small && members !== 0) fail(INVALID, 'only a small plan may set members')
   }
 )
 
@@ -241,7 +241,7 @@ const gate: Codec<Policy['gate']> = refine(
   }),
   ({ checkpointsMs }, fail) => {
     const rising = checkpointsMs.every((at, index) => at > (checkpointsMs[index - 1] ?? -1))
-    if (!rising) fail(INVALID, 'checkpoints do not rise')
+    if (!rising) fail(INVALID, 'checkpoints must increase')
   }
 )
 

@@ -106,13 +106,13 @@ const release: Codec<Release> = refine(
 
 function checkRelease(value: Release, fail: Fail): void {
   if (value.supersedes !== null && value.fixes !== null) {
-    fail('NOT_CANONICAL', 'supersedes and fixes both, at most one of them')
+    fail('NOT_CANONICAL', 'supersedes and fixes cannot both be set')
   }
   if (value.drawers.length > 0 !== (value.drawNumber !== null)) {
-    fail('NOT_CANONICAL', 'draw number present exactly when a drawer is named')
+    fail('NOT_CANONICAL', 'a draw number is required if and only if there are drawers')
   }
   if (value.artifacts.length === 0 && value.source === null) {
-    fail('NOT_CANONICAL', 'neither an artifact nor a source')
+    fail('NOT_CANONICAL', 'an artifact or a source is required')
   }
   if (value.artifacts.length < 2) return
   const targets = new Set(value.artifacts.map((item) => `${item.component}\n${item.platform}`))

@@ -55,8 +55,8 @@ export function decodeBody({ network, type, body }: Statement): Body {
       return { tag: 'revoke', revoke: checkHead(network, decodeRevoke(body)) }
     default:
       if (type >= 128) return { tag: 'unknown', type }
-      throw new OtaError('UNSUPPORTED', `statement type ${type} is not known here`, {
-        hint: 'a newer ota-node reads it',
+      throw new OtaError('UNSUPPORTED', `unknown statement type ${type}`, {
+        hint: 'update ota-node to read it',
         facts: { type }
       })
   }
@@ -107,7 +107,7 @@ function checkHead<T extends { readonly head: Head }>(network: Bytes, body: T): 
   const { trustVersion, trustId } = body.head
   const matches = !isZero(network) && (trustVersion > 1 || equal(trustId, network))
   if (matches) return body
-  throw new OtaError('WRONG_NETWORK', `names trust ${trustVersion} of another network`, {
+  throw new OtaError('WRONG_NETWORK', `refers to trust ${trustVersion} of another network`, {
     facts: { trustVersion }
   })
 }

@@ -18,7 +18,7 @@ const strata: Codec<readonly string[]> = refine(
       selectors.length > 0 &&
       !selectors.includes('') &&
       new Set(selectors).size === selectors.length
-    if (!isValid) fail('NOT_CANONICAL', 'strata are one or more different tests')
+    if (!isValid) fail('NOT_CANONICAL', 'strata must be one or more distinct selectors')
   }
 )
 

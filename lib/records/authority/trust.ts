@@ -31,12 +31,12 @@ function member(role: number): Codec<Member> {
   return {
     write(writer, value) {
       if ((role === ROLE.draw) !== (value.draw !== null)) {
-        writer.fail('BAD_TRUST', 'a draw anchor belongs to each member of role draw, to no other')
+        writer.fail('BAD_TRUST', 'a draw anchor is required in role draw and not allowed elsewhere')
       }
       if ((role === ROLE.build) !== (value.organisation !== null)) {
         writer.fail(
           'BAD_TRUST',
-          'an organisation belongs to each member of role build, to no other'
+          'an organisation is required in role build and not allowed elsewhere'
         )
       }
       key.write(writer, value.key)

@@ -6,8 +6,9 @@ import type { Trust } from './trust.ts'
 /** Checks a trust document's internal consistency, not its signatures. Fails with `BAD_TRUST`. */
 export function checkTrust(trust: Trust, fail: Fail): void {
   const reject = (reason: string): never => fail('BAD_TRUST', reason)
-  if (trust.version < 1 || trust.epoch < 1) reject('version and epoch begin at 1')
-  if (trust.version === 1 && trust.epoch !== 1) reject(`version 1 has epoch 1, not ${trust.epoch}`)
+  if (trust.version < 1 || trust.epoch < 1) reject('version and epoch must be at least 1')
+  if (trust.version === 1 && trust.epoch !== 1)
+    reject(`version 1 must have epoch 1, not ${trust.epoch}`)
   if (trust.expiresMs <= trust.issuedMs) reject('expires before it is issued')
   if (trust.protoLow < 1 || trust.protoLow > trust.protoHigh) reject('protocol range is empty')
   checkRoles(trust, reject)
@@ -19,7 +20,7 @@ type Reject = (reason: string) => never
 
 function checkRoles({ roles, membership }: Trust, reject: Reject): void {
   const numbers = new Set(roles.map(({ role }) => role))
-  if (numbers.size < roles.length) reject('a role twice')
+  if (numbers.size < roles.length) reject('duplicate role')
   for (const name of ['root', 'release', 'brake'] as const) {
     if (!numbers.has(ROLE[name])) reject(`role ${name} is missing`)
   }
@@ -35,10 +36,10 @@ function checkLabels(roles: readonly Role[], reject: Reject): void {
     const keys = new Set<string>()
     for (const { key, label } of members) {
       const hex = toHex(key)
-      if (keys.has(hex)) reject(`a key twice in role ${role}`)
+      if (keys.has(hex)) reject(`duplicate key in role ${role}`)
       keys.add(hex)
       if ((labels.get(hex) ?? label) !== label)
-        reject(`one key under two labels, one is "${label}"`)
+        reject(`the key labelled "${label}" also has another label`)
       labels.set(hex, label)
     }
   }

@@ -51,7 +51,7 @@ export function decodeWhole<T>(
   const value = codec.read(reader)
   reader.end()
   if (!encodesTo(codec, value, bytes)) {
-    reader.fail('NOT_CANONICAL', 'not the one encoding of its content')
+    reader.fail('NOT_CANONICAL', 'encoding is not canonical')
   }
   return value
 }

@@ -148,7 +148,7 @@ export function isCritical(extensionFields: readonly Ext[]): boolean {
 function checkTags(stream: Reader | Writer, values: readonly Ext[]): void {
   if (values.length < 2) return
   const tags = new Set(values.map(({ tag }) => tag))
-  if (tags.size < values.length) stream.fail('NOT_CANONICAL', 'extension tag twice')
+  if (tags.size < values.length) stream.fail('NOT_CANONICAL', 'duplicate extension tag')
 }
 
 /** Reads a count and checks it against `max` before anything is allocated. */

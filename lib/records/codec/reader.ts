@@ -130,7 +130,7 @@ export class Reader {
   /** Throws `NOT_CANONICAL` if there are trailing bytes (S9). */
   end(): void {
     if (this.remaining > 0)
-      this.fail('NOT_CANONICAL', `nothing may follow, bytes left: ${this.remaining}`)
+      this.fail('NOT_CANONICAL', `unexpected trailing bytes: ${this.remaining}`)
   }
 
   /** Reads one field; its name appears in the error if it fails. */

@@ -84,7 +84,7 @@ export function shortenEvidence(
 export function decodeEvidence(wire: Bytes, network: Bytes): Evidence {
   const evidence = decodeEvidenceBy(wire, network, noSigner)
   if (evidence !== null) return evidence
-  throw new OtaError('UNSUPPORTED', 'evidence names its signer by certificate, need the key')
+  throw new OtaError('UNSUPPORTED', 'evidence must identify its signer by key, not by certificate')
 }
 
 const noSigner = (): null => null

@@ -9,7 +9,7 @@ import type { EvidenceDraft } from './types.ts'
 export function checkEvidenceHeader(draft: EvidenceDraft, fail: Fail): void {
   const { body, stage, interval, seq } = draft
   const requireZero = (name: string, value: number): void => {
-    if (value !== 0) fail('NOT_CANONICAL', `${name} of ${body.tag} is 0, have ${value}`)
+    if (value !== 0) fail('NOT_CANONICAL', `${name} of ${body.tag} must be 0, got ${value}`)
   }
   switch (body.tag) {
     case 'enrol':
@@ -18,10 +18,10 @@ export function checkEvidenceHeader(draft: EvidenceDraft, fail: Fail): void {
       return checkOutcome(draft, fail)
     case 'census':
       requireZero('stage', stage)
-      if (seq > 1) fail('NOT_CANONICAL', `seq of census is 0 or 1, have ${seq}`)
+      if (seq > 1) fail('NOT_CANONICAL', `seq of census must be 0 or 1, got ${seq}`)
       return
     case 'verdict':
-      if (seq !== stage) fail('NOT_CANONICAL', `seq of verdict is its stage, have ${seq}`)
+      if (seq !== stage) fail('NOT_CANONICAL', `seq of verdict must equal its stage, got ${seq}`)
       return
     case 'attest':
       return requireZero('interval', interval)
@@ -32,24 +32,24 @@ export function checkEvidenceHeader(draft: EvidenceDraft, fail: Fail): void {
       requireZero('stage', stage)
       requireZero('interval', interval)
       if (!equal(draft.subject, body.endorse.release.subarray(0, 16))) {
-        fail('NOT_CANONICAL', 'subject of endorse is the beginning of its release')
+        fail('NOT_CANONICAL', 'subject of endorse must be a prefix of its release id')
       }
       return
     case 'beacon':
       requireZero('stage', stage)
       requireZero('interval', interval)
-      if (!isZero(draft.subject)) fail('NOT_CANONICAL', 'beacon has no subject')
+      if (!isZero(draft.subject)) fail('NOT_CANONICAL', 'a beacon must not have a subject')
   }
 }
 
 /** Stage 0 is the shadow phase: one report per treated node, and the only use of `unable`. */
 function checkOutcome({ body, stage, seq }: EvidenceDraft, fail: Fail): void {
   if (body.tag !== 'outcome') return
-  if (seq === 0) fail('NOT_CANONICAL', 'seq of outcome is its checkpoint + 1, have 0')
+  if (seq === 0) fail('NOT_CANONICAL', 'seq of outcome must be its checkpoint + 1, got 0')
   if (stage > 0 && body.outcome.result === 'unable') {
     fail('NOT_CANONICAL', 'result unable is valid only in the shadow stage')
   }
   if (stage === 0 && (seq !== 1 || body.outcome.arm !== 'treated')) {
-    fail('NOT_CANONICAL', 'a shadow reports once, as treated')
+    fail('NOT_CANONICAL', 'a shadow outcome must have seq 1 and arm treated')
   }
 }

@@ -54,7 +54,7 @@ export function readStart(field: Field, ports: readonly string[]): Argv {
         ...ports.map((item) => `\${${item}}`)
       ]
       const needs = '${PORT} needs a listen entry and handover.proxy'
-      const hint = `${needs}; known here: ${known.join(' ')}`
+      const hint = `${needs}; valid placeholders: ${known.join(' ')}`
       field.fail(`unknown placeholder ${placeholder}`, hint)
     }
   }
@@ -66,7 +66,7 @@ export function readHook(field: Field): Argv {
   const argv = readArgv(field)
   for (const argument of argv.slice(1)) {
     if (argument.startsWith('/') || hasParentSegment(argument)) {
-      field.fail(`"${argument}" leads out of the tree, a hook names files of the tree only`)
+      field.fail(`"${argument}" is outside the tree; a hook may only use files inside it`)
     }
   }
   return argv
@@ -76,15 +76,15 @@ export function readHook(field: Field): Argv {
 export function readTreePath(field: Field): string {
   const path = field.text(512)
   const clean = path.split('/').every((part) => part !== '' && part !== '.' && part !== '..')
-  return clean ? path : field.fail(`"${path}" is no path inside the tree`)
+  return clean ? path : field.fail(`"${path}" is not a path inside the tree`)
 }
 
 function readArgv(field: Field): Argv {
   const argv = field.list(argumentsMax).map((item) => item.text(argumentBytesMax))
   const program = argv[0] ?? ''
-  if (program === '') field.fail('names no program')
+  if (program === '') field.fail('must start with a program name')
   if (program.startsWith('/') || hasParentSegment(program)) {
-    const hint = 'an operator can put another command in its place in the local configuration'
+    const hint = 'an operator can override the command in the local configuration'
     field.fail(`program "${program}" is neither a name on PATH nor a path inside the tree`, hint)
   }
   return argv

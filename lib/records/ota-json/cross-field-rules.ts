@@ -15,7 +15,7 @@ export function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
 function checkHandover({ handover, level, listen, state }: OtaJson, get: GetField): void {
   const { class: kind, proxy } = handover
   if (proxy !== 'off' && listen.length === 0) {
-    get('handover').fail('proxy without a listen entry to pass on')
+    get('handover').fail('proxy requires a listen entry')
   }
   if (proxy !== 'bytes' && listen.some((item) => item.proxyProtocol !== undefined)) {
     const hint = 'set handover.proxy to "bytes", or remove proxyProtocol from listen'
@@ -29,44 +29,46 @@ function checkHandover({ handover, level, listen, state }: OtaJson, get: GetFiel
   const hasNoLocalState = state.class === 'none' || state.class === 'external'
   if (!hasNoLocalState && !state.shared) {
     const hint = 'set state.shared if two versions may use it at once, or class to "exclusive"'
-    get('handover').fail(`class overlap with unshared state of class ${state.class}`, hint)
+    get('handover').fail(
+      `class overlap cannot be used with unshared state of class ${state.class}`,
+      hint
+    )
   }
 }
 
 function checkState({ state, migrate, check }: OtaJson, get: GetField): void {
   const isSnapshot = state.class === 'snapshot'
-  if (isSnapshot && check === null)
-    get('check').fail('is missing, state of class snapshot needs it')
+  if (isSnapshot && check === null) get('check').fail('is required for state of class snapshot')
   if (state.class === 'none' && migrate !== null)
     get('migrate').fail('there is no state to migrate')
   if (!isSnapshot && migrate !== null) {
-    get('migrate').fail(`only state of class snapshot is migrated, this one is ${state.class}`)
+    get('migrate').fail(`requires state of class snapshot, not ${state.class}`)
   }
   const needsMigration = state.from.some((schema) => schema !== state.schema)
   if (isSnapshot && needsMigration && migrate === null) {
-    get('migrate').fail('is missing, state.from names other schemas')
+    get('migrate').fail('is required because state.from lists other schemas')
   }
   if (state.from.some((schema) => schema > state.schema)) {
-    get('state').fail('from names a schema above schema')
+    get('state').fail('from must not list a schema above state.schema')
   }
   checkRollback(state, migrate, get)
   const both = state.retired.find((name) => state.kinds.has(name))
   if (both !== undefined) get('state').fail(`kind "${both}" is both kept and retired`)
   if (state.class === 'none' && state.kinds.size > 0) {
-    get('state').fail('kinds of data without state')
+    get('state').fail('kinds cannot be used with class none')
   }
 }
 
 /** Only class `snapshot` rolls back state; the other classes roll back code alone. */
 function checkRollback(state: OtaJson['state'], migrate: OtaJson['migrate'], get: GetField): void {
   if (state.downTo.length > 0 && (migrate?.down ?? null) === null) {
-    get('migrate').fail('down is missing, state.downTo names schemas to go back to')
+    get('migrate').fail('down is required because state.downTo is set')
   }
   if (state.downTo.some((schema) => schema >= state.schema)) {
-    get('state').fail('downTo names a schema that is not below schema')
+    get('state').fail('downTo must list only schemas below state.schema')
   }
   if (state.lossOk && state.class !== 'snapshot') {
-    get('state').fail('lossOk goes with class snapshot')
+    get('state').fail('lossOk requires class snapshot')
   }
 }
 
@@ -81,13 +83,13 @@ function checkLevel({ level, health, responsibility, state }: OtaJson, get: GetF
 /** Changing a parameter without a full restart requires the control stream. */
 function checkParams({ level, params, parts, start }: OtaJson, get: GetField): void {
   if (params.size === 0 && start.some((argument) => argument.includes('{params}'))) {
-    get('params').fail('is missing, and start names {params}')
+    get('params').fail('is required because start uses {params}')
   }
   for (const [name, { restart }] of params) {
     if (restart === 'all') continue
     if (level < 2) get('params').fail(`${name}: restart other than "all" needs level 2`)
     const unknown =
       restart === 'nothing' ? undefined : restart.find((item) => !parts.includes(item))
-    if (unknown !== undefined) get('params').fail(`${name}: "${unknown}" is none of the parts`)
+    if (unknown !== undefined) get('params').fail(`${name}: "${unknown}" is not listed in parts`)
   }
 }

@@ -140,12 +140,12 @@ function readResponsibility(field: Field): Responsibility {
   const fixed = get('fixed').or(null, (value) => value.integer(0, 100))
   if (fixed !== null) {
     for (const key of ['from', 'run'] as const) {
-      get(key).or(null, (value) => value.fail('does not go with fixed'))
+      get(key).or(null, (value) => value.fail('cannot be combined with fixed'))
     }
     return { tag: 'fixed', value: fixed }
   }
   const tag = get('from').oneOf('app', 'command')
   if (tag === 'command') return { tag, run: readHook(get('run')) }
-  get('run').or(null, (value) => value.fail('belongs to from "command"'))
+  get('run').or(null, (value) => value.fail('requires "from": "command"'))
   return { tag }
 }

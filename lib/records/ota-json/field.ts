@@ -37,7 +37,10 @@ export class Field {
     const known: readonly string[] = keys
     for (const key of map.keys()) {
       if (known.includes(key) || key.startsWith('x-')) continue
-      this.fail(`unknown key "${key}"`, `known here: ${keys.join(', ')}; own keys begin with "x-"`)
+      this.fail(
+        `unknown key "${key}"`,
+        `valid keys: ${keys.join(', ')}; custom keys start with "x-"`
+      )
     }
     return (key) =>
       new Field(map.get(key), this.path === '' ? key : `${this.path}.${key}`, this.file)
@@ -60,18 +63,18 @@ export class Field {
   /** Reads a list without duplicates. */
   set<T extends string | number>(max: number, read: (field: Field) => T): readonly T[] {
     const values = this.list(max).map(read)
-    if (new Set(values).size < values.length) this.fail('an entry twice')
+    if (new Set(values).size < values.length) this.fail('contains a duplicate entry')
     return values
   }
 
   /** At most `max` bytes, no control characters, and `pattern` if given. */
   text(max: number, pattern = /^/): string {
     const value = this.#value
-    if (typeof value !== 'string') return this.#failExpected('a text')
+    if (typeof value !== 'string') return this.#failExpected('a string')
     const size = fromText(value).byteLength
     if (size > max) this.fail(`at most ${max} bytes, have ${size}`)
-    if (/\p{Cc}|\p{Cs}/u.test(value)) this.fail('control character or half a character')
-    if (!pattern.test(value)) this.fail(`"${showHidden(value)}" does not fit ${pattern.source}`)
+    if (/\p{Cc}|\p{Cs}/u.test(value)) this.fail('contains a control character or lone surrogate')
+    if (!pattern.test(value)) this.fail(`"${showHidden(value)}" does not match ${pattern.source}`)
     return value
   }
 
@@ -109,7 +112,7 @@ export class Field {
   #number(min: number, max: number): number {
     const value = this.#value
     if (typeof value !== 'number') return this.#failExpected('a number')
-    if (value < min || value > max) this.fail(`need ${min} to ${max}, have ${value}`)
+    if (value < min || value > max) this.fail(`expected ${min} to ${max}, got ${value}`)
     return value
   }
 
@@ -119,12 +122,12 @@ export class Field {
 
   #failExpected(expected: string): never {
     const value = this.#value
-    if (value === undefined) return this.fail(`is missing, need ${expected}`)
+    if (value === undefined) return this.fail(`is missing, expected ${expected}`)
     const actual =
       typeof value === 'object'
         ? describeType(value)
         : showHidden(JSON.stringify(value)).slice(0, 64)
-    return this.fail(`need ${expected}, have ${actual}`)
+    return this.fail(`expected ${expected}, got ${actual}`)
   }
 }
 

@@ -144,7 +144,7 @@ function readType(get: (key: Key) => Field, isInList = false): ParamType {
   const tag = get('type').oneOf('boolean', 'integer', 'number', 'text', 'choice', 'list')
   for (const key of ['min', 'max', 'of', 'most'] as const) {
     if (!bounds[tag].includes(key))
-      get(key).or(null, (item) => item.fail(`does not go with ${tag}`))
+      get(key).or(null, (item) => item.fail(`is not valid for type ${tag}`))
   }
   switch (tag) {
     case 'boolean':
@@ -163,7 +163,7 @@ function readType(get: (key: Key) => Field, isInList = false): ParamType {
     case 'choice':
       return { tag, of: readChoices(get('of')) }
     case 'list': {
-      if (isInList) get('type').fail('a list holds no lists')
+      if (isInList) get('type').fail('lists cannot be nested')
       const of = readType(get('of').object(...keys), true)
       return { tag, of, most: get('most').or(entriesMax, (item) => item.integer(0, entriesMax)) }
     }
@@ -174,7 +174,7 @@ function readType(get: (key: Key) => Field, isInList = false): ParamType {
 
 function readChoices(field: Field): readonly string[] {
   const choices = field.set(64, (item) => item.text(64))
-  return choices.length === 0 ? field.fail('names no choice') : choices
+  return choices.length === 0 ? field.fail('must list at least one choice') : choices
 }
 
 function readRestart(field: Field): Restart {

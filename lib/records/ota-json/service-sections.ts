@@ -23,7 +23,7 @@ export function readListen(field: Field): readonly Listen[] {
     }
   })
   const variables = new Set(listen.map(({ name }) => portVariable(name, 1)))
-  if (variables.size < listen.length) field.fail('two entries of one name')
+  if (variables.size < listen.length) field.fail('two entries have the same name')
   return listen
 }
 
@@ -33,7 +33,7 @@ function readAddress(field: Field): Pick<Listen, 'host' | 'port'> {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([0-9A-Za-z.-]+)):([0-9]{1,5})$/.exec(text)
   const port = Number(match?.[3] ?? -1)
   const host = match?.[1] ?? match?.[2]
-  if (host === undefined || port > 65_535) return field.fail(`"${text}" is no HOST:PORT`)
+  if (host === undefined || port > 65_535) return field.fail(`expected HOST:PORT, got "${text}"`)
   return { host, port }
 }
 
@@ -68,15 +68,16 @@ function readProbe(field: Field, { listen, ports }: Ports): Probe {
   )
   const [tag] = found
   if (tag === undefined || found.length > 1) {
-    return field.fail('need exactly one of http, tcp, command, alive')
+    return field.fail('expected exactly one of http, tcp, command, alive')
   }
-  if (tag !== 'http') get('expect').or(null, (value) => value.fail('belongs to an http probe'))
+  if (tag !== 'http')
+    get('expect').or(null, (value) => value.fail('is only valid for an http probe'))
   const checkListenName = (name: string): string =>
     listen.some((value) => value.name === name) ? name : get(tag).fail(`no listen entry "${name}"`)
   switch (tag) {
     case 'http': {
       const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(get(tag).text(512)) ?? []
-      if (!path.startsWith('/')) get(tag).fail('need LISTEN:/path')
+      if (!path.startsWith('/')) get(tag).fail('expected LISTEN:/path')
       const expect = get('expect').or(200, (value) => value.integer(100, 599))
       return { tag, listen: checkListenName(name), path, expect }
     }

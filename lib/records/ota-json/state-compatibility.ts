@@ -16,7 +16,7 @@ export function stateIncompatibilities(before: StateBefore, after: StateRules): 
   const { schema } = before
   if (after.class !== 'none' && schema !== after.schema && !after.from.includes(schema)) {
     const from = after.from.length === 0 ? 'none' : after.from.join(', ')
-    problems.push(`state schema ${schema} is not among those it goes on from (${from})`)
+    problems.push(`state schema ${schema} is not listed in state.from (${from})`)
   }
   for (const [name, { is }] of before.rules?.kinds ?? []) {
     if (is === 'ephemeral' || after.retired.includes(name)) continue

@@ -88,7 +88,7 @@ class Parser {
       const token = this.#take(string)
       if (token === '') this.#failExpected('a key in double quotes')
       const key = JSON.parse(token) as string // Cast: a token of `string`.
-      if (map.has(key)) this.#fail(`key "${key}" twice`, 'keep one of them')
+      if (map.has(key)) this.#fail(`duplicate key "${key}"`, 'keep one of them')
       this.#take(space)
       if (!this.#eat(':')) this.#failExpected('":"')
       map.set(key, this.value(depth))
@@ -125,7 +125,7 @@ class Parser {
 
   #failExpected(expected: string): never {
     const { have, hint } = diagnoseJson(this.#text.slice(this.#offset))
-    return this.#fail(`need ${expected}, have ${have}`, hint)
+    return this.#fail(`expected ${expected}, got ${have}`, hint)
   }
 
   #fail(reason: string, hint: string): never {

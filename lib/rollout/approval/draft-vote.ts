@@ -41,7 +41,7 @@ export function draftVote(
   voter: Voter,
   { release, choice, reason }: VoteRequest
 ): EvidenceDraft | null {
-  const { trustState, pool, nodeKey, said, nowMs } = voter
+  const { trustState, pool, nodeKey, said: published, nowMs } = voter
   const releaseName = `release ${toShortZ32(release)}`
   const rollout = rolloutsOf(trustState).get(toHex(release))
   if (rollout === undefined) {
@@ -50,14 +50,14 @@ export function draftVote(
     })
   }
   if (rollout.policy.others.votesNeedPpm === 0) {
-    throw new OtaError('NOTHING_TO_DO', `${releaseName} asks for no vote`, {
-      hint: 'to keep it from this node alone: ota-node skip'
+    throw new OtaError('NOTHING_TO_DO', `${releaseName} does not require a vote`, {
+      hint: 'to skip it on this node only: ota-node skip'
     })
   }
   const seat = pool.seatOf(nodeKey)
   if (seat?.mayVote !== true) {
     const message =
-      seat === null ? 'this node has no slot' : 'the invite of this node gives no vote'
+      seat === null ? 'this node has no slot' : "this node's invite has no voting right"
     throw new OtaError('NOT_ELIGIBLE', message, {
       hint: 'ask a publisher for one: ota-publish invite --vote'
     })
@@ -70,7 +70,7 @@ export function draftVote(
   if (rollout.excluded.has(toHex(nodeKey))) {
     throw new OtaError(
       'NOT_ELIGIBLE',
-      `a resume of the signers excluded this node from ${releaseName}`
+      `the signers excluded this node when they resumed ${releaseName}`
     )
   }
   const endMs = pool.votes(toHex(release))?.endMs ?? 0
@@ -81,7 +81,7 @@ export function draftVote(
     })
   }
   const subject = release.slice(0, 16)
-  const ownVotes = said.filter(
+  const ownVotes = published.filter(
     ({ body, subject: about, interval }) =>
       body.tag === 'vote' && toHex(about) === toHex(subject) && interval === rollout.resume
   )

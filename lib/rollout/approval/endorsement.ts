@@ -25,7 +25,7 @@ export function checkEndorsement(
   { ext }: Policy
 ): CheckOutcome {
   const endorser = endorserOf(ext)
-  if (endorser === 'none') return { ok: true, text: 'no endorsement asked for' }
+  if (endorser === 'none') return { ok: true, text: 'no endorsement required' }
   if (endorser === 'unreadable') {
     return { ok: false, text: 'the endorser in the policy cannot be read', code: 'POLICY_INVALID' }
   }

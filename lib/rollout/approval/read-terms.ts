@@ -72,7 +72,7 @@ export function findApprovalError({ others, ext }: Policy): readonly [string, st
   const { votesNeedPpm, votesWithinMs } = others
   if (votesNeedPpm === 0) return null
   const isInRange = votesWithinMs >= MINUTE && votesWithinMs <= 90 * DAY
-  return isInRange ? null : ['votes.within', 'a vote is open for 1 minute to 90 days']
+  return isInRange ? null : ['votes.within', 'must be between 1 minute and 90 days']
 }
 
 /** Reads `{ "key": z32, "name": text }`. */
@@ -81,9 +81,9 @@ function readEndorser(value: unknown, path: string): Endorser | null {
   if (typeof value !== 'object') return rejectField(path, 'must be { "key": KEY, "name": TEXT }')
   const { key, name, ...rest } = value as Readonly<Record<string, unknown>>
   const [extra] = Object.keys(rest)
-  if (extra !== undefined) rejectField(`${path}.${extra}`, 'is not a field of a policy')
+  if (extra !== undefined) rejectField(`${path}.${extra}`, 'unknown field')
   const text = readText(name, `${path}.name`)
-  if (!/^[^\p{Cc}]{1,32}$/u.test(text)) rejectField(`${path}.name`, 'must be 1 to 32 letters')
+  if (!/^[^\p{Cc}]{1,32}$/u.test(text)) rejectField(`${path}.name`, 'must be 1 to 32 characters')
   return { key: readKey(key, `${path}.key`), name: text }
 }
 
@@ -92,6 +92,6 @@ function readKey(value: unknown, path: string): Endorser['key'] {
     return fromZ32(readText(value, path))
   } catch (error) {
     if (!isOtaError(error) || error.code === 'POLICY_INVALID') throw error
-    return rejectField(path, 'must be an Ed25519 key in z-base-32, 52 letters')
+    return rejectField(path, 'must be an Ed25519 key in z-base-32, 52 characters')
   }
 }

@@ -54,18 +54,18 @@ export function checkVotes(
   policy: Policy
 ): CheckOutcome {
   const { others, gate } = policy
-  if (others.votesNeedPpm === 0) return { ok: true, text: 'no vote asked for' }
+  if (others.votesNeedPpm === 0) return { ok: true, text: 'no vote required' }
   // Do not recount after completion: the voters' slots may no longer exist.
   if (pool.verdicts(hex).tag === 'completed')
     return { ok: true, text: 'the fleet has completed it' }
   const votes = pool.votes(hex)
-  if (votes === null) return unmet('no vote is counted here')
+  if (votes === null) return unmet('this node has no vote tally')
   const state = voteResult(votes, voteThresholds(policy), nowMs)
   const text = `${countText(votes)}: ${stateText(state, votes, nowMs)}`
   if (!pool.isOpen) return state === 'accepted' ? { ok: true, text } : unmet(text)
   const untilMs = votes.endMs + (state === 'refused' ? gate.openHoldMs : 0)
   if (nowMs > untilMs) return { ok: true, text: `${text}; in an open network a vote only delays` }
-  return unmet(`${text}; in an open network for ${formatRoughDuration(untilMs - nowMs)} at most`)
+  return unmet(`${text}; an open network waits at most ${formatRoughDuration(untilMs - nowMs)}`)
 }
 
 /** A lost vote ends the rollout, so that it does not block the next release. */

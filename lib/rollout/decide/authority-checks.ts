@@ -80,7 +80,7 @@ export function runAuthorityChecks(
     equal:
       equals === 0
         ? met('no other release has its number')
-        : unmet('EQUIVOCATION', `${equals} more with its number`),
+        : unmet('EQUIVOCATION', `conflicts with ${equals} more of the same sequence number`),
     abort: aborted
       ? unmet('HALTED', 'aborted by the signers')
       : halted
@@ -88,7 +88,7 @@ export function runAuthorityChecks(
         : met('not aborted, not halted'),
     floor:
       floor === null
-        ? met('below no floor')
+        ? met('not below a floor')
         : unmet('ROLLBACK_REFUSED', `below the floor ${toShortZ32(floor)}`),
     pause: paused ? unmet('PAUSED', 'paused by the signers') : met('not paused'),
     brake: checkBrake(input, release),
@@ -137,12 +137,12 @@ export function passesReleaseChecks(
 export function checkTrustState(input: AuthorityCheckInput, first: boolean): CheckOutcome {
   const { trustState, nowMs, clockSkewMs, pool } = input
   const { trust, fork } = trustState
-  if (trust === null) return unmet('TRUST_UNSETTLED', 'no trust is here yet')
-  if (fork.length > 0) return unmet('TRUST_FORK', 'two trusts stand against each other')
+  if (trust === null) return unmet('TRUST_UNSETTLED', 'no trust received yet')
+  if (fork.length > 0) return unmet('TRUST_FORK', 'two trust documents conflict')
   const { version, protoLow } = trust.body
   if (protoLow > wireVersions.high) {
-    const required = `trust ${version} asks for gossip protocol ${protoLow}`
-    const supported = `this program speaks up to ${wireVersions.high}`
+    const required = `trust ${version} requires gossip protocol ${protoLow}`
+    const supported = `this program supports up to ${wireVersions.high}`
     return unmet('PROTOCOL_RANGE', `${required}, ${supported}: update it`)
   }
   if (isTrustExpired(trustState, nowMs))
@@ -154,9 +154,9 @@ export function checkTrustState(input: AuthorityCheckInput, first: boolean): Che
   if (claim?.majority === true) {
     const withheld =
       claim.code === 'TRUST_WITHHELD'
-        ? `trust ${claim.trustVersion} that nobody gives`
-        : 'statements that nobody gives'
-    return unmet(claim.code, `${withheld}, named by ${claim.by.join(', ')}`)
+        ? `no peer provides trust ${claim.trustVersion}`
+        : 'no peer provides the statements'
+    return unmet(claim.code, `${withheld} announced by ${claim.by.join(', ')}`)
   }
   const fresh = pool.freshness(nowMs)
   if (fresh.state === 'frozen') return unmet('FROZEN', `frozen: ${ageText(fresh.ageMs)}`)
@@ -224,7 +224,7 @@ export function checkAttestations(
     const text = `${dispute.label} of ${dispute.organisation} attests another tree`
     return { ...unmet('ATTEST_CONFLICT', text), have, need }
   }
-  if (need === 0) return met('no attestation asked for')
+  if (need === 0) return met('no attestation required')
   const names = have === 0 ? '' : ` (${organisations.join(', ')})`
   const text = `${have} of ${need} organisations attest${names}`
   return { ...(have >= need ? met(text) : unmet('ATTEST_QUORUM_NOT_MET', text)), have, need }
@@ -239,7 +239,7 @@ function unmet(code: Code, text: string): CheckOutcome {
 }
 
 function ageText(ageMs: number | null): string {
-  return ageMs === null ? 'no beacon was ever heard' : `no beacon for ${formatTimeSpan(ageMs)}`
+  return ageMs === null ? 'no beacon received yet' : `no beacon for ${formatTimeSpan(ageMs)}`
 }
 
 /** Formats a duration with at most its two largest units. */

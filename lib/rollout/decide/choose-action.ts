@@ -19,10 +19,10 @@ import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
  * release, the live rollout, catching up with a completed release.
  */
 export function chooseAction(state: DecisionState): ChosenAction {
-  const { draft, releases, live, alarm } = state
+  const { draft: builder, releases, live, alarm: wakeup } = state
   const undo = chooseRollback(state)
   if (undo !== null) return { act: undo, about: null, conditions: () => [] }
-  const { input } = draft
+  const { input } = builder
   if (input.node.running === null) return chooseFirstInstall(state)
   const manual = chooseManual(state)
   if (manual !== null && manual.act.tag !== 'wait') return manual
@@ -35,8 +35,8 @@ export function chooseAction(state: DecisionState): ChosenAction {
   // Install a pending barrier first, and pass over releases excluded by a pin or skip (S50).
   const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
   if (late !== undefined && late !== live) {
-    const run = draft.getRun(late.hex)
-    const turn = lateTurn({ input, facts: late, alarm }, run)
+    const run = builder.getRun(late.hex)
+    const turn = lateTurn({ input, facts: late, alarm: wakeup }, run)
     const catchUp = actionForRelease(state, late, { way: 'catch-up', turn })
     if (catchUp.act.tag !== 'wait' || (liveAction === null && manual === null)) return catchUp
   }
@@ -49,8 +49,8 @@ export function chooseAction(state: DecisionState): ChosenAction {
  * queued behind the first one.
  */
 function chooseManual(state: DecisionState): ChosenAction | null {
-  const { draft, releases, live } = state
-  const { input } = draft
+  const { draft: builder, releases, live } = state
+  const { input } = builder
   const facts = releases.findLast(
     (candidate) =>
       candidate !== live &&
@@ -62,16 +62,20 @@ function chooseManual(state: DecisionState): ChosenAction | null {
 }
 
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
-function chooseRollback({ draft, releases, alarm }: DecisionState): RolloutAction | null {
-  const { input } = draft
+function chooseRollback({
+  draft: builder,
+  releases,
+  alarm: wakeup
+}: DecisionState): RolloutAction | null {
+  const { input } = builder
   const { running, previous } = input.node
   if (running === null || previous === null || !mayRollBackTo({ input }, previous)) return null
   const facts = releases.find(({ id }) => equal(id, running))
   if (facts === undefined) return null
   const { policy } = facts.rollout
-  const run = draft.getRun(facts.hex)
+  const run = builder.getRun(facts.hex)
   const abortedMs = input.memory.aborted[facts.hex]
-  const context = { input, facts, alarm }
+  const context = { input, facts, alarm: wakeup }
   const isHalt =
     run?.phase === 'halted' &&
     run.resume === facts.rollout.resume &&
@@ -80,7 +84,7 @@ function chooseRollback({ draft, releases, alarm }: DecisionState): RolloutActio
   if (learnedMs === null) return null
   const delay = rollbackDelayMs(facts.id, input.self.nodeKey, policy.halt.undoSpreadMs)
   const atMs = learnedMs + delay
-  alarm.reached(atMs)
+  wakeup.reached(atMs)
   const why = abortedMs === undefined ? 'halted' : 'aborted'
   return { tag: 'undo', release: facts.id, atMs, why }
 }
@@ -90,8 +94,8 @@ function chooseRollback({ draft, releases, alarm }: DecisionState): RolloutActio
  * only. A braked, paused, disputed or below-floor release is skipped if there is another (S46).
  */
 function chooseFirstInstall(state: DecisionState): ChosenAction {
-  const { draft, releases } = state
-  const { input } = draft
+  const { draft: builder, releases } = state
+  const { input } = builder
   const candidates = releases.filter(
     (facts) =>
       facts.equals === 0 &&
@@ -113,7 +117,7 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
-function lateTurn({ facts, input, alarm }: RolloutContext, run: Run | null): Turn {
+function lateTurn({ facts, input, alarm: wakeup }: RolloutContext, run: Run | null): Turn {
   const { lottery, policy, bands } = facts.rollout
   const last = bands.list[bands.list.length - 1]
   const windowMs = ((last?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
@@ -121,7 +125,7 @@ function lateTurn({ facts, input, alarm }: RolloutContext, run: Run | null): Tur
     { lottery, stage: bands.list.length, nodeKey: input.self.nodeKey },
     windowMs
   )
-  const jitter = alarm.reached((run?.learnedMs ?? 0) + delay)
+  const jitter = wakeup.reached((run?.learnedMs ?? 0) + delay)
   return {
     place: true,
     shadow: true,
@@ -133,15 +137,20 @@ function lateTurn({ facts, input, alarm }: RolloutContext, run: Run | null): Tur
 }
 
 /** Waits, and explains why with the conditions of the newest release. */
-function waitOnNewest({ draft, releases, live, alarm }: DecisionState): ChosenAction {
+function waitOnNewest({
+  draft: builder,
+  releases,
+  live,
+  alarm: wakeup
+}: DecisionState): ChosenAction {
   const facts = releases[releases.length - 1]
   const act: RolloutAction = { tag: 'wait', untilMs: null }
   if (facts === undefined) return { act, about: null, conditions: () => [] }
-  const { memory, nowMs } = draft.input
+  const { memory, nowMs } = builder.input
   const behind =
     live !== null && live !== facts ? describeQueueWait(live.known, memory, nowMs) : null
-  const run = draft.getRun(facts.hex)
-  const context = { input: draft.input, facts, alarm }
+  const run = builder.getRun(facts.hex)
+  const context = { input: builder.input, facts, alarm: wakeup }
   const conditions = once(() =>
     listConditions(evaluateConditions(context, { way: 'live', run, turn: null, behind }))
   )

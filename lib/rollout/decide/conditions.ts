@@ -92,7 +92,7 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
     trust: checks.trust.ok && !isSettled ? unsettled : checks.trust,
     draw: result(
       true,
-      drawers.length === 0 ? 'no drawer named' : `${drawers.length} drawers gave their value`
+      drawers.length === 0 ? 'no drawer named' : `${drawers.length} drawers contributed a value`
     ),
     order: orderCondition(context),
     quarantine: result(
@@ -126,13 +126,13 @@ function isHalted({ input, facts }: RolloutContext): boolean {
 /** A `fleet` quarantine ends with a resume. An `own` one blocks unless the plan grants a retry. */
 function isBlocking(
   entry: RolloutContext['input']['node']['quarantine'][number],
-  { input, facts, alarm }: RolloutContext,
+  { input, facts, alarm: wakeup }: RolloutContext,
   { run }: ConditionQuery
 ): boolean {
   if (!equal(entry.release, facts.id)) return false
   if (entry.why === 'fleet') return facts.rollout.resume === 0 || facts.aborted
   if (entry.why === 'host') {
-    if (entry.retryAtMs === null || !alarm.reached(entry.retryAtMs)) return true
+    if (entry.retryAtMs === null || !wakeup.reached(entry.retryAtMs)) return true
     return isOutOfRetries(entry, facts) && !includesId(facts.id, input.self.applied)
   }
   return run === null || !awaitsRetry(run)
@@ -156,13 +156,13 @@ export function awaitsRetry(run: Run): boolean {
 /** Heavy nodes may have to wait, so that a small stage never exposes much of the fleet's weight. */
 function weightCondition(
   context: RolloutContext,
-  { way, run }: ConditionQuery
+  { way: mode, run }: ConditionQuery
 ): Omit<Condition, 'id'> {
   const weight = context.input.pool.seatOf(context.input.self.nodeKey)?.weight ?? 1
-  const from = way === 'live' && run !== null ? stageByWeight(context) : 0
+  const from = mode === 'live' && run !== null ? stageByWeight(context) : 0
   const isOk = run === null || run.stage >= from
   const until = from === Infinity ? 'the end of the rollout' : `stage ${from}`
-  return result(isOk, isOk ? `weight ${weight}` : `weight ${weight}: it waits for ${until}`)
+  return result(isOk, isOk ? `weight ${weight}` : `weight ${weight}: waiting for ${until}`)
 }
 
 function eligibilityConditions(context: RolloutContext): ConditionResults {
@@ -192,14 +192,14 @@ function eligibilityConditions(context: RolloutContext): ConditionResults {
       unfit ?? requiredText(policy, supportsProtocol)
     ),
     ...checkUpgradePath({ trustState: input.trustState, running: input.node.running }, policy),
-    policy: result(facts.invalid === null, facts.invalid ?? 'policy is in range'),
+    policy: result(facts.invalid === null, facts.invalid ?? 'policy is valid'),
     era: eraCondition(context)
   }
 }
 
 /** Reports a schema mismatch from the policy, before the tree is downloaded. */
 function schemaMismatchText({ who }: Policy, schema: number | null): string {
-  return `its state comes from schema ${who.requires.schemas.join(', ')}, and ${schema} is here`
+  return `requires state schema ${who.requires.schemas.join(', ')}, this node has ${schema}`
 }
 
 /** Describes the release's daemon requirements. A protocol mismatch takes priority. */
@@ -213,38 +213,37 @@ function requiredText({ who }: Policy, supportsProtocol: boolean): string {
  * A release waits until the eras it requires are active. A trial must not span the start of an era,
  * because a failure could then be caused by either (S82).
  */
-function eraCondition({ input, facts, alarm }: RolloutContext): Omit<Condition, 'id'> {
+function eraCondition({ input, facts, alarm: wakeup }: RolloutContext): Omit<Condition, 'id'> {
   const { who, time } = facts.rollout.policy
   const active = input.self.eras?.active ?? []
   const nextMs = input.self.eras?.nextMs ?? null
   const missing = who.requires.eras.filter((name) => !active.includes(name))
-  if (missing.length > 0) return result(false, `needs the era ${missing.join(', ')} in force`)
+  if (missing.length > 0) return result(false, `requires era ${missing.join(', ')} to be active`)
   const isNear = nextMs !== null && nextMs <= input.nowMs + time.trialMs
-  if (isNear && !alarm.reached(nextMs))
-    return result(false, 'an era begins before its trial is over')
+  if (isNear && !wakeup.reached(nextMs)) return result(false, 'an era would begin during its trial')
   return result(true, active.length === 0 ? 'no era' : `era ${active.at(-1) ?? ''}`)
 }
 
 function fleetConditions(
   context: RolloutContext,
-  { way, run, turn }: ConditionQuery
+  { way: mode, run, turn }: ConditionQuery
 ): ConditionResults {
   const { input, facts } = context
   // The tree is also present if the release is being installed or is running.
   const { staged, busy, running } = input.node
   const isStaged = [staged, busy, running].some((entry) => entry !== null && equal(entry, facts.id))
-  const ready = result(isStaged, isStaged ? 'tree is here' : 'tree is not here yet')
-  if (way === 'first') {
+  const ready = result(isStaged, isStaged ? 'downloaded' : 'not downloaded yet')
+  if (mode === 'first') {
     const outside = result(true, 'first install, outside the plan')
     return { place: outside, shadow: outside, gate: outside, jitter: outside, ready }
   }
-  if (way === 'by-hand') {
+  if (mode === 'by-hand') {
     const reasons = suspensionReasons(context)
-    const out = result(true, 'applied by hand, out of turn; reports of it count nowhere')
+    const out = result(true, 'applied manually, out of turn; its reports are not counted')
     const gate = reasons.length === 0 ? out : result(false, reasons.join(': '))
     return { place: out, shadow: out, gate, jitter: out, ready }
   }
-  if (way === 'catch-up') {
+  if (mode === 'catch-up') {
     const after = result(true, 'the rollout is completed')
     const jitter = turn === null ? after : delayCondition(context, run, turn)
     return { place: after, shadow: after, gate: after, jitter, ready }
@@ -271,7 +270,10 @@ function delayCondition(
   turn: Turn
 ): Omit<Condition, 'id'> {
   const isOver = isOwnDelayOver(context, run)
-  return result(turn.jitter && isOver, isOver ? (turn.delay ?? 'drawn delay') : 'own drawn delay')
+  return result(
+    turn.jitter && isOver,
+    isOver ? (turn.delay ?? 'random delay') : 'local random delay'
+  )
 }
 
 function suspensionReasons(context: RolloutContext): readonly string[] {

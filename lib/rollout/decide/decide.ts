@@ -29,7 +29,7 @@ import { buildRolloutView } from './rollout-view.ts'
  * waiting. The caller must persist `memory` before acting or publishing.
  */
 export function decide(input: DecideInput): Decision {
-  const alarm = new NextWakeup(input.nowMs)
+  const wakeup = new NextWakeup(input.nowMs)
   const releases = channelReleases(input.trustState, input.self.channel)
   const builder = new DecisionBuilder(input)
   const rollouts = rolloutsOf(input.trustState)
@@ -38,31 +38,35 @@ export function decide(input: DecideInput): Decision {
   builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
   builder.recordAborts(releases)
   const live = findLiveRelease(builder.input, releases)
-  const context = live === null ? null : { input: builder.input, facts: live, alarm }
+  const context = live === null ? null : { input: builder.input, facts: live, alarm: wakeup }
   if (context !== null) stepLive(context, builder)
   recordCompletions(builder, releases)
   const open = live !== null && rolloutStatus(builder.input, live) === 'open' ? live : null
   // Publish nothing with a skewed clock: peers would reject it and its ages are wrong (S47).
   if (!isClockOff(input.network.clockSkewMs)) {
-    for (const facts of releases) queueEvidence({ input: builder.input, facts, alarm }, builder)
+    for (const facts of releases)
+      queueEvidence({ input: builder.input, facts, alarm: wakeup }, builder)
     const newest = releases[releases.length - 1] ?? null
-    const census = takeCensus(builder.input, open, { alarm, newest })
+    const census = takeCensus(builder.input, open, { alarm: wakeup, newest })
     builder.setCensus(census.memory)
     builder.addEvidence(census.say)
-    const eraSignal = takeEraCensus(builder.input, { alarm, newest })
+    const eraSignal = takeEraCensus(builder.input, { alarm: wakeup, newest })
     builder.setEraSignal(eraSignal.memory)
     builder.addEvidence(eraSignal.say)
   }
-  const chosen = chooseAction({ draft: builder, releases, live: open, alarm })
+  const chosen = chooseAction({ draft: builder, releases, live: open, alarm: wakeup })
   const statuses = releases.map((facts) => rolloutStatus(builder.input, facts))
   const queued = queuedBehind(builder.input, releases, open)
   const view = once(() =>
-    buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), { alarm, queued })
+    buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), {
+      alarm: wakeup,
+      queued
+    })
   )
   return {
     memory: builder.memory,
-    act: chosen.act.tag === 'wait' ? { tag: 'wait', untilMs: alarm.untilMs } : chosen.act,
-    untilMs: alarm.untilMs,
+    act: chosen.act.tag === 'wait' ? { tag: 'wait', untilMs: wakeup.untilMs } : chosen.act,
+    untilMs: wakeup.untilMs,
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
     completed: idsOf(releases.filter((_, i) => statuses[i] === 'completed')),

@@ -41,8 +41,8 @@ export class DecisionBuilder {
     if (census !== this.memory.census) this.#replace({ census })
   }
 
-  setEraSignal(eraWord: EraSignalMemory | null): void {
-    if (eraWord !== (this.memory.eraWord ?? null)) this.#replace({ eraWord })
+  setEraSignal(signal: EraSignalMemory | null): void {
+    if (signal !== (this.memory.eraWord ?? null)) this.#replace({ eraWord: signal })
   }
 
   /** Records when each abort was first seen, and forgets lifted aborts. */
@@ -56,11 +56,11 @@ export class DecisionBuilder {
   }
 
   /** Drops the runs of releases that are no longer retained, which bounds the memory's size. */
-  prune(isKept: (hex: string) => boolean): void {
+  prune(isRetained: (hex: string) => boolean): void {
     const { runs } = this.memory
-    if (Object.keys(runs).every(isKept)) return
-    const kept = Object.entries(runs).filter(([hex]) => isKept(hex))
-    this.#replace({ runs: Object.fromEntries(kept) })
+    if (Object.keys(runs).every(isRetained)) return
+    const retained = Object.entries(runs).filter(([hex]) => isRetained(hex))
+    this.#replace({ runs: Object.fromEntries(retained) })
   }
 
   #replace(changes: Partial<RolloutMemory>): void {

@@ -15,43 +15,43 @@ import type { OwnEnrolment, Run } from './memory.ts'
 
 /** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
 export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
-  const { draft, alarm } = state
-  const context = { input: draft.input, facts, alarm }
-  const run = draft.getRun(facts.hex)
-  const { running } = draft.input.node
+  const { draft: builder, alarm: wakeup } = state
+  const context = { input: builder.input, facts, alarm: wakeup }
+  const run = builder.getRun(facts.hex)
+  const { running } = builder.input.node
   if (run === null) return null
-  const standing = rolloutPosition(context)
+  const position = rolloutPosition(context)
   if (running !== null && equal(running, facts.id)) {
-    enrolRunning(context, draft, { run, standing })
+    enrolRunning(context, builder, { run, standing: position })
     return null
   }
-  const turn = evaluateTurn(context, run, standing)
-  if (isShadowTurn(context, run, standing)) {
+  const turn = evaluateTurn(context, run, position)
+  if (isShadowTurn(context, run, position)) {
     return actionForRelease(state, facts, { way: 'live', turn, shadows: true })
   }
   const chosen = actionForRelease(state, facts, { way: 'live', turn })
   if (chosen.act.tag === 'upgrade') {
-    const stage = standing.stage ?? run.stage
+    const stage = position.stage ?? run.stage
     const counted = turn.counted && !isTreated(run) && !isExcludedFromArms(context)
     const enrolled = counted
-      ? enrol(context, run, { arm: 'treated', stage, standing })
-      : { run: isTreated(run) ? run : enrolSilently(run, stage, draft.input.nowMs), say: [] }
-    draft.setRun(facts.hex, enrolled.run)
-    draft.addEvidence(enrolled.say)
+      ? enrol(context, run, { arm: 'treated', stage, standing: position })
+      : { run: isTreated(run) ? run : enrolSilently(run, stage, builder.input.nowMs), say: [] }
+    builder.setRun(facts.hex, enrolled.run)
+    builder.addEvidence(enrolled.say)
     return chosen
   }
   // A node that is ineligible for treatment must not be a control either.
   const isEligible = () => {
-    const answers = chosen.answers()
-    return eligibilityConditions.every((id) => answers[id]?.ok === true)
+    const results = chosen.answers()
+    return eligibilityConditions.every((id) => results[id]?.ok === true)
   }
-  const isDue = isControlDue(context, run, standing.stage)
+  const isDue = isControlDue(context, run, position.stage)
   let updated = run
-  if (isDue && !isClockOff(draft.input.network.clockSkewMs) && isEligible()) {
-    const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, standing })
+  if (isDue && !isClockOff(builder.input.network.clockSkewMs) && isEligible()) {
+    const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, standing: position })
     updated = enrolled.run
-    draft.setRun(facts.hex, updated)
-    draft.addEvidence(enrolled.say)
+    builder.setRun(facts.hex, updated)
+    builder.addEvidence(enrolled.say)
   }
   // The host runs one operation at a time, and a pending download goes first.
   const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
@@ -61,8 +61,8 @@ export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): Cho
 /** After a resume without rollback, nodes already on the release enrol as treated. */
 function enrolRunning(
   context: RolloutContext,
-  draft: DecisionBuilder,
-  { run, standing }: { readonly run: Run; readonly standing: RolloutPosition }
+  builder: DecisionBuilder,
+  { run, standing: position }: { readonly run: Run; readonly standing: RolloutPosition }
 ): void {
   const { facts, input } = context
   const { treatment } = input.node
@@ -71,11 +71,11 @@ function enrolRunning(
   // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
   if (treatment.state !== 'running' || isExcludedFromArms(context)) return
   if (run.phase !== 'filling' || run.stage < 1) return
-  const stage = facts.rollout.bands.small ? 1 : standing.stage
+  const stage = facts.rollout.bands.small ? 1 : position.stage
   if (stage === null || isInQuietPeriod(context, run)) return
-  const enrolled = enrol(context, run, { arm: 'treated', stage, standing })
-  draft.setRun(facts.hex, enrolled.run)
-  draft.addEvidence(enrolled.say)
+  const enrolled = enrol(context, run, { arm: 'treated', stage, standing: position })
+  builder.setRun(facts.hex, enrolled.run)
+  builder.addEvidence(enrolled.say)
 }
 
 function isTreated(run: Run): boolean {
@@ -98,7 +98,7 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 
 /** Controls enrol after the same kind of jitter delay as treated nodes. */
 function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
-  const { facts, input, alarm } = context
+  const { facts, input, alarm: wakeup } = context
   if (facts.rollout.bands.small || run.away || run.solo || isExcludedFromArms(context)) return false
   if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false
@@ -108,7 +108,7 @@ function isControlDue(context: RolloutContext, run: Run, stage: number | null): 
   const { lottery, policy } = facts.rollout
   const windowMs = (band.bakeMs * policy.plan.jitter) / 1_000
   const delay = jitterMs({ lottery, stage: run.stage, nodeKey: input.self.nodeKey }, windowMs)
-  return alarm.reached(effectiveStartMs(context, run) + delay)
+  return wakeup.reached(effectiveStartMs(context, run) + delay)
 }
 
 /** Conditions that make a node ineligible for the release regardless of its turn. */

@@ -60,21 +60,26 @@ export function evaluateOperatorConditions(context: RolloutContext, first: boole
   const consentIndex = Math.max(consents.indexOf(operator.consent), consents.indexOf(how.consent))
   const consent = isManual(context) ? 'ask' : (consents[consentIndex] ?? 'ask')
   const isSkipped = includesId(facts.id, self.skipped)
-  const held = operator.holdText === '' ? 'held here' : `held here: ${operator.holdText}`
+  const holdText = operator.holdText === '' ? 'on hold' : `on hold: ${operator.holdText}`
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
   const pinned = self.pinned === null ? 'no pin' : `pinned to ${toShortZ32(self.pinned)}`
   return {
     level: result(
       level === 'auto' || (level === 'stage' && isApplied),
-      level === 'stage' && !isApplied ? 'level stage: waits for `ota-node apply`' : `level ${level}`
+      level === 'stage' && !isApplied
+        ? 'level stage: waiting for `ota-node apply`'
+        : `level ${level}`
     ),
-    hold: result(!self.hold && !isSkipped, self.hold ? held : isSkipped ? 'skipped' : 'no hold'),
+    hold: result(
+      !self.hold && !isSkipped,
+      self.hold ? holdText : isSkipped ? 'skipped' : 'no hold'
+    ),
     pin: result(!isPinned, pinned),
     window: checkWindows(context, operator, first),
     consent: result(
       consent !== 'ask' || isApplied,
       consent === 'ask' && !isApplied
-        ? 'asks first: waits for `ota-node apply`'
+        ? 'consent required: waiting for `ota-node apply`'
         : `consent ${consent}`
     )
   }
@@ -171,7 +176,7 @@ export function unmetRequirement({ input, facts }: RolloutContext): string | nul
  * restarts, and counts from when the stage (or else the release) was first seen.
  */
 export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolean {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { self } = input
   const operator = self.wishes ?? defaultOperatorPolicy
   const { jitterMs: maxMs } = operator
@@ -180,12 +185,12 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
   const { lottery, bands } = facts.rollout
   const fromMs = run.learnedMs ?? (bands.small ? run.seenMs : run.startMs)
   const draw = { lottery, stage: run.stage, nodeKey: self.nodeKey }
-  return alarm.reached(fromMs + jitterMs(draw, maxMs))
+  return wakeup.reached(fromMs + jitterMs(draw, maxMs))
 }
 
 /** The release's and the operator's windows must both be open. An empty list is always open. */
 function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: boolean): Result {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { how, time } = facts.rollout.policy
   const isSkipped = includesId(facts.id, operator.skipWindow)
   // Operators can always skip their own windows, but the release's only if its policy allows.
@@ -193,18 +198,18 @@ function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: 
   const releaseWindows = isCanary || (isSkipped && (how.bypass & 1) !== 0) ? [] : time.windows
   const operatorWindows = isSkipped ? [] : operator.windows
   if (time.windows.length + operator.windows.length === 0) return result(true, 'no window')
-  if (first) return result(true, 'nothing runs here that a window would protect')
-  if (isExpedited(facts, operator)) return result(true, 'urgent: windows do not hold it')
+  if (first) return result(true, 'windows do not apply to a first install')
+  if (isExpedited(facts, operator)) return result(true, 'urgent: windows do not apply')
   if (releaseWindows.length + operatorWindows.length === 0) {
     return result(
       true,
-      isSkipped ? 'window skipped by the operator' : 'a canary waits for no window'
+      isSkipped ? 'window skipped by the operator' : 'windows do not apply to a canary'
     )
   }
   const states = [releaseWindows, operatorWindows].map((list) =>
     windowsAt(list, input.nowMs, operator.zone)
   )
-  for (const { changesMs } of states) if (changesMs !== null) alarm.reached(changesMs)
+  for (const { changesMs } of states) if (changesMs !== null) wakeup.reached(changesMs)
   const closed = states.find(({ open }) => !open)
   return closed === undefined
     ? result(true, 'window open')
@@ -218,7 +223,7 @@ function isExpedited({ rollout }: ReleaseFacts, { urgentWaits }: OperatorPolicy)
 }
 
 function closedText({ changesMs, unknownZone }: WindowState, { nowMs }: DecideInput): string {
-  if (unknownZone !== null) return `window in the time zone "${unknownZone}", unknown here`
+  if (unknownZone !== null) return `window has the unknown time zone "${unknownZone}"`
   if (changesMs === null) return 'window closed'
   const minutes = Math.ceil((changesMs - nowMs) / MINUTE)
   const [hours, rest] = [Math.floor(minutes / 60), minutes % 60]

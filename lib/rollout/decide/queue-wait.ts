@@ -13,10 +13,11 @@ export function describeQueueWait(
 ) {
   const name = body.label || toShortZ32(id)
   const run = runs[toHex(id)]
-  if (run === undefined) return `waits behind ${name}`
-  if (run.phase === 'stalled') return `waits behind ${name}, which has stalled and waits for people`
+  if (run === undefined) return `queued behind ${name}`
+  if (run.phase === 'stalled')
+    return `queued behind ${name}, which has stalled until the signers act`
   const leftMs = minRemainingMs(body.policy, run, nowMs)
-  return `waits behind ${name}${leftMs > 0 ? `, for ${formatTimeSpan(leftMs)} at least` : ''}`
+  return `queued behind ${name}${leftMs > 0 ? ` for at least ${formatTimeSpan(leftMs)}` : ''}`
 }
 
 /** The minimum remaining time of a rollout: its bake times, excluding the time to fill stages. */

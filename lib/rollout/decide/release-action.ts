@@ -41,7 +41,7 @@ export interface ReleaseAction extends ChosenAction {
 
 /** Returns the next action for a release: fetch, shadow, upgrade or wait. */
 export function actionForRelease(
-  { draft, alarm }: DecisionState,
+  { draft: builder, alarm: wakeup }: DecisionState,
   facts: ReleaseFacts,
   options: {
     readonly way: InstallMode
@@ -50,14 +50,14 @@ export function actionForRelease(
     readonly shadows?: boolean
   }
 ): ReleaseAction {
-  const { way, turn, shadows = false } = options
-  const { input } = draft
-  const run = draft.getRun(facts.hex)
-  const context = { input, facts, alarm }
-  const answers = once(() => evaluateConditions(context, { way, run, turn, behind: null }))
-  const conditions = once(() => listConditions(answers()))
+  const { way: mode, turn, shadows = false } = options
+  const { input } = builder
+  const run = builder.getRun(facts.hex)
+  const context = { input, facts, alarm: wakeup }
+  const results = once(() => evaluateConditions(context, { way: mode, run, turn, behind: null }))
+  const conditions = once(() => listConditions(results()))
   const act: RolloutAction = { tag: 'wait', untilMs: null }
-  const wait: ReleaseAction = { about: facts.id, answers, conditions, act }
+  const wait: ReleaseAction = { about: facts.id, answers: results, conditions, act }
   const { busy, staged } = input.node
   const isTurn = shadows || turn === null || (turn.place && turn.shadow && turn.jitter)
   if (busy !== null) return wait
@@ -68,14 +68,14 @@ export function actionForRelease(
     if (isNotify || !(isTurn || shouldPrefetch(context, run))) return wait
     // A hold still allows the download; a skip or a pin to another release does not.
     const mayFetch =
-      isCandidateRelease(input, facts) && areConditionsMet(answers(), ignoredForFetch)
+      isCandidateRelease(input, facts) && areConditionsMet(results(), ignoredForFetch)
     return mayFetch ? { ...wait, act: { tag: 'fetch', release: facts.id } } : wait
   }
   if (shadows) {
-    const mayShadow = areConditionsMet(answers(), ignoredForShadow) && !hasShadowed(context)
+    const mayShadow = areConditionsMet(results(), ignoredForShadow) && !hasShadowed(context)
     return mayShadow ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
   }
-  if (!isTurn || !areConditionsMet(answers(), [])) return wait
+  if (!isTurn || !areConditionsMet(results(), [])) return wait
   const { treatment } = input.node
   const hasFailed =
     treatment !== null &&
@@ -83,8 +83,8 @@ export function actionForRelease(
     treatment.resume === facts.rollout.resume &&
     equal(treatment.release, facts.id)
   // A local failure is final, except for the single retry a plan may grant.
-  if (hasFailed && way === 'live' && (run === null || !awaitsRetry(run))) return wait
-  return { ...wait, act: { tag: 'upgrade', release: facts.id, first: way === 'first' } }
+  if (hasFailed && mode === 'live' && (run === null || !awaitsRetry(run))) return wait
+  return { ...wait, act: { tag: 'upgrade', release: facts.id, first: mode === 'first' } }
 }
 
 /** Conditions that do not apply to a shadow, since it involves no cutover. */
@@ -112,7 +112,7 @@ const ignoredForFetch = [
   'window'
 ] as const
 
-function shouldPrefetch({ input, facts, alarm }: RolloutContext, run: Run | null): boolean {
+function shouldPrefetch({ input, facts, alarm: wakeup }: RolloutContext, run: Run | null): boolean {
   // Only one tree is staged at a time. If it is a completed release still waiting out its delay, a
   // prefetch would make the two releases evict each other repeatedly.
   const staged = channelReleases(input.trustState, input.self.channel).find(
@@ -122,5 +122,5 @@ function shouldPrefetch({ input, facts, alarm }: RolloutContext, run: Run | null
   if (isLate && staged !== facts && isNewer(input, staged)) return false
   if (run === null) return true
   const { plan } = facts.rollout.policy
-  return alarm.reached(run.seenMs + prefetchMs(facts.id, input.self.nodeKey, plan.prefetchMs))
+  return wakeup.reached(run.seenMs + prefetchMs(facts.id, input.self.nodeKey, plan.prefetchMs))
 }

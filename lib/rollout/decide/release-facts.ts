@@ -46,14 +46,14 @@ export interface ReleaseFacts extends ReleaseAuthorization {
 }
 
 /** The channel's admitted releases, oldest first. Cached per trust state. */
-export function channelReleases(believed: TrustState, channel: string): readonly ReleaseFacts[] {
-  const byChannel = cache.get(believed) ?? new Map<string, readonly ReleaseFacts[]>()
-  cache.set(believed, byChannel)
+export function channelReleases(trustState: TrustState, channel: string): readonly ReleaseFacts[] {
+  const byChannel = cache.get(trustState) ?? new Map<string, readonly ReleaseFacts[]>()
+  cache.set(trustState, byChannel)
   const cached = byChannel.get(channel)
   if (cached !== undefined) return cached
-  const newest = admittedReleases(believed, channel)
+  const newest = admittedReleases(trustState, channel)
   const releases = newest
-    .map((known) => buildFacts(believed, known, newest))
+    .map((known) => buildFacts(trustState, known, newest))
     .toSorted((a, b) => compareOrder(a.known.body, b.known.body) || (a.hex < b.hex ? -1 : 1))
   byChannel.set(channel, releases)
   return releases
@@ -62,15 +62,15 @@ export function channelReleases(believed: TrustState, channel: string): readonly
 const cache = new WeakMap<TrustState, Map<string, readonly ReleaseFacts[]>>()
 
 function buildFacts(
-  believed: TrustState,
+  trustState: TrustState,
   known: KnownRelease,
   all: readonly KnownRelease[]
 ): ReleaseFacts {
-  const authorization = buildAuthorization(believed, known, true)
+  const authorization = buildAuthorization(trustState, known, true)
   const { hex } = authorization
-  const rollout = rolloutsOf(believed).get(hex)
+  const rollout = rolloutsOf(trustState).get(hex)
   if (rollout === undefined) throw new Error(`release ${hex} is admitted and has no rollout`)
-  const widened = widenedTo(believed, known.id) ?? 0
+  const widened = widenedTo(trustState, known.id) ?? 0
   const isThisRelease = (id: Bytes | null) => id !== null && toHex(id) === hex
   return {
     ...authorization,
@@ -89,33 +89,33 @@ function buildFacts(
 
 /** The current authorization of a release, even one that is no longer admitted (S6, S19). */
 export function releaseAuthorization(
-  believed: TrustState,
+  trustState: TrustState,
   known: KnownRelease
 ): ReleaseAuthorization {
-  const admitted = admittedReleases(believed, known.body.channel)
+  const admitted = admittedReleases(trustState, known.body.channel)
   return buildAuthorization(
-    believed,
+    trustState,
     known,
     admitted.some(({ id }) => equal(id, known.id))
   )
 }
 
 function buildAuthorization(
-  believed: TrustState,
+  trustState: TrustState,
   known: KnownRelease,
   admitted: boolean
 ): ReleaseAuthorization {
-  const { aborted, paused, floor } = refusals(believed, known.id)
+  const { aborted, paused, floor } = refusals(trustState, known.id)
   return {
     hex: toHex(known.id),
     id: known.id,
     known,
-    permission: permission(believed, known),
+    permission: permission(trustState, known),
     admitted,
     aborted: aborted.length > 0,
     paused: paused.length > 0,
     floor: floor?.release ?? null,
-    equals: conflictingReleases(believed, known).length
+    equals: conflictingReleases(trustState, known).length
   }
 }
 
@@ -129,7 +129,7 @@ function findPolicyError({ policy, known }: Rollout): string | null {
   const { fixes } = known.body
   const forFixed = policy.plan.stages.some(({ who }) => who === 1)
   if (!policy.plan.small && forFixed !== (fixes !== null)) {
-    return 'policy stages: entries for the nodes of a fixed release need `fixes`, and it needs them'
+    return 'policy stages: `fixes` and stages for the nodes on the fixed release require each other'
   }
   return null
 }

@@ -24,9 +24,9 @@ export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutS
   const { running } = input.node
   // The first release has no baseline to compare with, so it has no rollout.
   if (facts.first && (running === null || equal(running, facts.id))) return 'completed'
-  const reading = input.pool.verdicts(facts.hex)
-  if (reading.tag === 'completed') return 'completed'
-  if (reading.tag === 'halted') return 'halted'
+  const verdict = input.pool.verdicts(facts.hex)
+  if (verdict.tag === 'completed') return 'completed'
+  if (verdict.tag === 'halted') return 'halted'
   return input.pool.isOpen && isPresumedCompleted(facts.known, input.nowMs) ? 'completed' : 'new'
 }
 

@@ -18,13 +18,13 @@ interface ViewOptions {
 export function buildRolloutView(
   input: DecideInput,
   live: ReleaseFacts | null,
-  { alarm, queued }: ViewOptions
+  { alarm: wakeup, queued }: ViewOptions
 ): RolloutView {
   const members = input.pool.members(input.nowMs).length
   const run = live === null ? undefined : input.memory.runs[live.hex]
   if (live === null || run === undefined) return { ...emptyView, members }
   const { rollout } = live
-  const fold = input.pool.fold(live.hex)
+  const aggregate = input.pool.fold(live.hex)
   const small = rollout.bands.small
   return {
     ...emptyView,
@@ -34,20 +34,20 @@ export function buildRolloutView(
     stage: run.stage,
     stages: rollout.bands.list.length,
     widthPpm: small
-      ? Math.min(PPM, Math.floor((fold.n * PPM) / Math.max(1, rollout.policy.plan.members)))
+      ? Math.min(PPM, Math.floor((aggregate.n * PPM) / Math.max(1, rollout.policy.plan.members)))
       : (rollout.bands.list[run.stage - 1]?.reachPpm ?? 0),
     small,
-    treated: fold.n,
-    controls: fold.controlsEnrolled,
-    failures: fold.failed,
-    controlsFailed: fold.blocks.reduce((sum, { y }) => sum + y, 0),
+    treated: aggregate.n,
+    controls: aggregate.controlsEnrolled,
+    failures: aggregate.failed,
+    controlsFailed: aggregate.blocks.reduce((sum, { y }) => sum + y, 0),
     good: small
       ? input.pool.reporters(live.hex).filter(hasSucceeded).length
-      : fold.done - fold.failed,
+      : aggregate.done - aggregate.failed,
     members,
-    e: toE(evaluateGate(fold, rollout).crashLg),
+    e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
-    reasons: blockingReasons(input, live, { run, alarm }),
+    reasons: blockingReasons(input, live, { run, alarm: wakeup }),
     queued: queued.map(({ id }) => id)
   }
 }
@@ -55,9 +55,9 @@ export function buildRolloutView(
 function blockingReasons(
   input: DecideInput,
   facts: ReleaseFacts,
-  { run, alarm }: { readonly run: Run; readonly alarm: NextWakeup }
+  { run, alarm: wakeup }: { readonly run: Run; readonly alarm: NextWakeup }
 ): readonly string[] {
-  const context = { input, facts, alarm }
+  const context = { input, facts, alarm: wakeup }
   if (facts.rollout.bands.small) return smallReasons(context, smallPlanProgress(context, run))
   const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'

@@ -18,7 +18,7 @@ export function selectArtifact(
 ): ArtifactSelection {
   if (artifacts.length === 0) {
     // There is no signed tree to verify a build against (S52).
-    const reason = `${platform}, offered: a source alone, of which no tree is signed`
+    const reason = `${platform}, offered: source only, without a signed tree`
     return { artifact: null, text: reason, code: 'NOT_ELIGIBLE' }
   }
   const matching = artifacts.filter((candidate) => candidate.platform === platform)
@@ -28,12 +28,16 @@ export function selectArtifact(
   const components = [...new Set(artifacts.map(({ component }) => component))]
   const missing = components.filter((name) => !matching.some(({ component }) => component === name))
   if (missing.length > 0) {
-    const reason = `${platform} lacks ${formatComponents(missing)} of ${formatComponents(components)}: nothing of it is used`
+    const reason =
+      `${platform} lacks ${formatComponents(missing)} of ${formatComponents(components)}: ` +
+      'the release cannot be installed'
     return { artifact: null, text: reason, code: 'INCOMPLETE' }
   }
   const artifact = matching.find(({ component }) => component === '') ?? null
   if (artifact !== null && components.length === 1) return { artifact, text, code: null }
-  const several = `it has ${formatComponents(components)}, this version installs releases of one unnamed component`
+  const several =
+    `the release has ${formatComponents(components)}, ` +
+    'but this version supports only one unnamed component'
   return { artifact: null, text: several, code: 'NOT_ELIGIBLE' }
 }
 

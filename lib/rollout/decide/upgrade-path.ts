@@ -53,7 +53,7 @@ export function checkUpgradePath(
       compareOrder(current.body, from.max) <= 0)
   const text =
     missed !== null
-      ? `${toShortZ32(missed.release)} comes first${reasonSuffix(missed.reason)}`
+      ? `${toShortZ32(missed.release)} must be installed first${reasonSuffix(missed.reason)}`
       : isInRange
         ? 'no barrier'
         : 'the running release is outside the allowed `from` range'
@@ -64,7 +64,7 @@ export function checkUpgradePath(
       text:
         deadEnd === undefined
           ? 'no dead end'
-          : `what runs here is a dead end${reasonSuffix(deadEnd.reason)}`
+          : `the running release is a dead end${reasonSuffix(deadEnd.reason)}`
     }
   }
 }

@@ -40,18 +40,18 @@ export interface Thresholds {
 }
 
 /** Evaluates aggregated reports. They are immutable, so the result is cached. */
-export function evaluateGate(fold: Aggregate, rollout: Rollout): GateEvaluation {
-  const cached = evaluationCache.get(fold)
+export function evaluateGate(aggregate: Aggregate, rollout: Rollout): GateEvaluation {
+  const cached = evaluationCache.get(aggregate)
   if (cached !== undefined) return cached
   const { gate } = rollout.policy
-  const crashLg = crashEvidence(fold, gate)
+  const crashLg = crashEvidence(aggregate, gate)
   const result = {
     crashLg,
-    parts: weighted(crashLg, fold, rollout),
-    haltLg: combine(weighted(crashLg, fold, rollout)),
-    ceilingLg: absolute(fold.x, fold.n, share(gate.hardCeilingPpm, 1_000_000))
+    parts: weighted(crashLg, aggregate, rollout),
+    haltLg: combine(weighted(crashLg, aggregate, rollout)),
+    ceilingLg: absolute(aggregate.x, aggregate.n, share(gate.hardCeilingPpm, 1_000_000))
   }
-  evaluationCache.set(fold, result)
+  evaluationCache.set(aggregate, result)
   return result
 }
 
@@ -59,13 +59,13 @@ export function evaluateGate(fold: Aggregate, rollout: Rollout): GateEvaluation 
  * Evidence that treated nodes fail too often. Half the weight goes to the whole fleet and half to
  * the individual strata, so that a crash on one platform is not diluted by the others.
  */
-function crashEvidence(fold: Aggregate, gate: Gate): Lg {
-  const overall = compareArms(fold.blocks, fold, gate)
-  const large = fold.strata.filter(({ n }) => n >= stratumMin)
-  if (fold.strata.length < 2 || large.length === 0) return overall
+function crashEvidence(aggregate: Aggregate, gate: Gate): Lg {
+  const overall = compareArms(aggregate.blocks, aggregate, gate)
+  const large = aggregate.strata.filter(({ n }) => n >= stratumMin)
+  if (aggregate.strata.length < 2 || large.length === 0) return overall
   const parts = large.map((group) =>
     compareArms(
-      fold.blocks.filter(({ stratum }) => stratum === group.stratum),
+      aggregate.blocks.filter(({ stratum }) => stratum === group.stratum),
       group,
       gate
     )
@@ -75,7 +75,7 @@ function crashEvidence(fold: Aggregate, gate: Gate): Lg {
 }
 
 /** Crashes weigh 900, or 500 if there are metrics, which then share 400 evenly. */
-function weighted(crashLg: Lg, fold: Aggregate, { policy }: Rollout): readonly Weighted[] {
+function weighted(crashLg: Lg, aggregate: Aggregate, { policy }: Rollout): readonly Weighted[] {
   const metrics = metricsOf(policy) ?? []
   if (metrics.length === 0) return [{ weight: crashWeight, lg: crashLg }]
   const metricWeight = (1_000n - crashWeightWithMetrics - silenceWeight) / BigInt(metrics.length)
@@ -83,7 +83,7 @@ function weighted(crashLg: Lg, fold: Aggregate, { policy }: Rollout): readonly W
     { weight: crashWeightWithMetrics, lg: crashLg },
     ...metrics.map(({ margin }, i) => ({
       weight: metricWeight,
-      lg: metricEvidenceLg(fold.readings(i), margin)
+      lg: metricEvidenceLg(aggregate.readings(i), margin)
     }))
   ]
 }
@@ -105,21 +105,26 @@ function compareArms(
 const evaluationCache = new WeakMap<Aggregate, GateEvaluation>()
 
 /** Ē including silent nodes. It can hold a rollout locally but never halt it. */
-export function holdLg(fold: Aggregate, rollout: Rollout, nowMs: number): Lg {
-  const { parts, haltLg } = evaluateGate(fold, rollout)
-  const silent = fold.silence(nowMs)
+export function holdLg(aggregate: Aggregate, rollout: Rollout, nowMs: number): Lg {
+  const { parts, haltLg } = evaluateGate(aggregate, rollout)
+  const silent = aggregate.silence(nowMs)
   if (silent.treated === 0) return haltLg
-  const cached = silenceCache.get(fold)
+  const cached = silenceCache.get(aggregate)
   if (cached?.treated === silent.treated && cached.controls === silent.controls) return cached.lg
   const { gate } = rollout.policy
-  const block = { x: silent.treated, y: silent.controls, nT: fold.n, nC: fold.controlsEnrolled }
+  const block = {
+    x: silent.treated,
+    y: silent.controls,
+    nT: aggregate.n,
+    nC: aggregate.controlsEnrolled
+  }
   // Deliberate silence is discounted in the same way as false failure reports.
   const discounted = liarBudget(block.x, block.nT, gate.liarBudgetPpm)
   const rel = relative([block], share(gate.rho0, 1_000), discounted)
   const enrolled = Math.max(block.x, block.nT)
   const abs = absolute(block.x - discounted, enrolled, share(gate.epsilonPpm, 1_000_000))
   const lg = combine([...parts, { weight: silenceWeight, lg: minEvidence(rel, abs) }])
-  silenceCache.set(fold, { ...silent, lg })
+  silenceCache.set(aggregate, { ...silent, lg })
   return lg
 }
 
@@ -128,22 +133,24 @@ const silenceCache = new WeakMap<Aggregate, OverdueCounts & { readonly lg: Lg }>
 
 /** Whether a step of `stepPpm` stays within the risk budget, with 95 % confidence by default. */
 export function isNextStepSafe(
-  fold: Aggregate,
+  aggregate: Aggregate,
   rollout: Rollout,
   step: { readonly stepPpm: number; readonly nowMs: number }
 ): boolean {
   if (step.stepPpm <= 0) return true
   const { gate, plan } = rollout.policy
-  const controls = fold.distinctControls()
-  const silent = fold.silence(step.nowMs)
+  const controls = aggregate.distinctControls()
+  const silent = aggregate.silence(step.nowMs)
   // Silence beyond the controls' rate counts as failure: widening is pessimistic, halting is not.
   const expected =
-    fold.controlsEnrolled === 0 ? 0 : Math.ceil((silent.controls * fold.n) / fold.controlsEnrolled)
+    aggregate.controlsEnrolled === 0
+      ? 0
+      : Math.ceil((silent.controls * aggregate.n) / aggregate.controlsEnrolled)
   const missing = Math.max(0, silent.treated - expected)
   return isSafe(
     {
-      x: fold.failed + missing,
-      n: fold.done + missing,
+      x: aggregate.failed + missing,
+      n: aggregate.done + missing,
       y: controls.failed,
       nC: controls.enrolled,
       stepPpm: step.stepPpm,

@@ -40,7 +40,7 @@ export class Section {
 
   /** Rejects unknown keys (S57). */
   end(): void {
-    for (const key of this.#unread) rejectField(this.at(key), 'is not a field of a policy')
+    for (const key of this.#unread) rejectField(this.at(key), 'unknown field')
   }
 }
 
@@ -54,7 +54,7 @@ export function readDuration(value: unknown, path: string): number {
 export function readShare(value: unknown, path: string): number {
   const ppm = sharePpm(value)
   if (typeof ppm === 'number') return ppm
-  if (ppm === 'malformed') return rejectValue(value, path, 'a number 0 to 100, or like "0.1%"')
+  if (ppm === 'malformed') return rejectValue(value, path, 'a percentage such as 5 or "0.1%"')
   const percent = Number.parseFloat(String(value))
   if (ppm === 'out-of-range') return rejectField(path, `${percent} is not between 0 and 100 %`)
   return rejectField(path, `${percent} is ambiguous, write "${percent}%" or ${percent * 100}`)
@@ -70,7 +70,8 @@ export function readFraction(value: unknown, path: string): number {
 /** A factor in thousandths. */
 export function readFactor(value: unknown, path: string): number {
   const factor = typeof value === 'number' ? Math.round(value * 1_000) : Number.NaN
-  if (!(factor >= 0 && factor <= 1_000_000)) return rejectValue(value, path, 'a number 0 to 1000')
+  if (!(factor >= 0 && factor <= 1_000_000))
+    return rejectValue(value, path, 'a number from 0 to 1000')
   return factor
 }
 
@@ -134,4 +135,4 @@ export function rejectField(path: string, reason: string): never {
 
 /** The error text for a setting that belongs in `ota.json`. */
 export const belongsInOtaJson = (name: string): string =>
-  `belongs to the program: say \`${name}\` in ota.json`
+  `is an app setting: set \`${name}\` in ota.json`

@@ -11,9 +11,9 @@ export function readRate(file: Section): number {
   const rate = file.section('rate')
   const perMinute = rate.get('perMinute', 0, (value, path) => {
     const count = readCount(value, path)
-    return count <= perMinuteMax ? count : rejectField(path, `is at most ${perMinuteMax}`)
+    return count <= perMinuteMax ? count : rejectField(path, `must be at most ${perMinuteMax}`)
   })
-  const hint = 'stages grow by themselves: say `perMinute`'
+  const hint = 'is not supported, since stages already grow: use `perMinute`'
   rejectKeys(rate, { base: hint, factor: hint, increaseOn: hint })
   rate.end()
   return perMinute
@@ -26,7 +26,8 @@ export function readRate(file: Section): number {
 export function withRateLimit(policy: Policy, perMinute: number): Policy {
   const { plan } = policy
   if (perMinute === 0) return policy
-  if (plan.small) rejectField('rate.perMinute', 'plan small goes node by node: leave it out')
+  if (plan.small)
+    rejectField('rate.perMinute', 'plan small upgrades nodes in turn: remove this field')
   const stages = plan.stages.map((stage, i) => {
     const previous = plan.stages[i - 1]
     const low = previous === undefined || previous.who !== stage.who ? 0 : previous.sharePpm

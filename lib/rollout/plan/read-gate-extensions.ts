@@ -64,10 +64,12 @@ export function readStrata(value: unknown, path: string): readonly string[] {
   const selectors = readList(value, path).map((item, i) => {
     const text = readText(item, `${path}[${i}]`).trim()
     const isValid = text.length <= stratumBytesMax && parseSelector(text) !== null
-    return isValid ? text : rejectField(`${path}[${i}]`, `"${text}" is not like "site = a"`)
+    return isValid
+      ? text
+      : rejectField(`${path}[${i}]`, `"${text}" is not a selector like "site = a"`)
   })
   if (selectors.length > strataMax)
     rejectField(path, `at most ${strataMax}, have ${selectors.length}`)
-  if (new Set(selectors).size < selectors.length) rejectField(path, 'two are the same')
+  if (new Set(selectors).size < selectors.length) rejectField(path, 'duplicate selector')
   return selectors
 }

@@ -88,13 +88,10 @@ export function readPolicyFile(
   const approval = readApprovalTerms(file, plain.others, plain.plan.nodes)
   const { selector } = plain.who
   if (selector !== '' && plain.plan.small) {
-    rejectField(
-      'selector',
-      'plan small asks every member in turn: take plan short, or give `stages`'
-    )
+    rejectField('selector', 'plan small includes every member: use plan short, or set `stages`')
   }
   if (selector !== '' && size === null)
-    rejectField('selector', 'say in `nodes` how many it chooses')
+    rejectField('selector', 'set `nodes` to the number of matching nodes')
   if (plain.plan.small) {
     const reason = 'plan small has no controls: use plan short, or leave them out'
     if (strata.length > 0) rejectField('gate.strata', reason)
@@ -114,7 +111,7 @@ export function readPolicyFile(
 function readChannel(value: unknown, path: string): string | null {
   const name = readOptional(value, path)
   if (name === null || /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) return name
-  return rejectValue(name, path, 'small letters, digits, dots and dashes')
+  return rejectValue(name, path, 'lower-case letters, digits, dots and dashes')
 }
 
 const readKind = oneOf<'params' | 'code' | 'stateful'>(['params', 'code', 'stateful'])
@@ -160,7 +157,7 @@ function readGate(file: Section, base: Policy): Policy['gate'] {
     windowsOpenMs: file.get(
       'windowsOpen',
       first,
-      fixedValue(first, readDuration, 'it is the first of `checkpoints`')
+      fixedValue(first, readDuration, 'must equal the first of `checkpoints`')
     ),
     failFast: file.get('failFast', gate.failFast, oneOf(['auto', 'off'])),
     checkpointsMs
@@ -208,7 +205,7 @@ function readHealth(file: Section, base: Policy): Policy['health'] {
   const loop = file.section('crashLoop')
   const { health } = base
   const { badForMs, crashMax, crashWithinMs, boots } = health
-  const fixedReason = 'three exits within a minute are a crash loop, on every node'
+  const fixedReason = 'cannot be changed: a crash loop is three exits within a minute'
   const result = {
     badForMs: file.get(
       'badFor',
@@ -231,7 +228,7 @@ function readHealth(file: Section, base: Policy): Policy['health'] {
   return result
 }
 
-const unsupported = 'is not something this version can follow'
+const unsupported = 'is not supported by this version'
 
 /** Reserved fields accept only their default value. */
 function readReserved(file: Section): void {
@@ -239,10 +236,12 @@ function readReserved(file: Section): void {
   file.get(
     'weightCap',
     true,
-    fixedValue(true, readFlag, 'it follows from the weights of invites: give none')
+    fixedValue(true, readFlag, 'cannot be disabled: issue invites without weights instead')
   )
   file.get('lateJoiners', 'currentStage', oneOf(['currentStage']))
-  file.get('era', null, (_, path) => rejectField(path, 'an era has a statement of its own'))
+  file.get('era', null, (_, path) =>
+    rejectField(path, 'eras are published separately: use `ota-publish era`')
+  )
 }
 
 function readEmptyList(value: unknown, path: string, hint = unsupported): readonly unknown[] {
@@ -252,5 +251,5 @@ function readEmptyList(value: unknown, path: string, hint = unsupported): readon
 /** Reads the fleet size. With a selector, this is the number of matching nodes. */
 function readSize(value: unknown, path: string): number {
   const nodes = readCount(value, path)
-  return nodes > 0 ? nodes : rejectField(path, 'is at least 1')
+  return nodes > 0 ? nodes : rejectField(path, 'must be at least 1')
 }

@@ -30,7 +30,7 @@ export function readPlan(
   const listed = file.get<readonly unknown[]>('stages', [], readList)
   const custom = options.custom || listed.length > 0
   if (base.plan.small && !custom) {
-    if (bakes !== null) rejectField('bake', 'plan small goes by reports: say `gate.checkpoints`')
+    if (bakes !== null) rejectField('bake', 'plan small has no bake time: set `gate.checkpoints`')
     return smallPolicy(base.plan.members, { ...base, plan })
   }
   const reporters = new Section(file.take('gate') ?? {}, 'gate')
@@ -64,7 +64,7 @@ function readStage(entry: Section, nodes: number): StageDraft {
   if (share !== null && count !== null)
     rejectField(entry.path, 'needs exactly one of share and count')
   if (count !== null && (count < 1 || count > nodes)) {
-    rejectField(entry.at('count'), `is between 1 and the ${nodes} nodes of the fleet`)
+    rejectField(entry.at('count'), `must be between 1 and the fleet size, ${nodes}`)
   }
   const stage = {
     who: 0,
@@ -76,9 +76,9 @@ function readStage(entry: Section, nodes: number): StageDraft {
   }
   rejectKeys(entry, {
     labels: 'nodes are assigned to stages by hash: use `selector` to target the release',
-    rank: 'plan `small` goes by rank',
-    perMinute: 'say `rate.perMinute`, for all stages',
-    window: 'say `windows`, for all stages'
+    rank: 'use plan `small` to upgrade in rank order',
+    perMinute: 'use `rate.perMinute`, which applies to all stages',
+    window: 'use `windows`, which applies to all stages'
   })
   entry.end()
   return stage
@@ -99,5 +99,5 @@ function readJitter(value: unknown, path: string): number {
 
 function readBakes(value: unknown, path: string): readonly number[] | null {
   const bakes = readList(value, path).map((bake, i) => readDuration(bake, `${path}[${i}]`))
-  return bakes.length === 0 ? rejectField(path, 'must name at least one time') : bakes
+  return bakes.length === 0 ? rejectField(path, 'must list at least one duration') : bakes
 }

@@ -15,7 +15,7 @@ export type FindRelease = (reference: string) => NamedRelease
 
 /** The resolver used when no network is available. It rejects every name. */
 export const rejectReleaseLookup: FindRelease = (reference) =>
-  rejectField('', `names the release "${reference}", and no network is followed here`)
+  rejectField('', `cannot look up the release "${reference}" without a network`)
 
 const waypointsMax = 16
 
@@ -26,8 +26,8 @@ export function readTargeting(file: Section, base: Policy, find: FindRelease): P
   const daemon = requires.get('daemon', '', readText)
   const eras = requires.get('eras', [], readEras)
   rejectKeys(requires, {
-    schema: 'it belongs to the program: say `state.from` in ota.json',
-    platform: 'a release is for the platforms of its packs'
+    schema: 'is an app setting: set `state.from` in ota.json',
+    platform: "is determined by the release's packs"
   })
   requires.end()
   return {
@@ -36,7 +36,7 @@ export function readTargeting(file: Section, base: Policy, find: FindRelease): P
       const isValid = text === '' || parseSelector(text) !== null
       return isValid
         ? text
-        : rejectField(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
+        : rejectField(path, `"${text}" is not a selector like "site = a and rack in (1, 2)"`)
     }),
     from: readFrom(file, find),
     barriers: file.get('barriers', [], (value, path) => readWaypoints(value, path, find)),
@@ -73,7 +73,7 @@ function readWaypoints(value: unknown, path: string, find: FindRelease): readonl
 function readEras(value: unknown, path: string): readonly string[] {
   const names = readList(value, path).map((item) => readText(item, path))
   const areNames = names.every((name) => /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name))
-  if (names.length > 16 || !areNames) rejectField(path, 'must be up to 16 names of eras')
+  if (names.length > 16 || !areNames) rejectField(path, 'must be up to 16 era names')
   return [...new Set(names)]
 }
 
@@ -84,7 +84,7 @@ function readRange(value: unknown, path: string): readonly [number, number] {
     return rejectField(path, 'must be the lowest and the highest version')
   }
   if (low < 1 || high < low || high > 255) {
-    return rejectField(path, `${low} to ${high} is no range of versions from 1 to 255`)
+    return rejectField(path, `${low} to ${high} is not a version range within 1 to 255`)
   }
   return [low, high]
 }

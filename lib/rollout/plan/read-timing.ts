@@ -34,14 +34,14 @@ export function readTime(file: Section, base: Policy, parseTime: TimeParser): Po
     reportMs: deadlines.get('report', gate.checkpointsMs[0] ?? time.reportMs, readDuration),
     retryHost: retry.get('host', time.retryHost, (value, path) => {
       const tries = readCount(value, path)
-      return tries <= 3 ? tries : rejectField(path, 'a node tries three times at most')
+      return tries <= 3 ? tries : rejectField(path, 'must be at most 3')
     }),
     retryTimedOut: retry.get(
       'timedOut',
       2,
       fixedValue(2, readCount, 'a start that times out counts as a failure')
     ),
-    maxParallel: file.get('maxParallel', 0, fixedValue(0, readCount, 'say `rate.perMinute`')),
+    maxParallel: file.get('maxParallel', 0, fixedValue(0, readCount, 'use `rate.perMinute`')),
     startAtMs: file.get('start', 0, timestampReader(parseTime)),
     endAtMs: file.get('end', 0, timestampReader(parseTime)),
     endBehavior: file.get('endBehavior', time.endBehavior, stopOnly),
@@ -66,7 +66,7 @@ function timestampReader(parseTime: TimeParser): (value: unknown, path: string) 
     if (typeof value === 'number') {
       const atMs = readCount(value, path)
       if (atMs === 0 || atMs >= minUnixMs) return atMs
-      return rejectField(path, `${value} is long past in unix ms: write a time as text`)
+      return rejectField(path, `${value} is too small for unix ms: write the time as a string`)
     }
     const atMs = typeof value === 'string' ? parseTime(value) : null
     return atMs ?? rejectValue(value, path, 'a time like "2026-11-21T18:00:00Z"')

@@ -50,23 +50,23 @@ function readWindow(entry: Section): Window {
       const text = readText(value, path)
       return (
         parseWeekdays(text) ??
-        rejectField(path, `"${text}" is not like "sat,sun", "mon-fri" or "daily"`)
+        rejectField(path, `must be days like "sat,sun", "mon-fri" or "daily", not "${text}"`)
       )
     }),
     startMinute: entry.get('start', -1, (value, path) => {
       const text = readText(value, path)
       return (
-        parseTimeOfDay(text) ?? rejectField(path, `"${text}" is not a time of the day like "02:00"`)
+        parseTimeOfDay(text) ?? rejectField(path, `"${text}" is not a time of day like "02:00"`)
       )
     }),
     lengthMs: entry.get('length', 0, readDuration),
     tz: entry.get('tz', 'UTC', readText)
   }
-  rejectKeys(entry, { cron: 'windows are weekly: say `days`, `start` and `length`' })
+  rejectKeys(entry, { cron: 'windows are weekly: use `days`, `start` and `length`' })
   entry.end()
   if (window.startMinute < 0)
     rejectField(entry.at('start'), 'is missing: write a time like "02:00"')
   const isInRange = window.lengthMs >= 10 * MINUTE && window.lengthMs <= 7 * DAY
-  if (!isInRange) rejectField(entry.at('length'), 'is from 10m to 7d')
+  if (!isInRange) rejectField(entry.at('length'), 'must be between 10m and 7d')
   return window
 }

@@ -39,7 +39,7 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
       : 'a params release does not restart nodes'
     if (policy.plan.small || kind === 'params') fail('gate.control', reason)
   }
-  if (time.endAtMs > 0 && time.endAtMs <= time.startAtMs) fail('end', 'comes after `start`')
+  if (time.endAtMs > 0 && time.endAtMs <= time.startAtMs) fail('end', 'must be after `start`')
   checkReservedFields(policy)
   time.windows.forEach(({ startMinute, lengthMs }, i) => {
     checkRange(`windows[${i}].start`, startMinute, 0, 24 * 60 - 1)
@@ -96,9 +96,9 @@ function checkPlan(plan: Policy['plan']): void {
   checkRange('fillWithin', plan.fillWithinMs, 1, 90 * DAY)
   if (plan.small) {
     checkRange('plan.members', plan.members, 1, 1_000)
-    if (plan.stages.length !== 1) fail('stages', 'plan small has one entry')
+    if (plan.stages.length !== 1) fail('stages', 'plan small must have exactly one stage')
   } else if (plan.members !== 0) {
-    fail('plan.members', 'only plan small names members')
+    fail('plan.members', 'is only valid for plan small')
   }
   let total = 0
   let previous: Stage | null = null
@@ -109,10 +109,11 @@ function checkPlan(plan: Policy['plan']): void {
     previous = stage
   })
   if (total > reportersPerRolloutMax) {
-    fail('stages', `${total} reporters in all, at most ${reportersPerRolloutMax}`)
+    fail('stages', `${total} reporters exceed the limit of ${reportersPerRolloutMax}`)
   }
   const last = plan.stages[plan.stages.length - 1]
-  if (last?.sharePpm !== PPM) fail(`stages[${plan.stages.length - 1}].share`, 'the last is 100 %')
+  if (last?.sharePpm !== PPM)
+    fail(`stages[${plan.stages.length - 1}].share`, 'the last stage must reach 100 %')
 }
 
 function checkStage(stage: Stage, i: number, small: boolean): void {
@@ -139,13 +140,13 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
   const path = `stages[${i}].share`
   if (previous.who === stage.who) {
     if (stage.sharePpm <= previous.sharePpm) {
-      fail(path, `shares rise, ${stage.sharePpm} ppm follows ${previous.sharePpm} ppm`)
+      fail(path, `shares must increase, but ${stage.sharePpm} ppm follows ${previous.sharePpm} ppm`)
     }
     return
   }
   if (previous.who < stage.who)
-    fail(`stages[${i}].who`, 'the nodes of the fixed release come first')
-  if (previous.sharePpm !== PPM) fail(path, 'the entries before end at 100 %')
+    fail(`stages[${i}].who`, 'stages for the nodes on the fixed release must come first')
+  if (previous.sharePpm !== PPM) fail(path, 'the preceding stages must end at 100 %')
 }
 
 function checkGate(gate: Policy['gate']): void {
@@ -162,11 +163,11 @@ function checkGate(gate: Policy['gate']): void {
   checkRange('gate.settle', gate.settleMs, 100, DAY)
   checkRange('gate.openHold', gate.openHoldMs, 0, 7 * DAY)
   checkRange('gate.windowsOpen', gate.windowsOpenMs, 0, DAY)
-  if (gate.checkpointsMs.length !== 5) fail('gate.checkpoints', 'exactly five ages')
+  if (gate.checkpointsMs.length !== 5) fail('gate.checkpoints', 'must list exactly five durations')
   gate.checkpointsMs.forEach((age, i) => {
     checkRange(`gate.checkpoints[${i}]`, age, 1, 90 * DAY)
     const previous = gate.checkpointsMs[i - 1] ?? 0
-    if (age <= previous) fail(`gate.checkpoints[${i}]`, 'ages rise')
+    if (age <= previous) fail(`gate.checkpoints[${i}]`, 'checkpoints must increase')
   })
 }
 
@@ -202,7 +203,7 @@ function checkRange(path: string, value: number, low: number, high: number): voi
 }
 
 function failUnsupported(path: string, value: string): never {
-  return fail(path, `${value} is not something this version can follow`)
+  return fail(path, `${value} is not supported by this version`)
 }
 
 function fail(path: string, reason: string): never {

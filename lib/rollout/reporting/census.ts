@@ -47,11 +47,11 @@ export function takeCensus(
 ): { readonly memory: CensusMemory | null; readonly say: readonly EvidenceDraft[] } {
   const { nowMs, memory, self, trustState } = input
   if (!self.member) return { memory: memory.census, say: [] }
-  const { alarm, newest } = options
+  const { alarm: wakeup, newest } = options
   const anchor = open?.id ?? trustState.network
   const name = open?.hex ?? toHex(anchor)
   const interval = censusInterval(nowMs)
-  alarm.reached((interval + 1) * HOUR)
+  wakeup.reached((interval + 1) * HOUR)
   const stored = memory.census
   const isSame = stored !== null && stored.anchor === name && stored.interval === interval
   const settleMs = newest?.rollout.policy.gate.settleMs ?? delayMsMax
@@ -70,7 +70,7 @@ export function takeCensus(
         ...absenceStateAt(input, interval)
       }
   // Wait until this node's membership is known; the entry would not count without it.
-  const isReady = alarm.reached(due.dueMs) && input.pool.seatOf(self.nodeKey) !== null
+  const isReady = wakeup.reached(due.dueMs) && input.pool.seatOf(self.nodeKey) !== null
   if (due.said || !isReady) return { memory: due, say: [] }
   // Small fleets are counted in full, including nodes that have just returned.
   const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
@@ -87,7 +87,7 @@ export function takeCensus(
  */
 export function takeEraCensus(
   input: DecideInput,
-  { alarm, newest }: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
+  { alarm: wakeup, newest }: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
 ): { readonly memory: EraSignalMemory | null; readonly say: readonly EvidenceDraft[] } {
   const { nowMs, memory, self, trustState, pool } = input
   const stored = memory.eraWord ?? null
@@ -96,14 +96,14 @@ export function takeEraCensus(
   if (seat === null) return { memory: stored, say: [] }
   const anchor = eraAnchor(input, seat.issuedMs)
   const interval = censusInterval(nowMs, tenMinutes)
-  alarm.reached((interval + 1) * tenMinutes.everyMs)
+  wakeup.reached((interval + 1) * tenMinutes.everyMs)
   const name = toHex(anchor)
   const reported = stored !== null && stored.interval === interval ? stored.told : []
   const isSame = stored !== null && stored.anchor === name && stored.interval === interval
   const windowMs = eraDelayMsMax
   const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, { interval, windowMs })
   const isReported = reported.includes(name)
-  if (isReported || !alarm.reached(dueMs)) {
+  if (isReported || !wakeup.reached(dueMs)) {
     return { memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported }, say: [] }
   }
   const sampled = isSampled(input, trustState.network, { interval, newest })

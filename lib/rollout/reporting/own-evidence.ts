@@ -38,12 +38,12 @@ export interface EnrolmentRequest {
 export function enrol(
   context: RolloutContext,
   run: Run,
-  { arm, stage, standing }: EnrolmentRequest
+  { arm, stage, standing: position }: EnrolmentRequest
 ): EvidenceUpdate {
   const { input } = context
   if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, say: [] }
-  const { stratum } = standing
-  const role = reporterRole(context, { arm, stage, standing })
+  const { stratum } = position
+  const role = reporterRole(context, { arm, stage, standing: position })
   const publishes = role === 'reporter'
   const dataMask = baselineMask(context)
   const isRestarted = arm === 'control' && role !== 'none' && restartsControls(context)
@@ -59,8 +59,8 @@ export function enrol(
     ...(isRestarted ? { restarts: true as const } : {})
   }
   const enrolled = role === 'reserve' ? { ...base, reserve: true } : base
-  const say = publishes ? [draftEnrolment(context, enrolled)] : []
-  return { run: { ...run, mine: [...run.mine, enrolled] }, say }
+  const evidence = publishes ? [draftEnrolment(context, enrolled)] : []
+  return { run: { ...run, mine: [...run.mine, enrolled] }, say: evidence }
 }
 
 /** Bit mask of the policy's metrics for which this node has a baseline. */
@@ -113,12 +113,12 @@ function reporterRole(
   context: RolloutContext,
   options: EnrolmentRequest
 ): 'reporter' | 'reserve' | 'none' {
-  const { arm, stage, standing } = options
+  const { arm, stage, standing: position } = options
   const { facts, input } = context
   const band = facts.rollout.bands.list[stage - 1]
   if (band === undefined || !mayReport(context, options)) return 'none'
   const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
-  const place = { stage, arm, stratum: standing.stratum, rank }
+  const place = { stage, arm, stratum: position.stratum, rank }
   const isBelow = rank < (arm === 'treated' ? band.lineT : band.lineC)
   if (isBelow && input.pool.lacksReport(facts.hex, place)) return 'reporter'
   const [k, more] = arm === 'treated' ? [band.kT, band.moreT] : [band.kC, band.moreC]
@@ -126,11 +126,14 @@ function reporterRole(
   return isReserve ? 'reserve' : 'none'
 }
 
-function mayReport(context: RolloutContext, { arm, stage, standing }: EnrolmentRequest): boolean {
+function mayReport(
+  context: RolloutContext,
+  { arm, stage, standing: position }: EnrolmentRequest
+): boolean {
   const { input, facts } = context
   const { rollout } = facts
   const { nodeKey, member } = input.self
-  const { seat, u, stratum } = standing
+  const { seat, u, stratum } = position
   if (!member || seat === null) return false
   if (rollout.excluded.has(toHex(nodeKey))) return false
   if (seat.issuedMs >= rollout.reportersBeforeMs) return false
@@ -147,7 +150,7 @@ export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdat
     over && (reserve !== true || publishes || run.calledUp !== true)
   if (run.mine.every(isQuiet)) return { run, say: [] }
   let next = run
-  const say: EvidenceDraft[] = []
+  const evidence: EvidenceDraft[] = []
   run.mine.forEach((enrolled, i) => {
     const update = enrolled.over ? null : nextOutcome(context, next, enrolled)
     if (update !== null) next = applyUpdate(next, i, update)
@@ -155,9 +158,9 @@ export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdat
     const called = callUp(context, next, current)
     if (called !== null) next = applyUpdate(next, i, called)
     // Reserve reporters record outcomes without publishing them.
-    say.push(...(called?.say ?? (current.speaks ? (update?.say ?? []) : [])))
+    evidence.push(...(called?.say ?? (current.speaks ? (update?.say ?? []) : [])))
   })
-  return { run: next, say }
+  return { run: next, say: evidence }
 }
 
 function nextOutcome(
@@ -184,11 +187,11 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
   const place = { stage, arm, stratum, rank, calledUp: true }
   if (!input.pool.lacksReport(facts.hex, place)) return null
-  const say = [draftEnrolment(context, enrolled)]
+  const evidence = [draftEnrolment(context, enrolled)]
   const result = failed === undefined ? 'ok' : 'fail'
   const { cause, tries } = failed ?? { cause: 'none' as const, tries: 0 }
-  if (seq > 0) say.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
-  return { mine: { ...enrolled, speaks: true }, say }
+  if (seq > 0) evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
+  return { mine: { ...enrolled, speaks: true }, say: evidence }
 }
 
 interface OutcomeUpdate {
@@ -239,10 +242,10 @@ function failedUpgradeOutcome(
   const isFirst = tries === 1 && others === 0 && enrolled.seq === 0 && allowsRetry(context)
   if (isFirst) {
     // An `ok` at checkpoint 0 is not a success. It means "one attempt failed, still alive".
-    const say = [
+    const evidence = [
       draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })
     ]
-    return { mine: { ...enrolled, seq: 1 }, say, run: memory }
+    return { mine: { ...enrolled, seq: 1 }, say: evidence, run: memory }
   }
   const age = input.nowMs - treatment.startedMs
   const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
@@ -296,20 +299,20 @@ function checkpointOutcome(
   enrolled: OwnEnrolment,
   { sinceMs, tries }: { readonly sinceMs: number; readonly tries: number }
 ): OutcomeUpdate | null {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { loopedMs = null, isBad = false } = input.node.health ?? {}
   const seq = checkpointsPassed(context, input.nowMs - sinceMs)
   if (loopedMs !== null && loopedMs > sinceMs) {
     const next = Math.min(5, Math.max(enrolled.seq, seq) + 1)
     return recordFailure(context, enrolled, { seq: next, cause: 'crash-loop', tries: tries + 1 })
   }
-  for (let c = seq; c < 5; c++) alarm.reached(sinceMs + checkpointMs(context, c))
+  for (let c = seq; c < 5; c++) wakeup.reached(sinceMs + checkpointMs(context, c))
   // Small plans reserve checkpoint 0 for announcing a retry.
   if (seq <= enrolled.seq || (facts.rollout.bands.small && seq < 2)) return null
   if (isBad) return recordFailure(context, enrolled, { seq, cause: 'health', tries: tries + 1 })
   const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
-  const say = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
-  return { mine: { ...current, seq, over: seq >= 5 }, say }
+  const evidence = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
+  return { mine: { ...current, seq, over: seq >= 5 }, say: evidence }
 }
 
 /** A failure is a node's final outcome in a stage. */
@@ -318,8 +321,11 @@ function recordFailure(
   enrolled: OwnEnrolment,
   { seq, cause, tries }: { readonly seq: number; readonly cause: Cause; readonly tries: number }
 ): OutcomeUpdate {
-  const say = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
-  return { mine: { ...enrolled, seq, over: true, ...reserveFailure(enrolled, cause, tries) }, say }
+  const evidence = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
+  return {
+    mine: { ...enrolled, seq, over: true, ...reserveFailure(enrolled, cause, tries) },
+    say: evidence
+  }
 }
 
 function checkpointsPassed(context: RolloutContext, ageMs: number): number {

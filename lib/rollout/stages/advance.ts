@@ -25,12 +25,12 @@ export function advanceRun(context: RolloutContext, run: Run): Run {
  */
 export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
-  const reading = input.pool.verdicts(facts.hex)
-  if (reading.tag !== 'halted' && reading.tag !== 'completed') return run
+  const verdict = input.pool.verdicts(facts.hex)
+  if (verdict.tag !== 'halted' && verdict.tag !== 'completed') return run
   if (run.phase === 'halted' || run.phase === 'completed' || run.phase === 'ended') return run
   const lacksEvidence = run.away || run.phase === 'waiting' || !isCovered(context, run)
   if (!lacksEvidence) return run
-  return reading.tag === 'halted'
-    ? { ...run, phase: 'halted', haltStage: reading.stage, away: true }
+  return verdict.tag === 'halted'
+    ? { ...run, phase: 'halted', haltStage: verdict.stage, away: true }
     : { ...run, phase: 'completed', away: true }
 }

@@ -97,8 +97,8 @@ export function isSettled(context: RolloutContext, sinceMs: number): boolean {
 }
 
 /** Sync progress raises no event, so poll again within the settle period. */
-function scheduleRecheck({ input, facts, alarm }: RolloutContext): false {
-  alarm.reached(input.nowMs + Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4)))
+function scheduleRecheck({ input, facts, alarm: wakeup }: RolloutContext): false {
+  wakeup.reached(input.nowMs + Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4)))
   return false
 }
 
@@ -116,12 +116,12 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
   if (rollout.bands.small) return true
-  const fold = input.pool.fold(facts.hex)
+  const aggregate = input.pool.fold(facts.hex)
   const nodes = Math.min(rollout.bands.nodes, input.pool.census(input.nowMs).nodes || Infinity)
   return rollout.bands.list.every((band) => {
     // A partitioned node sees only part of the reports of finished stages (S63).
     if (band.stage >= run.stage) return true
-    const have = fold.stages[band.stage]
+    const have = aggregate.stages[band.stage]
     const { treatedPpm, controlsPpm } = armsAt(context, band)
     if (have === undefined) return nodes * treatedPpm <= tinyNodes * PPM
     const expected = Math.min(band.kT, (nodes * treatedPpm) / PPM)
@@ -157,16 +157,20 @@ export interface SuspensionCause {
 }
 
 /** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
-export function suspensionCause({ input, facts, alarm }: RolloutContext): SuspensionCause | null {
+export function suspensionCause({
+  input,
+  facts,
+  alarm: wakeup
+}: RolloutContext): SuspensionCause | null {
   if (facts.paused) return { text: 'paused by the signers', byPeople: true }
   const checkInput = authorityCheckInput(input)
   const brake = checkBrake(checkInput, facts)
   if (!brake.ok) {
     const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
-    if (untilMs !== null) alarm.reached(untilMs)
+    if (untilMs !== null) wakeup.reached(untilMs)
     return { text: brake.text, byPeople: true }
   }
-  const text = unmetPrecondition({ input, facts, alarm }, checkInput)
+  const text = unmetPrecondition({ input, facts, alarm: wakeup }, checkInput)
   return text === null ? null : { text, byPeople: false }
 }
 
@@ -175,16 +179,16 @@ export function suspensionReason(context: RolloutContext): string | null {
 }
 
 /** The text of the first missing approval, or null. Schedules a wakeup for when it may change. */
-function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, alarm: NextWakeup) {
+function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, wakeup: NextWakeup) {
   const { policy } = known.body
   const changeTimes = [nextVoteChangeMs(input, hex, policy), endorsementExpiryMs(input, hex)]
-  for (const atMs of changeTimes) if (atMs !== null) alarm.reached(atMs)
+  for (const atMs of changeTimes) if (atMs !== null) wakeup.reached(atMs)
   const results = [checkVotes(input, hex, policy), checkEndorsement(input, hex, policy)]
   return results.find(({ ok }) => !ok)?.text ?? null
 }
 
 function unmetPrecondition(
-  { input, facts, alarm }: RolloutContext,
+  { input, facts, alarm: wakeup }: RolloutContext,
   checkInput: AuthorityCheckInput
 ): string | null {
   if (facts.invalid !== null) return facts.invalid
@@ -192,14 +196,14 @@ function unmetPrecondition(
   if (!trust.ok) return trust.text
   const attested = checkAttestations(checkInput, facts)
   if (!attested.ok) return attested.text
-  const approval = missingApproval(input, facts, alarm)
+  const approval = missingApproval(input, facts, wakeup)
   if (approval !== null) return approval
   const { time } = facts.rollout.policy
-  if (time.startAtMs > 0 && !alarm.reached(time.startAtMs)) {
+  if (time.startAtMs > 0 && !wakeup.reached(time.startAtMs)) {
     return `it starts in ${formatTimeSpan(time.startAtMs - input.nowMs)}`
   }
-  const isOver = time.endAtMs > 0 && alarm.reached(time.endAtMs)
-  return isOver ? 'the time of the rollout is over' : null
+  const isOver = time.endAtMs > 0 && wakeup.reached(time.endAtMs)
+  return isOver ? 'the rollout is past its end time' : null
 }
 
 /** A node's position in the rollout order of a release. */
@@ -231,9 +235,9 @@ export function rolloutPosition(context: RolloutContext): RolloutPosition {
 export function stageByWeight(context: RolloutContext): number {
   const { input, facts } = context
   if (facts.rollout.bands.small) return 0
-  const held = input.pool.heldByWeight(facts.hex)
-  if (held.size === 0) return 0
-  const stage = held.get(toHex(input.self.nodeKey)) ?? 0
+  const delayedNodes = input.pool.heldByWeight(facts.hex)
+  if (delayedNodes.size === 0) return 0
+  const stage = delayedNodes.get(toHex(input.self.nodeKey)) ?? 0
   return stage === 0 || populationOf(stratumOf(context)) === 1 ? 0 : stage
 }
 

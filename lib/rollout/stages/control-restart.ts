@@ -51,13 +51,13 @@ export function findRestartBlock(input: DecideInput): string | null {
   return suspensionReason(context) ?? firstOperatorBlock(context)?.text ?? null
 }
 
-const noRollout = 'no rollout asks for it any more'
+const noRollout = 'no rollout requires the restart any more'
 
 /** A suffix for the `place` condition that describes an exclusion or restart; otherwise empty. */
 export function armText(context: RolloutContext, run: Run): string {
   const reason = exclusionReason(context)
   if (reason !== null) return `; excluded from the comparison: ${reason}`
-  if (dueRestart(run) !== undefined) return '; a control, which first restarts what it runs'
+  if (dueRestart(run) !== undefined) return '; control node, restart pending'
   const isDone = run.mine.some(({ restarts, sinceMs }) => restarts && sinceMs !== undefined)
-  return isDone ? '; a control, which has restarted what it runs' : ''
+  return isDone ? '; control node, restarted' : ''
 }

@@ -9,18 +9,18 @@ import { armsAt, bandAt, suspensionReason, type RolloutContext } from './context
 export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
   const { input, facts } = context
   const { rollout } = facts
-  const fold = input.pool.fold(facts.hex)
+  const aggregate = input.pool.fold(facts.hex)
   const band = bandAt(context, run.stage)
   const next = bandAt(context, run.stage + 1)
   const soloReason = soloStallReason(context, run)
   if (soloReason !== null) return [soloReason]
   if (run.bakeMs === null && band !== undefined) {
-    const { treated = 0, controls = 0 } = fold.stages[run.stage] ?? {}
+    const { treated = 0, controls = 0 } = aggregate.stages[run.stage] ?? {}
     return [`${treated} of ${band.qT} treated nodes and ${controls} of ${band.qC} controls report`]
   }
   const reasons: string[] = []
   const isHoldExpired = isOpenHoldOver(context, run)
-  const done = fold.stages[run.stage]?.treatedDone ?? 0
+  const done = aggregate.stages[run.stage]?.treatedDone ?? 0
   // Require 90 % of the nodes that were enrolled when the bake began.
   const need = Math.ceil((run.enrolledAtBake * 9) / 10)
   if (done < need && !isHoldExpired)
@@ -28,7 +28,7 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const stepPpm = nextStepPpm(context, run)
   // Skip the safety test for nodes on a broken release: staying is no safer.
   const needsSafetyTest = band?.who !== 1 && !isHoldExpired
-  if (needsSafetyTest && !isNextStepSafe(fold, rollout, { stepPpm, nowMs: input.nowMs })) {
+  if (needsSafetyTest && !isNextStepSafe(aggregate, rollout, { stepPpm, nowMs: input.nowMs })) {
     reasons.push('too few reports to be sure of the next step')
   }
   if (next?.approve === 1 && facts.widenTo < next.stage) {
@@ -65,7 +65,7 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
     context.facts.rollout
   )
   if (ceilingLg >= thresholds(context.facts.rollout).ceiling) {
-    reasons.push('more treated nodes fail than the ceiling allows, whatever controls say')
+    reasons.push('the failure rate of treated nodes is above the hard ceiling')
   }
   return [...reasons, ...exceededStops(context)]
 }
@@ -75,23 +75,23 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
  * in total. After that each node relies on its local checks (S61).
  */
 export function isOpenHoldOver(
-  { input, facts, alarm }: RolloutContext,
+  { input, facts, alarm: wakeup }: RolloutContext,
   { openHeldMs }: Run
 ): boolean {
   if (!input.pool.isOpen || openHeldMs === undefined) return false
-  return alarm.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)
+  return wakeup.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)
 }
 
 /** Describes the policy's fixed thresholds that are exceeded. */
 function exceededStops({ input, facts }: RolloutContext): readonly string[] {
   const stops = stopsOf(facts.rollout.policy) ?? []
   if (stops.length === 0) return []
-  const fold = input.pool.fold(facts.hex)
+  const aggregate = input.pool.fold(facts.hex)
   return stops.flatMap((stop) => {
-    const silent = () => fold.silence(input.nowMs).treated
-    const bad = stop.what === 'failed' ? fold.failed : silent()
-    if (!exceedsStop(stop, { bad, of: fold.n })) return []
+    const silent = () => aggregate.silence(input.nowMs).treated
+    const bad = stop.what === 'failed' ? aggregate.failed : silent()
+    if (!exceedsStop(stop, { bad, of: aggregate.n })) return []
     const bound = stop.sharePpm === null ? `${stop.count}` : `${stop.sharePpm / 10_000} %`
-    return [`${bad} of ${fold.n} treated nodes ${stop.what}, more than ${bound}`]
+    return [`${bad} of ${aggregate.n} treated nodes ${stop.what}, more than ${bound}`]
   })
 }

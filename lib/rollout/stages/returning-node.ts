@@ -40,11 +40,11 @@ export function effectiveStartMs(context: RolloutContext, run: Run): number {
 export function isReportNeeded(
   context: RolloutContext,
   run: Run,
-  standing: RolloutPosition
+  position: RolloutPosition
 ): boolean {
   if (run.solo) return true
   const quota = bandAt(context, run.stage)?.qT ?? 0
-  return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, standing })
+  return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, standing: position })
 }
 
 /** Describes the quiet period for `why`, or returns null. */
@@ -52,5 +52,5 @@ export function describeQuietPeriod(context: RolloutContext, run: Run): string |
   const { input } = context
   if (!isInQuietPeriod(context, run)) return null
   const left = formatTimeSpan((quietEndMs(context, run) ?? input.nowMs) - input.nowMs)
-  return `away for more than a week, it reports nothing for ${left} yet`
+  return `offline for more than a week, reporting resumes in ${left}`
 }

@@ -24,13 +24,13 @@ type ShadowState = 'open' | 'failed' | 'passed' | 'unchecked'
  * time the result is `unchecked`, and a solo canary goes first.
  */
 function shadowState(context: RolloutContext, run: Run): ShadowState {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { others } = facts.rollout.policy
   const results = input.pool.shadows(facts.hex)
   if (isFailed(context, results)) return 'failed'
   const finished = results.ok + results.failed
   if (results.ok > 0 && finished >= requiredShadows(context)) return 'passed'
-  if (!alarm.reached(run.startMs + others.waitMs)) return 'open'
+  if (!wakeup.reached(run.startMs + others.waitMs)) return 'open'
   return results.ok > 0 ? 'passed' : 'unchecked'
 }
 
@@ -45,7 +45,7 @@ export function leaveShadow(
   previous: Run,
   fill: (run: Run, stage: number, nowMs: number) => Run
 ): Run {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { nowMs } = input
   const run = applySuspension(context, previous)
   if (suspensionReason(context) !== null) return run
@@ -54,7 +54,7 @@ export function leaveShadow(
   if (state === 'failed') {
     // With open membership, evidence only holds for a limited time and never halts (S61).
     if (!input.pool.isOpen) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
-    if (!alarm.reached(run.startMs + gate.openHoldMs)) return run
+    if (!wakeup.reached(run.startMs + gate.openHoldMs)) return run
     return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
   }
   if (state === 'passed') return fill(run, 1, nowMs)
@@ -73,14 +73,14 @@ export function isShadowTurn(
   run: Run,
   { u, seat, stage }: RolloutPosition
 ): boolean {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { rollout, hex } = facts
   if (run.phase !== 'shadow' || run.stood || stage !== 1 || run.toldShadow === true) return false
   if (!input.self.member || seat === null || seat.issuedMs >= rollout.reportersBeforeMs)
     return false
   if (rollout.excluded.has(toHex(input.self.nodeKey))) return false
   const ticks = shadowTicks(rollout, u)
-  if (!alarm.reached(run.startMs + ticks * rollout.policy.gate.settleMs)) return false
+  if (!wakeup.reached(run.startMs + ticks * rollout.policy.gate.settleMs)) return false
   return input.pool.lacksShadow(hex, u)
 }
 
@@ -124,11 +124,11 @@ export function reportShadow(
 export function shadowText({ input, facts }: RolloutContext, run: Run): string {
   const { ok, failed, unable, causes } = input.pool.shadows(facts.hex)
   const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
-  const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not look`
-  if (facts.rollout.policy.others.shadow === 'off') return 'no shadows asked for'
+  const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not run`
+  if (facts.rollout.policy.others.shadow === 'off') return 'no shadows required'
   if (run.phase === 'shadow') return `first shadows: ${results}`
-  if (run.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadows are over'
-  return `unchecked, which is no pass: ${results}${run.solo ? '; one node goes first, alone' : ''}`
+  if (run.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadow phase finished'
+  return `unchecked, no shadow passed: ${results}${run.solo ? '; one node upgrades first' : ''}`
 }
 
 function isFailed(context: RolloutContext, results: ShadowSummary): boolean {

@@ -15,7 +15,7 @@ interface Queue {
  * applies this to itself too, or it would upgrade together with those that skipped it.
  */
 export function updateQueue(context: RolloutContext, run: Run, { waiting, free }: Queue): Run {
-  const { input, alarm } = context
+  const { input, alarm: wakeup } = context
   const { nowMs } = input
   const ownKey = toHex(input.self.nodeKey)
   const front: Record<string, number> = {}
@@ -25,7 +25,7 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
   const hasBacklog = waiting.length > next.length
   for (const { hex } of next) {
     const sinceMs = (hex === ownKey ? run.nextMs : run.front[hex]) ?? nowMs
-    if (hasBacklog && alarm.reached(sinceMs + turnTimeoutMs(context, hex === ownKey))) {
+    if (hasBacklog && wakeup.reached(sinceMs + turnTimeoutMs(context, hex === ownKey))) {
       late = [...late.filter((other) => other !== hex), hex]
     } else front[hex] = sinceMs
   }

@@ -116,32 +116,34 @@ export function smallReasons(
   const reasons = suspension === null ? [] : [suspension]
   if (progress.silent > 1)
     reasons.push(`${progress.silent} nodes switched and did not report in time`)
-  if (progress.retrying) reasons.push('a failed node waits for its one retry')
+  if (progress.retrying) reasons.push('a failed node is waiting to retry')
   return reasons
 }
 
 /** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
 export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   if (run.phase !== 'filling' || run.nextMs === null || suspensionReason(context) !== null)
     return false
   // After a brake ends, wait a full bake, which in a small plan lasts until checkpoint 1.
   const lapsedMs = run.lapsedMs ?? null
-  if (lapsedMs !== null && !alarm.reached(lapsedMs + checkpointMs(context, 1))) return false
+  if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, 1))) return false
   const { settleMs } = facts.rollout.policy.gate
-  return alarm.reached(run.nextMs + settleMs) && isSettled(context, run.nextMs) && input.self.member
+  return (
+    wakeup.reached(run.nextMs + settleMs) && isSettled(context, run.nextMs) && input.self.member
+  )
 }
 
 function leaveWaiting(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { policy } = facts.rollout
   if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
-  if (policy.time.startAtMs > 0 && !alarm.reached(policy.time.startAtMs)) return run
+  if (policy.time.startAtMs > 0 && !wakeup.reached(policy.time.startAtMs)) return run
   return { ...run, phase: 'filling', stage: 1, startMs: input.nowMs }
 }
 
 function stepActive(context: RolloutContext, run: Run): Run {
-  const { input, alarm } = context
+  const { input, alarm: wakeup } = context
   const { nowMs } = input
   const progress = smallPlanProgress(context, run)
   if (mustHalt(context, progress)) return beginHalt(context, run)
@@ -151,16 +153,16 @@ function stepActive(context: RolloutContext, run: Run): Run {
   if (run.stood || isSilent || progress.tries >= 2) {
     // Suspended time does not count towards the hold.
     const since = run.stood ? null : (run.heldSinceMs ?? nowMs)
-    const held: Run =
+    const onHold: Run =
       run.phase === 'hold' && run.heldSinceMs === since && run.nextMs === null
         ? run
         : { ...run, phase: 'hold', heldSinceMs: since, nextMs: null }
-    if (since === null || progress.silent < 2) return held
-    if (!alarm.reached(since + 4 * checkpointMs(context, 1))) return held
+    if (since === null || progress.silent < 2) return onHold
+    if (!wakeup.reached(since + 4 * checkpointMs(context, 1))) return onHold
     // Without failures, continue one node at a time with doubled deadlines. Otherwise stall.
     return progress.tries === 0
-      ? { ...held, phase: 'filling', doubled: true, heldSinceMs: null }
-      : { ...held, phase: 'stalled' }
+      ? { ...onHold, phase: 'filling', doubled: true, heldSinceMs: null }
+      : { ...onHold, phase: 'stalled' }
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run
   if (
@@ -191,13 +193,16 @@ function beginHalt({ input }: RolloutContext, run: Run): Run {
  * With open membership anyone can create keys, so reports or silence delay a node for at most
  * `openHold` in total. It then upgrades after its own drawn delay, using local checks (S61).
  */
-function isOpenWaitOver({ input, facts, alarm }: RolloutContext, { startMs, stage }: Run): boolean {
+function isOpenWaitOver(
+  { input, facts, alarm: wakeup }: RolloutContext,
+  { startMs, stage }: Run
+): boolean {
   if (!input.pool.isOpen || stage === 0) return false
   const { lottery, policy } = facts.rollout
   const turnMs = (policy.gate.checkpointsMs[1] ?? 0) * policy.plan.members
   const u = jitterDraw({ lottery, stage, nodeKey: input.self.nodeKey })
   const drawnMs = Number((BigInt(turnMs) * u) >> 64n)
-  return alarm.reached(startMs + policy.gate.openHoldMs + drawnMs)
+  return wakeup.reached(startMs + policy.gate.openHoldMs + drawnMs)
 }
 
 function proceedIndependently({ input }: RolloutContext, run: Run): Run {
@@ -207,7 +212,7 @@ function proceedIndependently({ input }: RolloutContext, run: Run): Run {
 
 /** Complete when all live members succeeded and the last one has reached checkpoint 2. */
 function isCompleted(context: RolloutContext, progress: SmallPlanProgress): boolean {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   if (progress.good === 0 || progress.inFlight > 0 || progress.retrying) return false
   // Nodes held by their operators must not block the channel forever.
   if (progress.waiting.some((member) => !member.heldBack)) return false
@@ -216,7 +221,7 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
     const hasResult = hasSucceeded(reporter) || reporter.live.result === 'fail'
     return (
       !reporter.conflict &&
-      (hasResult || !alarm.reached(reporter.heardMs + checkpointMs(context, 4)))
+      (hasResult || !wakeup.reached(reporter.heardMs + checkpointMs(context, 4)))
     )
   })
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
@@ -235,18 +240,18 @@ function hasFailed({ input, facts }: RolloutContext): boolean {
 }
 
 function confirmHalt(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const crossedMs = run.crossedMs ?? input.nowMs
   if (smallPlanProgress(context, run).tries < 2) {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
   }
   const { settleMs } = facts.rollout.policy.gate
-  const isOver = alarm.reached(crossedMs + settleMs)
+  const isOver = wakeup.reached(crossedMs + settleMs)
   if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) {
     return { ...run, phase: 'halted' }
   }
   const timeoutMs = Math.max(checkpointMs(context, 1), 4 * settleMs)
-  return alarm.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
+  return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }
 
 /** Success is an `ok` at checkpoint 1 or later. Checkpoint 0 only announces a retry. */

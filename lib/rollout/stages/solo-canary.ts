@@ -15,10 +15,10 @@ interface SoloProgress {
   readonly nextMs: number
 }
 
-function soloProgress({ input, facts, alarm }: RolloutContext, run: Run): SoloProgress {
+function soloProgress({ input, facts, alarm: wakeup }: RolloutContext, run: Run): SoloProgress {
   const { time } = facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
-  const bakeMs = checkpointMs({ input, facts, alarm }, 1)
+  const bakeMs = checkpointMs({ input, facts, alarm: wakeup }, 1)
   let lost = 0
   let isUnderWay = false
   let nextMs = run.startMs
@@ -26,7 +26,7 @@ function soloProgress({ input, facts, alarm }: RolloutContext, run: Run): SoloPr
     if (reporter.arm !== 'treated') continue
     const hasFailed = reporter.live.result === 'fail'
     const untilMs = reporter.heardMs + bakeMs + (hasFailed ? 0 : graceMs)
-    if (hasFailed || alarm.reached(untilMs)) lost++
+    if (hasFailed || wakeup.reached(untilMs)) lost++
     else isUnderWay = true
     nextMs = Math.max(nextMs, untilMs)
   }
@@ -38,10 +38,10 @@ function soloProgress({ input, facts, alarm }: RolloutContext, run: Run): SoloPr
  * create keys, so silent canaries delay the others for at most `openHold` (S61).
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   if (!run.solo) return run
   const { openHoldMs } = facts.rollout.policy.gate
-  const isExpired = input.pool.isOpen && alarm.reached(run.startMs + openHoldMs)
+  const isExpired = input.pool.isOpen && wakeup.reached(run.startMs + openHoldMs)
   const mayOpen = isExpired || input.pool.reporters(facts.hex).some(hasBaked)
   return mayOpen ? { ...run, solo: false, startMs: input.nowMs } : run
 }
@@ -55,7 +55,7 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
   if (!run.solo || context.input.pool.isOpen) return null
   const { lost } = soloProgress(context, run)
   if (lost < canariesMax) return null
-  return `${lost} nodes went alone, and none of them reported success`
+  return `${lost} solo canaries upgraded, and none reported success`
 }
 
 /**
@@ -63,12 +63,12 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
  * `settle` until a node falls below it.
  */
 export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   if (run.mine.some(({ arm }) => arm === 'treated')) return true
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
-  if (lost >= canariesMax || isUnderWay || !alarm.reached(nextMs)) return false
+  if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
-  alarm.reached(nextMs + (ticks + 1) * settleMs)
+  wakeup.reached(nextMs + (ticks + 1) * settleMs)
   return u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(facts.rollout.bands.nodes)
 }

@@ -62,9 +62,9 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { policy } = facts.rollout
   if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
   if (bandAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
-  const reading = input.pool.verdicts(facts.hex)
-  if (reading.tag === 'stage' && reading.stage > 1) {
-    return { ...startStage(run, reading.stage, input.nowMs), away: true }
+  const verdict = input.pool.verdicts(facts.hex)
+  if (verdict.tag === 'stage' && verdict.stage > 1) {
+    return { ...startStage(run, verdict.stage, input.nowMs), away: true }
   }
   // A params release has no new program to run in a shadow.
   const isSkipped = policy.others.shadow === 'off' || facts.known.body.kind === 'params'
@@ -89,13 +89,13 @@ function startStage(run: Run, stage: number, nowMs: number): Run {
 /** Checks the halt threshold, then the hold threshold (with hysteresis), then the phase's exit. */
 function stepActive(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
-  const fold = input.pool.fold(facts.hex)
+  const aggregate = input.pool.fold(facts.hex)
   const bounds = thresholds(facts.rollout)
   // With open membership evidence never halts, or Sybil nodes could freeze the fleet (S61).
   if (!input.pool.isOpen && hasHaltEvidence(context)) {
     return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
   }
-  const lg = holdLg(fold, facts.rollout, input.nowMs)
+  const lg = holdLg(aggregate, facts.rollout, input.nowMs)
   const held = run.held ? lg >= bounds.holdExit : lg >= bounds.hold
   const next = endSoloIfPassed(context, held === run.held ? run : { ...run, held })
   const widened = widenByQuorum(context, next)
@@ -146,11 +146,11 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
 }
 
 function leaveFilling(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const band = bandAt(context, run.stage)
   if (band === undefined) return followMajority(context, run)
-  const fold = input.pool.fold(facts.hex)
-  const counts = fold.stages[run.stage]
+  const aggregate = input.pool.fold(facts.hex)
+  const counts = aggregate.stages[run.stage]
   const treated = counts?.treated ?? 0
   const controls = counts?.controls ?? 0
   const { nowMs } = input
@@ -172,16 +172,16 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
   // Skip a tiny stage that the draw left empty. Silence in a larger stage is not chance.
   const isTiny = nodes * treatedPpm <= tinyNodes * PPM
-  if (treated === 0 && isTiny && alarm.reached(run.startMs + band.bakeMs / 2)) {
+  if (treated === 0 && isTiny && wakeup.reached(run.startMs + band.bakeMs / 2)) {
     return bandAt(context, run.stage + 1) === undefined
       ? run
       : startStage(run, run.stage + 1, nowMs)
   }
-  if (!alarm.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
+  if (!wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
     return followMajority(context, run)
   }
   const isHalfFilled =
-    !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && fold.failed === 0
+    !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && aggregate.failed === 0
   return isHalfFilled
     ? { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
     : { ...run, phase: 'stalled' }
@@ -198,14 +198,14 @@ function effectiveQuota(
 }
 
 function leaveBaking(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const band = bandAt(context, run.stage)
   if (band === undefined || run.bakeMs === null) return run
   if (run.stood) return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
   const jumped = followMajority(context, run)
   if (jumped !== run) return jumped
   const hard = evidenceToHold(context, run)
-  const isBaked = alarm.reached(run.bakeMs + effectiveBakeMs(context, run, band) * run.bakeTimes)
+  const isBaked = wakeup.reached(run.bakeMs + effectiveBakeMs(context, run, band) * run.bakeTimes)
   const soft = isBaked ? reasonsToWait(context, run) : []
   if (hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
@@ -215,19 +215,21 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   }
   const since = run.heldSinceMs ?? input.nowMs
   // Waiting alone may never decide, so call up the reserve reporters after one more bake.
-  const calledUp = run.calledUp === true || alarm.reached(since + band.bakeMs)
+  const calledUp = run.calledUp === true || wakeup.reached(since + band.bakeMs)
   const isSame = run.phase === 'hold' && run.heldSinceMs === since && run.calledUp === calledUp
   const open = input.pool.isOpen ? { openHeldMs: run.openHeldMs ?? since } : {}
-  const held: Run = isSame ? run : { ...run, ...open, phase: 'hold', heldSinceMs: since, calledUp }
-  if (input.pool.isOpen && !isOpenHoldOver(context, held)) return held
-  if (!alarm.reached(since + stallBakes * band.bakeMs)) return held
+  const onHold: Run = isSame
+    ? run
+    : { ...run, ...open, phase: 'hold', heldSinceMs: since, calledUp }
+  if (input.pool.isOpen && !isOpenHoldOver(context, onHold)) return onHold
+  if (!wakeup.reached(since + stallBakes * band.bakeMs)) return onHold
   const hasNoFailures = hard.length === 0 && input.pool.fold(facts.hex).failed === 0
   const next = bandAt(context, run.stage + 1)
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
   if (hasNoFailures && next !== undefined && next.approve === 0 && isSmallSample(context)) {
     return { ...startStage(run, run.stage + 1, input.nowMs), bakeTimes: 2 }
   }
-  return { ...held, phase: 'stalled' }
+  return { ...onHold, phase: 'stalled' }
 }
 
 /** The first non-empty stage bakes at least as long as stage 1, which tiers may leave empty. */
@@ -248,9 +250,9 @@ function isSmallSample({ facts }: RolloutContext): boolean {
 /** A node that was offline jumps to the stage reported by the majority of voters. */
 function followMajority({ input, facts }: RolloutContext, run: Run): Run {
   if (!run.away) return run
-  const reading = input.pool.verdicts(facts.hex)
-  return reading.tag === 'stage' && reading.stage > run.stage
-    ? startStage(run, reading.stage, input.nowMs)
+  const verdict = input.pool.verdicts(facts.hex)
+  return verdict.tag === 'stage' && verdict.stage > run.stage
+    ? startStage(run, verdict.stage, input.nowMs)
     : run
 }
 
@@ -259,17 +261,17 @@ function followMajority({ input, facts }: RolloutContext, run: Run): Run {
  * heals, and only a halt rolls back the others (S63).
  */
 function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
-  const { input, alarm } = context
+  const { input, alarm: wakeup } = context
   if (input.pool.isOpen || !hasHaltEvidence(context)) return null
   // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
-  alarm.reached(input.nowMs + checkpointMs(context, 1))
+  wakeup.reached(input.nowMs + checkpointMs(context, 1))
   const isComplete = isCovered({ ...context, alarm: new NextWakeup(input.nowMs) }, run)
   return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
 }
 
 /** A subset of reports can mislead, so halt only on synced, nearly complete evidence (S63). */
 function confirmHalt(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { nowMs } = input
   const crossedMs = run.crossedMs ?? nowMs
   if (!hasHaltEvidence(context)) {
@@ -277,13 +279,13 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs, held: true }
   }
   const { settleMs } = facts.rollout.policy.gate
-  const isOver = alarm.reached(crossedMs + settleMs)
+  const isOver = wakeup.reached(crossedMs + settleMs)
   if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) {
     return { ...run, phase: 'halted' }
   }
   const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
   const timeoutMs = Math.max(bakeMs, 4 * settleMs)
-  return alarm.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
+  return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }
 
 /** The time of this node's turn: the local start of the stage plus its jitter delay. */

@@ -37,15 +37,15 @@ export interface Turn {
   readonly underHold: boolean
 }
 
-const manualText = () => 'applied by hand, out of turn; reports of it count nowhere'
+const manualText = () => 'applied manually, out of turn; its reports are not counted'
 
-export function evaluateTurn(context: RolloutContext, run: Run, standing: RolloutPosition): Turn {
+export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
   if ((input.self.appliedNow ?? []).some((id) => equal(id, facts.id))) {
     const text = manualText
     return { place: true, shadow: true, jitter: true, text, counted: false, underHold: false }
   }
-  return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, standing)
+  return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, position)
 }
 
 function smallTurn(context: RolloutContext, run: Run): Turn {
@@ -56,11 +56,11 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     return {
       ...base,
       place: isOver && run.phase === 'filling',
-      text: () => 'waits to try once more'
+      text: () => 'waiting to retry'
     }
   }
   if (enrolment !== undefined)
-    return { ...base, place: run.phase === 'filling', text: () => 'its turn has come' }
+    return { ...base, place: run.phase === 'filling', text: () => "it is this node's turn" }
   if (run.phase === 'waiting')
     return { ...base, place: false, text: () => 'syncing with the fleet' }
   const progress = smallPlanProgress(context, run)
@@ -68,16 +68,16 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
   const text = () =>
     index < 0
-      ? 'this node is no member yet: its census has not been heard'
+      ? 'this node is not in the census yet'
       : index < progress.free
         ? 'next in order, confirming with peers'
-        : `${index} before it, ${progress.inFlight} on their way, ${progress.good} good`
+        : `${index} ahead in the queue, ${progress.inFlight} upgrading, ${progress.good} succeeded`
   return { ...base, place: isSmallPlanTurn(context, run), text }
 }
 
-function stagedTurn(context: RolloutContext, run: Run, standing: RolloutPosition): Turn {
-  const { stage, u } = standing
-  const text = () => placeText(context, run, standing)
+function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
+  const { stage, u } = position
+  const text = () => placeText(context, run, position)
   const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
   const place = isOpen && stage !== null && stage <= run.stage
   // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.
@@ -85,7 +85,7 @@ function stagedTurn(context: RolloutContext, run: Run, standing: RolloutPosition
   const hasJitter = isOwn || stageByWeight(context) === run.stage
   // A node back from a long absence may have to postpone its turn.
   const isLater = place && isOwn && effectiveStartMs(context, run) > run.startMs
-  const waits = isLater && isReportNeeded(context, run, standing)
+  const waits = isLater && isReportNeeded(context, run, position)
   const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
   const jitter = place && (!hasJitter || context.alarm.reached(turnMs(context, opened, run.stage)))
   const shadow = !run.solo || isSoloTurn(context, run, u)
@@ -101,8 +101,9 @@ function placeText(context: RolloutContext, run: Run, { stage, u }: RolloutPosit
   const reach = (context.facts.rollout.bands.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
   const where =
     stage === null
-      ? `place ${share.toFixed(1)} %, kept as control until the last bake ends`
-      : `place ${share.toFixed(1)} %, stage ${stage}; ${run.stage} reaches ${reach.toFixed(1)} %`
+      ? `position ${share.toFixed(1)} %, kept as control until the last bake ends`
+      : `position ${share.toFixed(1)} %, stage ${stage}; ` +
+        `stage ${run.stage} reaches ${reach.toFixed(1)} %`
   const quietPeriod = describeQuietPeriod(context, run)
   return `${where}${armText(context, run)}${quietPeriod === null ? '' : `; ${quietPeriod}`}`
 }
@@ -113,27 +114,27 @@ function placeText(context: RolloutContext, run: Run, { stage, u }: RolloutPosit
  * stage's number of reporters (S68).
  */
 function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
-  const { input, facts, alarm } = context
+  const { input, facts, alarm: wakeup } = context
   const { rollout } = facts
   const band = rollout.bands.list[run.stage - 1]
-  const fold = input.pool.fold(facts.hex)
+  const aggregate = input.pool.fold(facts.hex)
   if (band === undefined || evidenceToHold(context, run).length === 0) return false
   // After a brake or pause, continue only once the evidence has cleared (S104).
   if ((run.lapsedMs ?? null) !== null) return false
   const maxTreated = run.calledUp === true ? band.moreT : band.kT
-  if ((fold.stages[run.stage]?.treated ?? 0) >= maxTreated) return false
+  if ((aggregate.stages[run.stage]?.treated ?? 0) >= maxTreated) return false
   if (run.mine.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)
   if (last === null) return true
   const openMs = last.heardMs + checkpointMs(context, 0)
-  if (!alarm.reached(openMs)) return false
+  if (!wakeup.reached(openMs)) return false
   const { settleMs } = rollout.policy.gate
   // The eligible range doubles every `settle`, because the next nodes may be offline.
   const arm = Math.max(1, Math.floor((rollout.bands.nodes * band.widthPpm) / PPM))
   const behind = delayOf(context, run.stage, input.self.nodeKey) - last.delay
   let ticks = 0
   while (ticks < 64 && ((1n << 64n) << BigInt(ticks)) / BigInt(arm) < behind) ticks++
-  return alarm.reached(openMs + ticks * settleMs)
+  return wakeup.reached(openMs + ticks * settleMs)
 }
 
 interface Switched {
@@ -143,9 +144,9 @@ interface Switched {
 
 /** The latest enrolment time and the largest jitter draw among a stage's treated nodes. */
 function lastSwitched(context: RolloutContext, stage: number): Switched | null {
-  const fold = context.input.pool.fold(context.facts.hex)
-  const byStage = cache.get(fold) ?? new Map<number, Switched | null>()
-  cache.set(fold, byStage)
+  const aggregate = context.input.pool.fold(context.facts.hex)
+  const byStage = cache.get(aggregate) ?? new Map<number, Switched | null>()
+  cache.set(aggregate, byStage)
   const cached = byStage.get(stage)
   if (cached !== undefined) return cached
   const last = context.input.pool
