@@ -285,7 +285,7 @@ function operatorConditions(
   const name = toZ32(id)
   const isSkipped = overrides.skipped.includes(name)
   const isPinned = overrides.pinned !== null && overrides.pinned !== name
-  const holdText = state.held ? 'held here' : isSkipped ? 'skipped' : 'no hold'
+  const holdText = state.held ? 'on hold' : isSkipped ? 'skipped' : 'no hold'
   const pinText = overrides.pinned === null ? 'no pin' : `pinned to ${overrides.pinned.slice(0, 8)}`
   return [
     { id: 'hold', ok: !state.held && !isSkipped, text: holdText },

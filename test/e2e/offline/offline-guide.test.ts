@@ -52,7 +52,7 @@ test('an offline node gets each release as a file', { timeout: 400_000 }, async 
   await world.release('3.0.0')
   await ana(['export', '-o', signers.file('r3.bundle')])
   await shop(['import', signers.file('r3.bundle')])
-  t.ok((await shop(['apply'])).includes('waits behind 2.0.0'))
+  t.ok((await shop(['apply'])).includes('queued behind 2.0.0'))
   t.ok((await shop(['apply', '--now'])).includes('starts now'))
   await waitForVersion('3.0.0')
 })

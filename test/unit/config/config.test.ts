@@ -64,7 +64,7 @@ test('unknown keys and invalid values are reported with their key and origin', a
   const expected = 'the value must be a duration in quotes, such as "90s" or "10m"'
   t.is(await configError(bare), `app.startTimeout (${bare}:2): ${expected}, got 30`)
   const badMirror = await writeConfig(t, '[mirrors]\nurls = ["https://a.example/m", "m"]\n')
-  const mirrorError = '"m" is no address of a mirror, as https://HOST/PATH'
+  const mirrorError = '"m" is not a mirror address such as https://HOST/PATH'
   t.is(await configError(badMirror), `mirrors.urls.1 (${badMirror}:2): ${mirrorError}`)
   const broken = await writeConfig(t, 'level = \n')
   t.ok((await configError(broken)).startsWith(`${broken}:1 is not valid TOML: `))

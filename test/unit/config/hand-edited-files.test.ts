@@ -27,7 +27,7 @@ test('a config is read in any common encoding, and errors suggest a fix', async 
   const mistakes: readonly (readonly [text: string, said: string])[] = [
     [
       '\nlevel = \u201cstage\u201d',
-      'F:2 is not valid TOML: invalid value; \u201c is no plain quote: write "'
+      'F:2 is not valid TOML: invalid value; \u201c is a typographic quote: replace it with "'
     ],
     ['level = stage', 'F:1 is not valid TOML: invalid value; put strings in quotes: KEY = "VALUE"'],
     [
@@ -76,12 +76,15 @@ test('a plan is read in any common encoding, and ambiguous input is rejected', (
   t.is(read(asUtf16(plan), 'p.json'), '5 stages')
   t.is(read(asUtf16('policy = 1\r\nplan = "short"'), 'P.TOML'), '5 stages')
   const mistakes: readonly (readonly [text: string, said: string])[] = [
-    ['{ "plan": "short",\n "plan": "urgent" }', 'p.json, line 2, column 8: key "plan" twice'],
+    ['{ "plan": "short",\n "plan": "urgent" }', 'p.json, line 2, column 8: duplicate key "plan"'],
     ['{ "plan": "Short" }', 'policy plan: must be one of standard, short, '],
     ['{ "plan": "Short" }', ', not "Short"'],
-    ['{ "start": 1795284000 }', 'policy start: 1795284000 is long past in unix ms'],
-    ['{ "channel": "Stable" }', 'policy channel: must be small letters, digits'],
-    ['{ // mine\n}', 'p.json, line 1, column 3: need a key in double quotes, have // | JSON has no']
+    ['{ "start": 1795284000 }', 'policy start: 1795284000 is too small for unix ms'],
+    ['{ "channel": "Stable" }', 'policy channel: must be lower-case letters, digits'],
+    [
+      '{ // mine\n}',
+      'p.json, line 1, column 3: expected a key in double quotes, got // | JSON has no'
+    ]
   ]
   for (const [input, expected] of mistakes) {
     const message = read(fromText(input), 'p.json')

@@ -28,7 +28,7 @@ test('S69 status and why name the release that waits behind a rollout', async (t
   const { queued } = await harness.node.status()
   const release = toZ32(idOfStatement(fourth))
   t.alike([queued?.release, queued?.label], [release, '4.0.0'], 'the third is passed over')
-  t.ok(/^waits behind 2\.0\.0, for .+ at least$/.test(queued?.text ?? ''), queued?.text)
+  t.ok(/^queued behind 2\.0\.0 for at least .+$/.test(queued?.text ?? ''), queued?.text)
   const why = await harness.node.why(null)
   t.alike([why.label, why.queued], ['2.0.0', queued], 'shown with the active rollout')
   t.absent('queued' in (await harness.node.why(release)), 'not repeated in its own view')

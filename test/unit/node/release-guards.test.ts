@@ -124,14 +124,17 @@ test('S17 a trust fork blocks installation', (t) => {
   const two = signTrust(network.id, makeTrust({ version: 2, feeds: [] }), [2, 3])
   const forked = trustStateOf(...base, one, two)
   t.ok(forked.fork.length > 0)
-  t.is(verdict(forked), 'withhold: two trusts stand against each other')
+  t.is(verdict(forked), 'withhold: two trust documents conflict')
 })
 
 test('S42 two releases with one number install neither', (t) => {
   const twin = signRelease(network.id, makeRelease(network.id, { seq: 2, label: 'other' }), [2, 3])
   const trustState = trustStateOf(...base, twin)
-  t.is(verdict(trustState), 'withhold: 1 more with its number')
-  t.is(verdict(trustState, {}, idOfStatement(twin)), 'withhold: 1 more with its number')
+  t.is(verdict(trustState), 'withhold: conflicts with 1 more of the same sequence number')
+  t.is(
+    verdict(trustState, {}, idOfStatement(twin)),
+    'withhold: conflicts with 1 more of the same sequence number'
+  )
   t.is(verdict(trustState, {}, idOfStatement(first)), 'confirmed')
 })
 

@@ -66,21 +66,24 @@ test('syntax errors give the position, the token and a hint', (t) => {
   const typos: readonly (readonly [slip: string, said: string])[] = [
     [
       ', \u201cversion": "1" }',
-      'need a key in double quotes, have \u201c | \u201c is no plain quote'
+      'expected a key in double quotes, got \u201c | \u201c is a typographic quote'
     ],
-    [", 'version': '1' }", 'need a key in double quotes, have \' | write " in place of it'],
-    [', version: "1" }', 'have version | put texts and keys in double quotes'],
-    [',\u00a0"version": "1" }', 'have U+00A0 | U+00A0 cannot be seen'],
-    [', "version"\uff1a "1" }', 'need ":", have \uff1a | \uff1a is a wide character: write :'],
-    [', "version": "a\tb" }', 'need a value, have " | a text ends on its line'],
-    [', "version": "C:\\dir" }', 'need a value, have " | write a backslash as \\\\'],
-    [', }', 'have } | delete the comma before it'],
-    [' } // the end', 'need the end of the file, have // | JSON has no comments'],
-    [' "version": "1" }', 'need "," or "}", have " | a comma or a colon is missing before it'],
-    [', "startTimeout": 1,5 }', 'have 5 | write numbers as 90, 0.5 or 1e6'],
-    [', "x-a": True }', 'have True | write true, false or null in small letters'],
-    [', "x-a": NaN }', 'have NaN | JSON has no such value'],
-    ['', 'need "," or "}", have the end of the file | the file is empty, or its end was cut off']
+    [", 'version': '1' }", "expected a key in double quotes, got ' | use double quotes instead"],
+    [', version: "1" }', 'got version | put strings and keys in double quotes'],
+    [',\u00a0"version": "1" }', 'got U+00A0 | U+00A0 is invisible'],
+    [
+      ', "version"\uff1a "1" }',
+      'expected ":", got \uff1a | \uff1a is a full-width character: write :'
+    ],
+    [', "version": "a\tb" }', 'expected a value, got " | a string cannot span lines'],
+    [', "version": "C:\\dir" }', 'expected a value, got " | write a backslash as \\\\'],
+    [', }', 'got } | delete the comma before it'],
+    [' } // the end', 'expected the end of the file, got // | JSON has no comments'],
+    [' "version": "1" }', 'expected "," or "}", got " | a comma or a colon is missing before it'],
+    [', "startTimeout": 1,5 }', 'got 5 | write numbers as 90, 0.5 or 1e6'],
+    [', "x-a": True }', 'got True | write true, false or null in lower case'],
+    [', "x-a": NaN }', 'got NaN | JSON has no such value'],
+    ['', 'expected "," or "}", got the end of the file | the file is empty, or its end was cut off']
   ]
   for (const [typo, expected] of typos) {
     const all = refused(fromText(minimal + typo))
@@ -88,5 +91,5 @@ test('syntax errors give the position, the token and a hint', (t) => {
   }
   t.ok(refused(fromText('```json\n{}\n```')).includes('delete the lines with ```'))
   const hidden = refused(fromText(`${minimal}, "level": "1\u200b" }`))
-  t.ok(hidden.includes('have "1<U+200B>"'), hidden)
+  t.ok(hidden.includes('got "1<U+200B>"'), hidden)
 })

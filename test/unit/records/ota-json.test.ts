@@ -301,7 +301,7 @@ test('data kinds can be added freely but must be removed explicitly', (t) => {
   ])
   t.is(faults({ kinds: {} }).length, 2)
   t.alike(faults({ kinds: { users, store }, from: [] }), [
-    'state schema 1 is not among those it goes on from (none)'
+    'state schema 1 is not listed in state.from (none)'
   ])
   t.alike(
     stateIncompatibilities({ schema: 1, rules: null }, rulesOf({})),

@@ -46,13 +46,13 @@ function refusal(value: object): string {
 test('a bad value is refused with its path', (t) => {
   const cases: readonly (readonly [object, string])[] = [
     [{}, 'params.json: rate: is missing, and ota.json gives it no default'],
-    [{ rate: 0 }, 'params.json: rate: need 1 to 100, have 0'],
-    [{ rate: 1.5 }, 'params.json: rate: need an integer, have 1.5'],
-    [{ rate: '5' }, 'params.json: rate: need a number, have "5"'],
-    [{ rate: 5, on: 1 }, 'params.json: on: need true or false, have 1'],
+    [{ rate: 0 }, 'params.json: rate: expected 1 to 100, got 0'],
+    [{ rate: 1.5 }, 'params.json: rate: expected an integer, got 1.5'],
+    [{ rate: '5' }, 'params.json: rate: expected a number, got "5"'],
+    [{ rate: 5, on: 1 }, 'params.json: on: expected true or false, got 1'],
     [{ rate: 5, name: 'far too long' }, 'params.json: name: at most 8 bytes, have 12'],
-    [{ rate: 5, mode: 'slow' }, 'params.json: mode: need one of fast, safe, have "slow"'],
-    [{ rate: 5, peers: ['a', 7] }, 'params.json: peers[1]: need a text, have 7'],
+    [{ rate: 5, mode: 'slow' }, 'params.json: mode: expected one of fast, safe, got "slow"'],
+    [{ rate: 5, peers: ['a', 7] }, 'params.json: peers[1]: expected a string, got 7'],
     [{ rate: 5, peers: ['a', 'b', 'c'] }, 'params.json: peers: at most 2 entries, have 3'],
     [{ rate: 5, raet: 6 }, 'params.json: unknown key "raet"']
   ]
@@ -92,7 +92,7 @@ test('a release without values inherits those that its schema defines', async (t
     ]
   )
   const narrow = otaOf({ rate: { ...schema.rate, max: 5 } })
-  await t.exception(() => keepParams(held, narrow.params), /rate: need 1 to 5, have 7/)
+  await t.exception(() => keepParams(held, narrow.params), /rate: expected 1 to 5, got 7/)
   t.is(keepParams(null, otaOf({ mode: schema.mode }).params).get('mode'), 'safe')
 })
 

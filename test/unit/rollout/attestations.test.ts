@@ -122,7 +122,7 @@ test('the required count is the maximum of the trust, policy and operator settin
   t.is(attestCondition(node.decision).text, '3 of 3 organisations attest (org-11, org-12, org-13)')
   const { world: plain, node: plainNode } = fleet({})
   plain.run(MINUTE)
-  t.is(attestCondition(plainNode.decision).text, 'no attestation asked for')
+  t.is(attestCondition(plainNode.decision).text, 'no attestation required')
   const input = plain.inputOf(plainNode)
   const strict = plain.decide({ ...input, self: { ...input.self, attest: 1 } })
   t.is(attestCondition(strict).code, 'ATTEST_QUORUM_NOT_MET', 'the network has no builders')

@@ -244,5 +244,5 @@ test('S50 a node blocked by a barrier reports the reason', (t) => {
   const release = world.release(2, { ...base, who: { ...base.who, barriers } })
   world.run(HOUR)
   t.absent(runs(node, release))
-  t.ok(conditionOf(node, 'barrier')?.text.endsWith('comes first: state'))
+  t.ok(conditionOf(node, 'barrier')?.text.endsWith('must be installed first: state'))
 })

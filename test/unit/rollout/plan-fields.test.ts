@@ -167,7 +167,7 @@ test('a manual stage waits for each operator to approve', (t) => {
   const { world, release } = fleet(60, { stages: manual })
   world.run(20 * MINUTE)
   t.is(world.running(release), 0)
-  t.is(conditionText(world.nodes[0], 'consent'), 'asks first: waits for `ota-node apply`')
+  t.is(conditionText(world.nodes[0], 'consent'), 'consent required: waiting for `ota-node apply`')
   for (const node of world.nodes) node.self = { applied: [release] }
   world.wake()
   world.run(DAY, () => world.running(release) === 60)
@@ -192,7 +192,7 @@ test('unsupported fields are rejected with a hint', (t) => {
     [{ health: { boots: 5 } }, 'health.boots', /within a minute/],
     [{ health: { checks: [{}] } }, 'health.checks', /`health.probe` in ota.json/],
     [{ retry: { timedOut: 0 } }, 'retry.timedOut', /counts as a failure/],
-    [{ retry: { host: 4 } }, 'retry.host', /three times at most/],
+    [{ retry: { host: 4 } }, 'retry.host', /at most 3/],
     [{ deadlines: { trial: '1h' } }, 'deadlines.trial', /`handover.observe` in ota.json/],
     [{ endBehavior: 'force' }, 'endBehavior', /ota-publish abort/],
     [{ endOfLife: 2e12 }, 'endOfLife', /leave it out/],
@@ -205,12 +205,12 @@ test('unsupported fields are rejected with a hint', (t) => {
     [{ stages: [{ labels: 'a = b' }] }, 'stages[0].labels', /`selector`/],
     [{ maxParallel: 3 }, 'maxParallel', /rate.perMinute/],
     [{ rate: { base: 50 } }, 'rate.base', /perMinute/],
-    [{ plan: 'small', rate: { perMinute: 5 } }, 'rate.perMinute', /node by node/],
+    [{ plan: 'small', rate: { perMinute: 5 } }, 'rate.perMinute', /nodes in turn/],
     [{ plan: 'small', bake: ['1h'] }, 'bake', /`gate.checkpoints`/],
     [{ plan: 'small', extraStop: [{ count: 1 }] }, 'extraStop', /second failure/],
-    [{ era: { threshold: 95 } }, 'era', /statement of its own/],
-    [{ barriers: [{ release: '1.0.0' }] }, '', /no network is followed/],
-    [{ windows: [{ start: '25:00', length: '1h' }] }, 'windows[0].start', /time of the day/],
+    [{ era: { threshold: 95 } }, 'era', /published separately/],
+    [{ barriers: [{ release: '1.0.0' }] }, '', /without a network/],
+    [{ windows: [{ start: '25:00', length: '1h' }] }, 'windows[0].start', /time of day/],
     [{ windows: [{ start: '02:00', length: '1m' }] }, 'windows[0].length', /10m to 7d/]
   ]
   for (const [file, path, hint] of invalid) {

@@ -57,7 +57,9 @@ test('S45 after nine days offline a node reports only after two censuses', longT
   t.ok(first.length > 10, `${first.length} nodes that stayed online report at once`)
   t.ok(first.every((index) => index % 2 === 0))
   const waiting = world.nodes.flatMap(({ decision }) => decision?.conditions ?? [])
-  t.ok(waiting.some(({ ok, text }) => ok === false && text.startsWith('away for more than a week')))
+  t.ok(
+    waiting.some(({ ok, text }) => ok === false && text.startsWith('offline for more than a week'))
+  )
   // The absence survives a daemon restart.
   for (const node of world.nodes) node.memory = JSON.parse(JSON.stringify(node.memory))
   world.run(12 * HOUR, isCompleted(world, release))

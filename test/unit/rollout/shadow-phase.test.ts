@@ -69,7 +69,7 @@ test('S115 no node cuts over until the first shadow runs pass', (t) => {
     operators: 0,
     causes: []
   })
-  t.is(shadowLine(fixture), 'shadows: 5 passed, 0 failed, 0 could not look')
+  t.is(shadowLine(fixture), 'shadows: 5 passed, 0 failed, 0 could not run')
   world.run(10 * MINUTE)
   t.ok(cutOver(fixture).length > 5, 'the stage then opens without a solo canary')
 })
@@ -99,7 +99,7 @@ test('S115 if no node can run a shadow, a solo canary goes first', (t) => {
   t.is(cutOver(fixture).length, 0)
   world.run(3 * MINUTE)
   t.is(cutOver(fixture).length, 1, 'one alone, until it has reported')
-  t.ok(shadowLine(fixture).startsWith('unchecked, which is no pass: 0 passed'), shadowLine(fixture))
+  t.ok(shadowLine(fixture).startsWith('unchecked, no shadow passed: 0 passed'), shadowLine(fixture))
   world.run(20 * MINUTE)
   t.ok(cutOver(fixture).length > 1)
   t.ok(shadowLine(fixture).startsWith('unchecked'), 'still marked unchecked')
@@ -125,7 +125,7 @@ test('S115 the rollout stalls after two solo canaries fail or go silent', (t) =>
     t.is(tries(world), 2, 'only two nodes tried it')
     t.is(phaseOf(world.nodes[0]), 'stalled')
     const reasons = world.nodes[0]?.decision?.view.reasons ?? []
-    t.ok(reasons.some((reason) => reason.startsWith('2 nodes went alone')))
+    t.ok(reasons.some((reason) => reason.startsWith('2 solo canaries upgraded')))
   }
 })
 

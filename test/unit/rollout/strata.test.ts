@@ -42,7 +42,7 @@ test('strata are signed as label selectors, and invalid ones are rejected', (t) 
   t.is(toHex(withStrata([], ['a = b'])[0]!.bytes), '010561203d2062')
   t.alike(withStrata(policy.ext, []), [])
   t.ok(errorMessage(() => read(['site'])).includes('gate.strata[0]'))
-  t.ok(errorMessage(() => read(['a = b', 'a = b'])).includes('two are the same'))
+  t.ok(errorMessage(() => read(['a = b', 'a = b'])).includes('duplicate selector'))
   t.ok(
     errorMessage(() => read(Array.from({ length: 8 }, (_, i) => `a = ${i}`))).includes('at most 7')
   )

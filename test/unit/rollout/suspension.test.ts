@@ -213,7 +213,7 @@ test('S39 S40 upgrades stop when most beacons name unavailable statements', (t) 
   world.beacon(23, 6, { digest: idOf(7) })
   world.run(SECOND)
   t.is(conditionOf(node, 'trust')?.code, 'WITHHELD')
-  t.is(conditionOf(node, 'trust')?.text, 'statements that nobody gives, named by p22, p23')
+  t.is(conditionOf(node, 'trust')?.text, 'no peer provides the statements announced by p22, p23')
   const upgraded = world.running(release)
   const trust = { trustVersion: 2, trustId: idOf(8) }
   world.beacon(22, 7, trust)

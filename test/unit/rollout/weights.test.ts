@@ -126,7 +126,7 @@ test('nodes with half of the fleet weight are deferred and report the reason', l
   for (const { index, hex } of heavies) {
     const stage = deferred.get(hex)
     const until = stage === Infinity ? 'the end of the rollout' : `stage ${stage}`
-    t.is(texts.get(index), stage === undefined ? undefined : `weight 19: it waits for ${until}`)
+    t.is(texts.get(index), stage === undefined ? undefined : `weight 19: waiting for ${until}`)
     if (stage !== undefined)
       t.is(stages.get(index), Math.min(stage, 5), 'upgraded in its deferred stage')
   }

@@ -209,7 +209,7 @@ const why: WhyView = {
     { id: 'signatures', ok: false, text: '1 of 2 signatures' },
     { id: 'place', ok: null, text: 'not reached yet' },
     { id: 'gate', ok: null, text: 'not reached yet' },
-    { id: 'ready', ok: true, text: 'tree is here' },
+    { id: 'ready', ok: true, text: 'downloaded' },
     { id: 'space', ok: null, text: 'looked at last' }
   ],
   place: null,
@@ -217,10 +217,10 @@ const why: WhyView = {
 }
 
 test('a queued release appears in status and why', (t) => {
-  const queued = { release: 'e'.repeat(52), label: '3.0.0', text: 'waits behind 2.0.0' }
-  t.is(row({ ...fresh, queued }, 'queued'), '3.0.0  eeeeeeee  waits behind 2.0.0')
+  const queued = { release: 'e'.repeat(52), label: '3.0.0', text: 'queued behind 2.0.0' }
+  t.is(row({ ...fresh, queued }, 'queued'), '3.0.0  eeeeeeee  queued behind 2.0.0')
   const [, next] = formatWhy({ ...why, queued }, { long: false })
-  t.is(next, 'next: 3.0.0  eeeeeeee  waits behind 2.0.0')
+  t.is(next, 'next: 3.0.0  eeeeeeee  queued behind 2.0.0')
 })
 
 test('why prints a summary, then each condition in evaluation order', (t) => {
@@ -229,7 +229,7 @@ test('why prints a summary, then each condition in evaluation order', (t) => {
     '  ok  trust stands',
     '  no  1 of 2 signatures',
     '  ?   place, gate (not reached yet)',
-    '  ok  tree is here',
+    '  ok  downloaded',
     '  ?   space (looked at last)'
   ])
   t.alike(formatWhy(why, { long: false }), [

@@ -50,7 +50,7 @@ test('ambiguous and out-of-range shares are rejected (S57)', (t) => {
   t.is(parseShare('100', 'share'), 1_000_000)
   t.is(parseShare('0', 'share'), 0)
   t.is(parseShare('1', 'share'), 10_000)
-  t.ok(usageError(() => parseShare('0.1', 'share')).includes('between 0 and 1 is refused'))
+  t.ok(usageError(() => parseShare('0.1', 'share')).includes('between 0 and 1 is ambiguous'))
   for (const text of ['150', 'NaN', '', '-1', '5%%', '1e1']) {
     t.ok(
       usageError(() => parseShare(text, 'share')).includes('must be a percentage from 0 to 100'),
