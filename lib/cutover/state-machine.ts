@@ -55,9 +55,11 @@ function forget(builder: StepBuilder): boolean {
   return isFree && pointer !== null && pointer.prev !== null && dropPrevious(builder)
 }
 
+type DispatchedEvent = Exclude<Event, { tag: 'park' | 'forget' }>
+
 function dispatch(
   builder: StepBuilder,
-  event: Exclude<Event, { tag: 'park' | 'forget' }>
+  event: DispatchedEvent
 ): boolean {
   switch (event.tag) {
     case 'want':

@@ -33,8 +33,6 @@ import { signStatement } from '../../lib/trust/sign.ts'
  * number.
  */
 
-export { testPolicy } from './policy.ts'
-
 /** The fixed test time: 2025-10-09, in Unix ms. */
 export const testNowMs = 1_760_000_000_000
 

@@ -18,10 +18,10 @@ export interface Net {
 }
 
 /**
- * Not a private or reserved range, so nodes treat it as public. Each host gets its own /24 because
+ * Reserved for benchmarks (RFC 2544), and not a private range. Each host gets its own /24 because
  * nodes limit peers per range.
  */
-const subnet = '44.128'
+const subnet = '198.18'
 /** Token bucket size and queue limit. */
 const burst = ['burst', '32kb', 'latency', '200ms']
 const delayMs = 10

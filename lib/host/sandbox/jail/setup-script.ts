@@ -17,18 +17,18 @@ mount -t tmpfs -o nosuid,nodev,mode=0755,size=4m jail "$root"
 place() {
   if [ -d "$1" ]; then at=$2; else at=\${2%/*}; fi
   [ -d "$root$at" ] || mkdir -p "$root$at"
-  # never open what is there: it is somebody's file, shown
+  # Never open an existing target: it is a mounted host file.
   [ -e "$root$2" ] || : > "$root$2"
   mount --rbind "$1" "$root$2"
 }
-# every destination is local then: nothing leaves, and all of it passes the one interface
+# Route every destination to loopback, so that no packet leaves the jail.
 net() {
   ip link set lo up
   [ "$1" = everything ] || return 0
   ip route add local 0.0.0.0/0 dev lo
   [ ! -d /proc/sys/net/ipv6 ] || ip -6 route add local ::/0 dev lo
 }
-# a bind takes what is mounted below along, and each of those has flags of its own
+# A recursive bind includes submounts, each with its own flags.
 lock() {
   table=$(cat /proc/self/mountinfo)
   while read -r _ _ _ _ at options _; do
@@ -79,7 +79,7 @@ esac
 case $mode in
 root | root-apart) set -- setpriv --reuid="\${who%:*}" --regid="\${who#*:}" --clear-groups \\
   --inh-caps=-all --bounding-set=-all --no-new-privs "$@" ;;
-# setfcap: without it nobody in here could be made another user of a namespace of its own
+# setfcap is required to map user IDs in a nested user namespace.
 user-watch) set -- setpriv --inh-caps=-all,+net_raw,+setfcap --no-new-privs \\
   --bounding-set=-all,+net_raw,+setfcap "$@" ;;
 root-watch) set -- setpriv --reuid="\${who%:*}" --regid="\${who#*:}" --clear-groups \\
