@@ -92,8 +92,8 @@ export async function buildSource(
   let leftMs = recipe.timeoutMs
   for (const [index, argv] of recipe.steps.entries()) {
     const startMs = performance.now()
-    const own = { ...limits, timeMs: Math.max(1, leftMs) }
-    const end = await runInWorkspace(workspace, { ...base, argv, limits: own })
+    const stepLimits = { ...limits, timeMs: Math.max(1, leftMs) }
+    const end = await runInWorkspace(workspace, { ...base, argv, limits: stepLimits })
     leftMs -= Math.ceil(performance.now() - startMs)
     const label = `step ${index + 1} of ${recipe.steps.length} (${argv.join(' ')})`
     if (end.exit !== 0) throw buildCommandError(label, end, limits)
@@ -132,9 +132,9 @@ export async function buildRelease(workspace: BuildWorkspace, build: ReleaseBuil
       })
     }
     // This core was encoded locally; `rebuild` checks whether it equals the signed one.
-    const own = { ...artifact, tree: pack.core }
+    const localArtifact = { ...artifact, tree: pack.core }
     const readBlock = blockReader(pack)
-    await unpackTree(disk, { artifact: own, readBlock, into, reuse: [folder], signal })
+    await unpackTree(disk, { artifact: localArtifact, readBlock, into, reuse: [folder], signal })
   } finally {
     await removeWorkspace(workspace)
   }
@@ -207,7 +207,7 @@ async function outFolder(disk: Disk, tree: string, out: string): Promise<string>
   return path
 }
 
-/** Blocks of the core in order; each is asked for once, and the head comes first. */
+/** Reads the core's blocks by index. Each is requested once, the head first. */
 function blockReader(pack: Pack): (index: number) => Promise<Bytes> {
   return async (index) => {
     let position = 0

@@ -48,9 +48,9 @@ export type GitBundleSource =
   | { readonly tag: 'folder'; readonly folder: string }
 
 export interface GitBundleOptions {
-  /** Where it is written; must not exist. */
+  /** The output path; must not exist. */
   readonly file: string
-  /** A folder that does not exist yet, removed again. */
+  /** A temporary folder; must not exist yet. */
   readonly scratch: string
   readonly git?: string
   /** Paths to leave out of a folder, relative to it. */
@@ -58,16 +58,16 @@ export interface GitBundleOptions {
 }
 
 /**
- * Writes a git bundle with one ref: the tag, or HEAD where none is named; of a folder a single
- * commit that depends on its files alone. `USAGE` when there is no such repository, tag or commit,
+ * Writes a git bundle with one ref: the tag, or HEAD by default. A folder becomes a single commit
+ * that depends only on its files. Throws `USAGE` for a missing repository, tag or commit, and
  * `CANNOT_BUILD` without git.
  */
 export async function makeBundle(from: GitBundleSource, options: GitBundleOptions): Promise<void> {
   const { file, scratch, git = 'git' } = options
   await fs.mkdir(scratch, { recursive: true })
   try {
-    const run = async (args: readonly string[], more: Env = {}): Promise<string> =>
-      await runGit(git, args, { ...Object.fromEntries(gitEnv(scratch)), ...more })
+    const run = async (args: readonly string[], extraEnv: Env = {}): Promise<string> =>
+      await runGit(git, args, { ...Object.fromEntries(gitEnv(scratch)), ...extraEnv })
     if (from.tag === 'folder') {
       const env = { GIT_DIR: `${scratch}/git`, GIT_WORK_TREE: from.folder }
       await commitFolder(
@@ -134,8 +134,8 @@ function noSource(from: GitBundleSource, cause: OtaError): OtaError {
   if (from.tag === 'folder') {
     return new OtaError('USAGE', `cannot create a bundle from ${from.folder}`, { hint, cause })
   }
-  const what = from.name === null ? 'commit' : `tag "${from.name}"`
-  return new OtaError('USAGE', `${from.repository} has no ${what} to bundle`, { hint, cause })
+  const target = from.name === null ? 'commit' : `tag "${from.name}"`
+  return new OtaError('USAGE', `${from.repository} has no ${target} to bundle`, { hint, cause })
 }
 
 export function gitMissingError(cause?: unknown): OtaError {

@@ -40,8 +40,8 @@ export function checkDependencies(manifest: Manifest, recipe: Recipe): void {
 
 /** BLAKE2b-256 of a file or tree digest of a folder; null for a symlink or missing path. */
 export function hashAt({ entries }: Manifest, path: string): Bytes | null {
-  const own = entries.find((entry) => entry.path === path)
-  if (own !== undefined) return own.tag === 'file' ? own.hash : null
+  const exact = entries.find((entry) => entry.path === path)
+  if (exact !== undefined) return exact.tag === 'file' ? exact.hash : null
   const below = entries.flatMap((entry): TreeEntry[] =>
     entry.path.startsWith(`${path}/`) ? [{ ...entry, path: entry.path.slice(path.length + 1) }] : []
   )
@@ -61,13 +61,13 @@ function unlisted(manifest: Manifest, { vendor, dependencies }: Recipe): readonl
   const drifts = new Map<string, Drift>()
   const folderHashes = new Map<string, Bytes | null>()
   for (const { path } of manifest.entries) {
-    if (dependencies.some((one) => isWithin(path, one.path))) continue
+    if (dependencies.some((candidate) => isWithin(path, candidate.path))) continue
     const above = vendorAbove(path, vendor)
     if (above === null) continue
-    const folder = foldersBelow(above, path).find((one) => {
-      if (dependencies.some((listed) => isWithin(listed.path, one))) return false
-      if (!folderHashes.has(one)) folderHashes.set(one, treeAt(manifest, one))
-      return folderHashes.get(one) !== null
+    const folder = foldersBelow(above, path).find((candidate) => {
+      if (dependencies.some((listed) => isWithin(listed.path, candidate))) return false
+      if (!folderHashes.has(candidate)) folderHashes.set(candidate, treeAt(manifest, candidate))
+      return folderHashes.get(candidate) !== null
     })
     const named = folder ?? path
     const have = folderHashes.get(named) ?? hashAt(manifest, named)

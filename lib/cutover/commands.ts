@@ -81,7 +81,7 @@ export type Command =
   | { readonly tag: 'takeover'; readonly slot: SlotName }
   /** Become the active process again → `primary`, `takeover-timeout` */
   | { readonly tag: 'resume'; readonly slot: SlotName }
-  /** Take the parameters of `release` in place of those of `before` → `primary`, `refused` */
+  /** Replace the parameters of `before` with those of `release` → `primary`, `refused` */
   | {
       readonly tag: 'tell'
       readonly slot: SlotName

@@ -57,10 +57,7 @@ function forget(builder: StepBuilder): boolean {
 
 type DispatchedEvent = Exclude<Event, { tag: 'park' | 'forget' }>
 
-function dispatch(
-  builder: StepBuilder,
-  event: DispatchedEvent
-): boolean {
+function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
   switch (event.tag) {
     case 'want':
       return beginUpgrade(builder, event.release, event.kind)

@@ -2,18 +2,16 @@ import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { Policy, Stage } from '../../lib/records/authority/policy.ts'
 
 /** A shortened `standard` plan: four stages with ten-minute bakes. */
-const testStages: readonly Stage[] = [50_000, 250_000, 500_000, 1_000_000].map(
-  (sharePpm) => ({
-    who: 0,
-    sharePpm,
-    bakeMs: 10 * MINUTE,
-    kT: 200,
-    kC: 600,
-    qT: 10,
-    qC: 10,
-    approve: 0
-  })
-)
+const testStages: readonly Stage[] = [50_000, 250_000, 500_000, 1_000_000].map((sharePpm) => ({
+  who: 0,
+  sharePpm,
+  bakeMs: 10 * MINUTE,
+  kT: 200,
+  kC: 600,
+  qT: 10,
+  qC: 10,
+  approve: 0
+}))
 
 export interface PolicyChanges {
   readonly how?: Partial<Policy['how']>

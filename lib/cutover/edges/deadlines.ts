@@ -1,6 +1,6 @@
 /** Transitions triggered by time. */
 import { retriesDue } from '../quarantine.ts'
-import { releaseOldProcess as letOldGo } from './handover.ts'
+import { releaseOldProcess } from './handover.ts'
 import { onRehearsalDeadline } from './rehearsal.ts'
 import { onGapDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
 import { isControlRestart } from './operation.ts'
@@ -68,7 +68,7 @@ function onOpDeadline(step: StepBuilder): boolean {
   if (op === null) return false
   if (op.state === 'trial') onTrialDeadline(step)
   else if (op.state === 'waiting' || op.state === 'snapshot') onRehearsalDeadline(step, op)
-  else if (op.state === 'cutover' && op.next === null) letOldGo(step)
+  else if (op.state === 'cutover' && op.next === null) releaseOldProcess(step)
   else retryCommand(step, op)
   return true
 }

@@ -7,10 +7,10 @@ import { LauncherRefusal, type LauncherClient } from './launcher-client.ts'
 /** The result of a request; `unsent` if the app no longer reads its stream. */
 export type AppReply = AppMessage | 'silence' | 'unsent'
 
-interface Waiting {
+interface PendingRequest {
   readonly slot: SlotName
   readonly isAnswer: (message: AppMessage) => boolean
-  readonly end: (answer: AppReply) => void
+  readonly end: (reply: AppReply) => void
 }
 
 export interface AppRequest {
@@ -24,11 +24,11 @@ const frozenMs = 1_000
 const paramsMs = 10_000
 const checkMs = 10_000
 
-/** Talks with apps of level 2 over the launcher, which holds their control streams. */
+/** Sends requests to level 2 apps through the launcher, which holds their control streams. */
 export class AppControl {
   readonly #clock: Clock
   readonly #client: LauncherClient
-  readonly #waiting = new Set<Waiting>()
+  readonly #pending = new Set<PendingRequest>()
 
   constructor(clock: Clock, client: LauncherClient) {
     this.#clock = clock
@@ -38,41 +38,41 @@ export class AppControl {
   /** Sends a line and waits for the first matching message. */
   async ask(slot: SlotName, { line, isAnswer, timeoutMs }: AppRequest): Promise<AppReply> {
     return await new Promise((resolve) => {
-      const cancel = this.#clock.after(timeoutMs, () => waiting.end('silence'))
-      const waiting: Waiting = {
+      const cancel = this.#clock.after(timeoutMs, () => pending.end('silence'))
+      const pending: PendingRequest = {
         slot,
         isAnswer,
-        end: (answer) => {
-          if (!this.#waiting.delete(waiting)) return
+        end: (reply) => {
+          if (!this.#pending.delete(pending)) return
           cancel()
-          resolve(answer)
+          resolve(reply)
         }
       }
-      this.#waiting.add(waiting)
+      this.#pending.add(pending)
       this.#send(slot, line).then(
-        (isSent) => isSent || waiting.end('unsent'),
-        () => waiting.end('unsent')
+        (isSent) => isSent || pending.end('unsent'),
+        () => pending.end('unsent')
       )
     })
   }
 
   /** Resolves the pending requests that a message answers. */
   onMessage(slot: SlotName, message: AppMessage): void {
-    for (const waiting of this.#waiting) {
-      if (waiting.slot === slot && waiting.isAnswer(message)) waiting.end(message)
+    for (const pending of this.#pending) {
+      if (pending.slot === slot && pending.isAnswer(message)) pending.end(message)
     }
   }
 
   /** Fails the pending requests of a slot whose stream or process is gone. */
   lost(slot: SlotName): void {
-    for (const waiting of this.#waiting) if (waiting.slot === slot) waiting.end('unsent')
+    for (const pending of this.#pending) if (pending.slot === slot) pending.end('unsent')
   }
 
   /** Asks the app to pause its writes. It resumes by itself after a second. */
   async freeze(slot: SlotName): Promise<boolean> {
     const isAnswer = isState('frozen')
-    const answer = await this.ask(slot, { line: 'OTA=freeze', isAnswer, timeoutMs: frozenMs })
-    return typeof answer === 'object'
+    const reply = await this.ask(slot, { line: 'OTA=freeze', isAnswer, timeoutMs: frozenMs })
+    return typeof reply === 'object'
   }
 
   async thaw(slot: SlotName): Promise<void> {
@@ -114,12 +114,12 @@ export class AppControl {
   }
 
   close(): void {
-    for (const waiting of this.#waiting) waiting.end('unsent')
+    for (const pending of this.#pending) pending.end('unsent')
   }
 
   async #send(slot: SlotName, line: string): Promise<boolean> {
-    const answer = await this.#client.request('send', { slot, line })
-    return answer['sent'] === true
+    const reply = await this.#client.request('send', { slot, line })
+    return reply['sent'] === true
   }
 }
 
@@ -134,8 +134,8 @@ function isTag(tag: AppMessage['tag']): (message: AppMessage) => boolean {
   return (message) => message.tag === tag
 }
 
-function failureReason(answer: AppReply): string | null {
-  if (answer === 'silence') return 'no answer'
-  if (answer === 'unsent') return 'the app does not read its control stream'
-  return 'reason' in answer ? answer.reason : 'no answer'
+function failureReason(reply: AppReply): string | null {
+  if (reply === 'silence') return 'no answer'
+  if (reply === 'unsent') return 'the app does not read its control stream'
+  return 'reason' in reply ? reply.reason : 'no answer'
 }

@@ -23,35 +23,35 @@ const excerptMax = 200
 /** How long to wait for the body of an unexpected HTTP response. */
 const bodyWaitMs = 100
 
-/** The status of an HTTP answer that has begun, or null. */
-function statusOf(answer: string): number | null {
-  const [, status] = /^HTTP\/1\.[01] (\d{3})[ \r]/.exec(answer) ?? []
+/** The status code of a possibly partial HTTP response, or null. */
+function parseStatus(response: string): number | null {
+  const [, status] = /^HTTP\/1\.[01] (\d{3})[ \r]/.exec(response) ?? []
   return status === undefined ? null : Number(status)
 }
 
-/** Runs a probe once. Null if it passed within `timeoutMs`, else the answer it got. */
+/** Runs a probe once. Returns null if it passed within `timeoutMs`, otherwise the failure. */
 export async function probeFailure(
   clock: Clock,
   probe: Probe,
-  at: ProbeTarget,
+  app: ProbeTarget,
   timeoutMs: number
 ): Promise<string | null> {
   switch (probe.tag) {
     case 'alive': {
-      const isOldEnough = clock.steadyMs() - at.startedMs >= probe.aliveMs
+      const isOldEnough = clock.steadyMs() - app.startedMs >= probe.aliveMs
       return isOldEnough ? null : `running for less than ${probe.aliveMs} ms`
     }
     case 'tcp':
     case 'http': {
-      const address = at.addresses[probe.listen] ?? probe.listen
+      const address = app.addresses[probe.listen] ?? probe.listen
       const http = probe.tag === 'http' ? probe : null
       const failure = await socketFailure(address, probe, timeoutMs)
       const target = http === null ? `tcp ${address}` : `GET ${address}${http.path}`
       return failure === null ? null : `${target}: ${failure}`
     }
     case 'command': {
-      const bounds = { cwd: at.cwd, env: at.env, timeMs: timeoutMs }
-      const running = at.programs?.run(probe.run, bounds) ?? runBounded(probe.run, bounds)
+      const bounds = { cwd: app.cwd, env: app.env, timeMs: timeoutMs }
+      const running = app.programs?.run(probe.run, bounds) ?? runBounded(probe.run, bounds)
       return commandFailure(await running)
     }
     default:
@@ -60,8 +60,8 @@ export async function probeFailure(
 }
 
 /** Only exit code 0 passes (S89). */
-export function commandFailure({ end, said }: CommandResult): string | null {
-  const output = said.trim() === '' ? '' : `: ${said.trim().slice(-excerptMax)}`
+export function commandFailure({ end, said: rawOutput }: CommandResult): string | null {
+  const output = rawOutput.trim() === '' ? '' : `: ${rawOutput.trim().slice(-excerptMax)}`
   if (end.timedOut) return `command timed out${output}`
   if (end.overflowed) return `command printed too much${output}`
   if (end.exit === null) return `command was killed by ${end.signal}${output}`
@@ -78,13 +78,13 @@ async function socketFailure(
   if (port === '') return 'unknown listen address'
   return await new Promise((resolve) => {
     const socket = connect({ host, port: Number(port) })
-    let answer = ''
+    let response = ''
     let bodyTimer: NodeJS.Timeout | undefined
     const end = (ifSilent: string | null): void => {
       clearTimeout(timer)
       clearTimeout(bodyTimer)
       socket.destroy()
-      resolve(http === null || answer === '' ? ifSilent : responseFailure(answer, http.expect))
+      resolve(http === null || response === '' ? ifSilent : responseFailure(response, http.expect))
     }
     const timer = setTimeout(() => end(`no answer within ${timeoutMs} ms`), timeoutMs)
     socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -97,9 +97,9 @@ async function socketFailure(
       else socket.write(`GET ${http.path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)
     })
     socket.setEncoding('utf8').on('data', (text: string) => {
-      answer += text
-      if (statusOf(answer) === http?.expect || answer.length > answerBytesMax) end(null)
-      else if (answer.includes('\r\n')) bodyTimer ??= setTimeout(() => end(null), bodyWaitMs)
+      response += text
+      if (parseStatus(response) === http?.expect || response.length > answerBytesMax) end(null)
+      else if (response.includes('\r\n')) bodyTimer ??= setTimeout(() => end(null), bodyWaitMs)
     })
   })
 }
@@ -111,11 +111,11 @@ function sendProxyHeader(socket: Socket, version: ProxyProtocol): void {
   if (header !== null) socket.write(header)
 }
 
-function responseFailure(answer: string, expected: number): string | null {
-  const status = statusOf(answer)
+function responseFailure(response: string, expected: number): string | null {
+  const status = parseStatus(response)
   if (status === expected) return null
-  if (status === null) return `not an HTTP response: ${answer.trim().slice(0, excerptMax)}`
-  const [head = '', body = ''] = answer.split('\r\n\r\n')
+  if (status === null) return `not an HTTP response: ${response.trim().slice(0, excerptMax)}`
+  const [head = '', body = ''] = response.split('\r\n\r\n')
   const isChunked = /^transfer-encoding: *chunked/im.test(head)
   const text = (isChunked ? (body.split('\r\n')[1] ?? '') : body).trim().slice(0, excerptMax)
   return `HTTP ${status}, expected ${expected}${text === '' ? '' : `: ${text}`}`

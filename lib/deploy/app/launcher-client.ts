@@ -6,7 +6,7 @@ import type { LauncherEvent, LauncherView } from '../../host/launcher/types.ts'
 import { onLines, sendLine } from '../../host/launcher/json-lines.ts'
 import { socketPath } from '../../host/launcher/socket-path.ts'
 
-const answerMs = 30_000
+const requestTimeoutMs = 30_000
 
 /** An error response from the launcher. */
 export class LauncherRefusal extends Error {
@@ -22,7 +22,7 @@ export class LauncherRefusal extends Error {
 /** The daemon's end of `run/launcher.sock`. */
 export class LauncherClient {
   readonly #socket: Socket
-  readonly #waiting = new Map<number, (answer: Record<string, unknown>) => void>()
+  readonly #pending = new Map<number, (reply: Record<string, unknown>) => void>()
   #lastId = 0
   #closed = false
 
@@ -61,22 +61,22 @@ export class LauncherClient {
   }
 
   /** Sends a request. Throws `LauncherRefusal`, or `TIMEOUT` after 30 s. */
-  async request(verb: string, fields: object = {}): Promise<Record<string, unknown>> {
+  async request(command: string, fields: object = {}): Promise<Record<string, unknown>> {
     const id = ++this.#lastId
-    const answer = await new Promise<Record<string, unknown>>((resolve, reject) => {
+    const reply = await new Promise<Record<string, unknown>>((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.#waiting.delete(id)
-        reject(new OtaError('TIMEOUT', `the launcher did not answer "${verb}"`))
-      }, answerMs)
-      this.#waiting.set(id, (value) => {
+        this.#pending.delete(id)
+        reject(new OtaError('TIMEOUT', `the launcher did not answer "${command}"`))
+      }, requestTimeoutMs)
+      this.#pending.set(id, (value) => {
         clearTimeout(timer)
         resolve(value)
       })
       if (this.#closed) this.#fail()
-      else sendLine(this.#socket, { ...fields, id, do: verb })
+      else sendLine(this.#socket, { ...fields, id, do: command })
     })
-    if (answer['ok'] === true) return answer
-    throw new LauncherRefusal(String(answer['error']), String(answer['errno']))
+    if (reply['ok'] === true) return reply
+    throw new LauncherRefusal(String(reply['error']), String(reply['errno']))
   }
 
   /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
@@ -96,8 +96,8 @@ export class LauncherClient {
   }
 
   /** Sends a request without waiting. A lost launcher is reported through `onLost`. */
-  notify(verb: string, fields: object = {}): void {
-    this.request(verb, fields).catch((error: unknown) => {
+  notify(command: string, fields: object = {}): void {
+    this.request(command, fields).catch((error: unknown) => {
       if (isOtaError(error, 'TIMEOUT') || error instanceof LauncherRefusal) return
       inBackground(error)
     })
@@ -112,8 +112,8 @@ export class LauncherClient {
   #onMessage(value: Record<string, unknown>, onEvent: (event: LauncherEvent) => void): void {
     const { id, ev } = value
     if (typeof id === 'number') {
-      this.#waiting.get(id)?.(value)
-      this.#waiting.delete(id)
+      this.#pending.get(id)?.(value)
+      this.#pending.delete(id)
     }
     // The launcher's events are trusted.
     else if (typeof ev === 'number') onEvent(value as unknown as LauncherEvent)
@@ -121,9 +121,9 @@ export class LauncherClient {
 
   #fail(): void {
     this.#closed = true
-    for (const answer of this.#waiting.values()) {
-      answer({ ok: false, error: 'the launcher is gone', errno: 'EPIPE' })
+    for (const reply of this.#pending.values()) {
+      reply({ ok: false, error: 'the launcher is gone', errno: 'EPIPE' })
     }
-    this.#waiting.clear()
+    this.#pending.clear()
   }
 }

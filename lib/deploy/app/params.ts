@@ -58,8 +58,8 @@ export async function paramsOf(
   release: string
 ): Promise<ParamValues | null> {
   const bytes = await disk.read(home.params(release))
-  const isHere = bytes !== null && (await disk.stat(home.tree(release))) !== null
-  if (!isHere) return null
+  const isInstalled = bytes !== null && (await disk.stat(home.tree(release))) !== null
+  if (!isInstalled) return null
   const { params } = await readOtaJson(disk, home.tree(release))
   return params.size === 0 ? null : keepParams(bytes, params)
 }
@@ -83,9 +83,9 @@ export async function restartForParams(
 
 /** Whether two releases differ in nothing but parameters and their label; reads every file. */
 export async function isSameCode(disk: Disk, home: Home, { from, to }: Change): Promise<boolean> {
-  const [old, now] = [home.tree(from), home.tree(to)]
-  if (!sameProgram(await readOtaJson(disk, old), await readOtaJson(disk, now))) return false
-  const trees = [await scanTree(disk, old), await scanTree(disk, now)] as const
+  const [oldTree, newTree] = [home.tree(from), home.tree(to)]
+  if (!sameProgram(await readOtaJson(disk, oldTree), await readOtaJson(disk, newTree))) return false
+  const trees = [await scanTree(disk, oldTree), await scanTree(disk, newTree)] as const
   return manifestsEqualExcept(...trees, ['ota.json', 'params.json'])
 }
 

@@ -9,15 +9,15 @@ const maxValue = 100
 /** Runs the release's responsibility command every minute. Invalid answers are ignored. */
 export class ResponsibilityProbe {
   readonly #clock: Clock
-  readonly #ask: () => Promise<CommandResult>
+  readonly #query: () => Promise<CommandResult>
   #value: number
   #stopped = false
   #cancel: () => void = () => undefined
 
   /** `initial` carries the last value across an app restart. */
-  constructor(clock: Clock, ask: () => Promise<CommandResult>, initial = maxValue) {
+  constructor(clock: Clock, query: () => Promise<CommandResult>, initial = maxValue) {
     this.#clock = clock
-    this.#ask = ask
+    this.#query = query
     this.#value = initial
     this.#poll().catch(inBackground)
   }
@@ -33,7 +33,7 @@ export class ResponsibilityProbe {
   }
 
   async #poll(): Promise<void> {
-    this.#value = parseResponsibility(await this.#ask()) ?? this.#value
+    this.#value = parseResponsibility(await this.#query()) ?? this.#value
     if (this.#stopped) return
     this.#cancel = this.#clock.after(pollMs, () => {
       this.#poll().catch(inBackground)
@@ -42,8 +42,8 @@ export class ResponsibilityProbe {
 }
 
 /** The number on the last output line; null if the command failed or printed none. */
-export function parseResponsibility({ end, said }: CommandResult): number | null {
-  const text = said.trim().split('\n').at(-1) ?? ''
+export function parseResponsibility({ end, said: output }: CommandResult): number | null {
+  const text = output.trim().split('\n').at(-1) ?? ''
   const succeeded = end.exit === 0 && !end.timedOut && !end.overflowed
   return succeeded && /^\d{1,3}$/.test(text) && Number(text) <= maxValue ? Number(text) : null
 }

@@ -49,11 +49,11 @@ export class AppFailures {
     this.#deps.failures?.record({ source: 'app', release, message, errno })
   }
 
-  /** Call before acting on the news: the launcher forgets the output of a stopped process. */
-  onProbe(slot: SlotName, news: HealthChange, { spec, report, prober }: AppProcess): void {
-    if (news === 'healthy') return
+  /** Call before acting on the change: the launcher discards the output of a stopped process. */
+  onProbe(slot: SlotName, change: HealthChange, { spec, report, prober }: AppProcess): void {
+    if (change === 'healthy') return
     const message =
-      news === 'unhealthy'
+      change === 'unhealthy'
         ? `unhealthy for ${spec.badForMs} ms`
         : `not healthy within ${spec.startTimeoutMs} ms of its start`
     const probe = report.bad === null ? prober?.failure : `the app reports: ${report.bad}`

@@ -5,9 +5,9 @@ import { EDGES } from '../../cutover/edges/edge-numbers.ts'
 import type { JournalDraft } from '../../records/journal-line.ts'
 
 /**
- * For fault injection in tests: `OTA_CRASH_AFTER_EDGE=EDGE[:COUNT][,…]` kills this process with
- * SIGKILL right after the journal line of that edge (number or name of `EDGES`) is durable, at its
- * COUNT-th time (1). Each entry strikes once per home: a marker in `run/` stays behind.
+ * Fault injection for tests. `OTA_CRASH_AFTER_EDGE=EDGE[:COUNT][,…]` kills this process with
+ * SIGKILL once that edge (a number or name from `EDGES`) has been journaled COUNT times, by default
+ * once. A marker in `run/` makes each entry fire only once per home.
  */
 export class CrashPoint {
   readonly #run: string
@@ -21,7 +21,7 @@ export class CrashPoint {
       .filter((entry) => entry !== '')
       .map((entry) => {
         const [edge = '', count = '1'] = entry.split(':')
-        return { edge: numberOf(edge), count: Number(count) }
+        return { edge: parseEdge(edge), count: Number(count) }
       })
   }
 
@@ -51,7 +51,7 @@ export class CrashPoint {
   }
 }
 
-function numberOf(edge: string): number {
+function parseEdge(edge: string): number {
   const named = Object.entries(EDGES).find(([, name]) => name === edge)
   return Number(named?.[0] ?? edge)
 }

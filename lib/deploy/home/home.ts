@@ -62,7 +62,7 @@ export class Home {
     return join(this.path, 'versions', `${release}.run`)
   }
 
-  /** The parameters in force under a release that takes any. */
+  /** The file with a release's effective parameters. */
   params(release: ReleaseName): string {
     return join(this.path, 'versions', `${release}.params`)
   }
@@ -99,7 +99,7 @@ export class Home {
     }
   }
 
-  /** Makes what is missing; refuses a home that others could write (`NO_PERMISSION`). */
+  /** Creates missing folders. Throws `NO_PERMISSION` if other users can write to the home. */
   async prepare(): Promise<void> {
     const found = await this.#disk.stat(this.path)
     if (found !== null && found.type !== 'folder') {
@@ -127,8 +127,8 @@ export class Home {
   }
 
   /**
-   * Twice the artifact (tree and tree core), 1.2 times the state that is copied, and 64 MiB; files
-   * likewise (S75). Throws `NO_SPACE`.
+   * Requires space for twice the artifact (tree and tree core), 1.2 times the copied state, and 64
+   * MiB, and enough inodes (S75). Throws `NO_SPACE`.
    */
   async preflight({
     bytes,
@@ -201,7 +201,7 @@ export class Home {
     await this.gens.sweep(await this.pointer())
   }
 
-  /** Removes every version but those named, and the state that only those had. */
+  /** Removes all versions not in `keep`, and the state that only they used. */
   async gc(keep: readonly ReleaseName[]): Promise<void> {
     const folder = join(this.path, 'versions')
     for (const name of await this.#disk.list(folder)) {

@@ -38,18 +38,18 @@ export class JournalFile {
     for (const [key, text] of readNotes(found.lines)) this.#notes.set(key, text)
   }
 
-  /** Reads `folder/journal`, cuts off a torn tail and sees that the reserve is there. */
+  /** Reads `folder/journal`, truncates a torn write and creates the reserve file if missing. */
   static async open(disk: Disk, folder: string, nowMs: () => number): Promise<JournalFile> {
     await disk.remove(`${folder}/journal.tmp`)
     const bytes = (await disk.read(`${folder}/journal`)) ?? alloc(0)
     const found = decodeJournal(bytes)
     if (found.torn) await disk.truncate(`${folder}/journal`, found.goodBytes)
     const file = new JournalFile({ disk, folder, nowMs }, found)
-    await file.#keepReserve()
+    await file.#ensureReserve()
     return file
   }
 
-  /** What the file held when it was opened. */
+  /** The lines read when the file was opened. */
   get lines(): readonly JournalDraft[] {
     return this.#lines
   }
@@ -63,8 +63,8 @@ export class JournalFile {
   }
 
   /**
-   * Makes lines durable, and the notes that go with them, all in one write; `NO_SPACE` after the
-   * reserve is spent too.
+   * Durably appends lines and notes in one write. Throws `NO_SPACE` if freeing the reserve is not
+   * enough.
    */
   async append(lines: readonly JournalDraft[], notes: Notes = []): Promise<void> {
     const changed = notes.filter(([key, text]) => this.#notes.get(key) !== text)
@@ -75,7 +75,7 @@ export class JournalFile {
     try {
       await this.#disk.append(path, bytes)
     } catch (error) {
-      await this.#cutBack(path)
+      await this.#truncatePartialWrite(path)
       if (!isOtaError(error, 'NO_SPACE')) throw error
       await this.#disk.remove(`${this.#folder}/reserve`)
       await this.#disk.append(path, bytes)
@@ -98,7 +98,7 @@ export class JournalFile {
     await this.#disk.writeDurable(`${this.#folder}/journal`, bytes)
     this.#seq += all.length
     this.#bytes = bytes.byteLength
-    await this.#keepReserve()
+    await this.#ensureReserve()
   }
 
   #encode(drafts: readonly JournalDraft[]): Bytes {
@@ -106,12 +106,12 @@ export class JournalFile {
     return concat(drafts.map((draft, i) => encodeJournalLine(draft, this.#seq + 1 + i, nowMs)))
   }
 
-  async #cutBack(path: string): Promise<void> {
+  async #truncatePartialWrite(path: string): Promise<void> {
     const found = await this.#disk.stat(path)
     if (found !== null && found.size > this.#bytes) await this.#disk.truncate(path, this.#bytes)
   }
 
-  async #keepReserve(): Promise<void> {
+  async #ensureReserve(): Promise<void> {
     const path = `${this.#folder}/reserve`
     if ((await this.#disk.stat(path)) !== null) return
     try {
@@ -135,9 +135,9 @@ function noteLines(key: string, text: string): readonly JournalDraft[] {
   }))
 }
 
-/** The newest whole text of each key; a set of parts that was cut off leaves the one before. */
+/** The newest complete text of each key. An incomplete set of parts is ignored. */
 function readNotes(lines: readonly JournalDraft[]): ReadonlyMap<string, string> {
-  const whole = new Map<string, string>()
+  const complete = new Map<string, string>()
   let partial = { key: '', parts: 0, next: 0, text: '' }
   for (const line of lines) {
     if (line.tag !== 'note') continue
@@ -147,7 +147,7 @@ function readNotes(lines: readonly JournalDraft[]): ReadonlyMap<string, string> 
       part === 0
         ? { key, parts, next: 1, text }
         : { key, parts, next: follows ? part + 1 : -1, text: partial.text + text }
-    if (partial.next === parts) whole.set(key, partial.text)
+    if (partial.next === parts) complete.set(key, partial.text)
   }
-  return whole
+  return complete
 }

@@ -4,8 +4,8 @@ import { OtaError } from '../../base/errors.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 
 /**
- * Takes the daemon's exclusive lock of a home. The system frees it when the process ends, however
- * it ends. `LOCKED` if another daemon has it.
+ * Takes the daemon's exclusive lock on a home, which the kernel releases on exit. Throws `LOCKED`
+ * if another daemon holds it.
  */
 export async function takeLock(path: string): Promise<{ close(): Promise<void> }> {
   const file = await onDisk('open', path, async () => await open(path, 'a', 0o600))

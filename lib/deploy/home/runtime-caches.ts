@@ -88,7 +88,7 @@ export class RuntimeCaches {
     for (const entry of entries) {
       const path = join(folder, entry.name)
       if (entry.isDirectory()) {
-        for (const one of await this.#findBelow(tree, `${below}/${entry.name}`)) found.add(one)
+        for (const cache of await this.#findBelow(tree, `${below}/${entry.name}`)) found.add(cache)
       } else if (isCache && entry.isFile() && (await this.#isAdded(path))) found.add(path)
     }
     const onlyCaches = found.size > 0 && entries.every(({ name }) => found.has(join(folder, name)))

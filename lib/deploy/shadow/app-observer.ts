@@ -37,7 +37,7 @@ const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: 
 
 /** Runs inside the jail: starts the app, observes it for the window and reports the result. */
 export class AppObserver {
-  readonly #order: ShadowJob
+  readonly #job: ShadowJob
   readonly #send: (message: ObserverMessage) => void
   readonly #clock = realClock()
   readonly #meter = new ResourceMeter([1, process.pid])
@@ -50,17 +50,17 @@ export class AppObserver {
   /** Failed connections that were health probes, not the app's. */
   #refusedProbes = 0
   /** The first outcome that ended the shadow early. */
-  #early: Outcome | null = null
+  #earlyOutcome: Outcome | null = null
   #wake: () => void = () => undefined
 
-  constructor(order: ShadowJob, send: (message: ObserverMessage) => void) {
-    this.#order = order
+  constructor(job: ShadowJob, send: (message: ObserverMessage) => void) {
+    this.#job = job
     this.#send = send
   }
 
   /** Never rejects: an error that is not the app's fault gives `unavailable`. */
   async run(): Promise<ObserverResult> {
-    const { watch: egress } = this.#order
+    const { watch: egress } = this.#job
     let watch: EgressMonitor | null = null
     let outcome: Outcome
     let seen: ObserverResult['seen'] = null
@@ -98,14 +98,14 @@ export class AppObserver {
     } finally {
       stop()
       channel?.close()
-      this.#early ??= passed
+      this.#earlyOutcome ??= passed
       if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
     }
   }
 
   /** The program's name if it is missing, as an operator's command may be; otherwise null. */
   #missingProgram(): string | null {
-    const { argv, cwd, env } = this.#order
+    const { argv, cwd, env } = this.#job
     const [program = ''] = argv
     const folders = program.includes('/') ? [cwd] : (env['PATH'] ?? '').split(':')
     return folders.some((folder) => isProgram(resolvePath(folder, program))) ? null : program
@@ -113,7 +113,7 @@ export class AppObserver {
 
   #bind(): ReadonlyMap<string, RawSocket> {
     const sockets = new Map<string, RawSocket>()
-    for (const { name, address, how } of this.#order.listen) {
+    for (const { name, address, how } of this.#job.listen) {
       if (how !== 'passed') continue
       const { host, port } = splitAddress(address)
       const socket = bindRaw(host, port)
@@ -126,7 +126,7 @@ export class AppObserver {
 
   async #choosePorts(): Promise<void> {
     const ports: Record<string, number> = {}
-    for (const { name, how } of this.#order.listen) {
+    for (const { name, how } of this.#job.listen) {
       if (how === 'port') ports[name] = await freePort()
     }
     this.#ports = ports
@@ -136,7 +136,7 @@ export class AppObserver {
     readonly child: ChildProcess
     readonly channel: AppChannel | null
   } {
-    const { release, gen, argv, env, cwd, pass, listen } = this.#order
+    const { release, gen, argv, env, cwd, pass, listen } = this.#job
     const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
     // Listen, pass on and close within one tick, so that this process accepts nothing.
     for (const socket of sockets.values()) socket.listen(backlog)
@@ -162,7 +162,7 @@ export class AppObserver {
 
   #listen(stream: Socket): AppChannel {
     return new AppChannel(stream, {
-      watchdogMs: this.#order.pass.watchdogMs,
+      watchdogMs: this.#job.pass.watchdogMs,
       onMessage: (message) => {
         if (message.tag !== 'health') return
         this.#selfCheck = message.reason === null ? 'ok' : 'bad'
@@ -175,7 +175,7 @@ export class AppObserver {
   }
 
   async #observe(startedMs: number, channel: AppChannel | null): Promise<Outcome> {
-    const { startTimeoutMs, intervalMs, windowMs, badForMs, pass } = this.#order
+    const { startTimeoutMs, intervalMs, windowMs, badForMs, pass } = this.#job
     const target = this.#probeTarget(startedMs)
     let isActivated = false
     for (;;) {
@@ -184,7 +184,7 @@ export class AppObserver {
       if (isReady && !isActivated)
         isActivated = channel?.send(`OTA=takeover:${shadowIncarnation}`) === true
       if (isReady && (await this.#probesPass(target))) break
-      if (this.#early !== null) return this.#early
+      if (this.#earlyOutcome !== null) return this.#earlyOutcome
       if (this.#clock.steadyMs() - startedMs >= startTimeoutMs) {
         return failed('start-timeout', `the app was not ready after ${startTimeoutMs} ms`)
       }
@@ -194,14 +194,14 @@ export class AppObserver {
     this.#send({ tag: 'ready' })
     const end = this.#clock.steadyMs() + windowMs
     let healthyMs = this.#clock.steadyMs()
-    while (this.#early === null && this.#clock.steadyMs() < end) {
+    while (this.#earlyOutcome === null && this.#clock.steadyMs() < end) {
       await this.#pause(Math.min(intervalMs, end - this.#clock.steadyMs()))
       if (await this.#probesPass(target)) healthyMs = this.#clock.steadyMs()
       else if (this.#clock.steadyMs() - healthyMs >= badForMs) {
         return failed('health', `health probes failed for ${badForMs} ms`)
       }
     }
-    return this.#early ?? (await this.#finalChecks(target, channel))
+    return this.#earlyOutcome ?? (await this.#finalChecks(target, channel))
   }
 
   /** Runs the app's self-check, then the release's shadow probe. */
@@ -209,11 +209,11 @@ export class AppObserver {
     if (channel !== null) {
       this.#selfCheck = 'silent'
       channel.send('OTA=shadow-check')
-      const until = this.#clock.steadyMs() + Math.min(selfCheckMs, this.#order.windowMs)
+      const until = this.#clock.steadyMs() + Math.min(selfCheckMs, this.#job.windowMs)
       while (this.#isSilent() && this.#clock.steadyMs() < until) await this.#pause(pollMs)
     }
-    if (this.#early !== null) return this.#early
-    const { shadowProbe } = this.#order
+    if (this.#earlyOutcome !== null) return this.#earlyOutcome
+    const { shadowProbe } = this.#job
     if (shadowProbe !== null) {
       const verdict = interpretHookExit(await this.#hook(shadowProbe, target))
       if (verdict.tag === 'retry')
@@ -221,16 +221,16 @@ export class AppObserver {
       if (verdict.tag === 'failed')
         return failed('health', `the shadow probe failed: ${verdict.text}`)
     }
-    return this.#early ?? passed
+    return this.#earlyOutcome ?? passed
   }
 
   /** Fails a version that would have to be killed at every upgrade. */
   async #checkStop(child: ChildProcess, channel: AppChannel | null): Promise<Outcome> {
-    const { signal, graceMs } = this.#order.stop
+    const { signal, graceMs } = this.#job.stop
     const { pid } = child
     // From here on, an exit is expected.
-    this.#early ??= passed
-    if (this.#early !== passed || pid === undefined) return this.#early
+    this.#earlyOutcome ??= passed
+    if (this.#earlyOutcome !== passed || pid === undefined) return this.#earlyOutcome
     const isGone = new Promise<boolean>((resolve) => {
       child.once('exit', () => resolve(true))
       setTimeout(() => resolve(false), graceMs).unref()
@@ -241,13 +241,13 @@ export class AppObserver {
   }
 
   #isSilent(): boolean {
-    return this.#selfCheck === 'silent' && this.#early === null
+    return this.#selfCheck === 'silent' && this.#earlyOutcome === null
   }
 
   async #hook(run: readonly string[], { cwd, env }: ProbeTarget): Promise<ProcessExit> {
-    const ran = await runBounded(this.#probeArgv(run), { cwd, env, timeMs: shadowProbeMs })
-    this.#probe = commandFailure(ran)
-    return ran.end
+    const result = await runBounded(this.#probeArgv(run), { cwd, env, timeMs: shadowProbeMs })
+    this.#probe = commandFailure(result)
+    return result.end
   }
 
   #probeArgv(run: readonly string[]): readonly string[] {
@@ -255,7 +255,7 @@ export class AppObserver {
   }
 
   async #probesPass(target: ProbeTarget): Promise<boolean> {
-    const { intervalMs, probes } = this.#order
+    const { intervalMs, probes } = this.#job
     const timeoutMs = probeTimeoutMs(intervalMs)
     const refusedBefore = failedConnections()
     const failures = await Promise.all(
@@ -274,7 +274,7 @@ export class AppObserver {
   }
 
   #probeTarget(startedMs: number): ProbeTarget {
-    const { cwd, env, listen } = this.#order
+    const { cwd, env, listen } = this.#job
     const addresses = listen.map(({ name, address, how }) => {
       const port = this.#ports[name]
       const bound = this.#bound.get(name) ?? address
@@ -287,7 +287,7 @@ export class AppObserver {
 
   /** Drops this process's capabilities, so that the app cannot use or inspect them. */
   #confine(command: readonly string[]): readonly string[] {
-    const { nofile } = this.#order.limits
+    const { nofile } = this.#job.limits
     const limits = ['prlimit', '--core=0', ...(nofile === null ? [] : [`--nofile=${nofile}`])]
     const drop =
       process.getuid?.() === 0
@@ -300,7 +300,7 @@ export class AppObserver {
   #measure(): () => void {
     const sample = (): void => {
       this.#meter.sample()
-      const exceeded = overLimit(this.#meter.meters, this.#order.limits)
+      const exceeded = overLimit(this.#meter.meters, this.#job.limits)
       if (exceeded !== null) this.#end(failed('over-limit', exceeded))
     }
     const timer = setInterval(sample, meterMs)
@@ -311,13 +311,13 @@ export class AppObserver {
   }
 
   #end(outcome: Outcome): void {
-    this.#early ??= outcome
+    this.#earlyOutcome ??= outcome
     this.#wake()
   }
 
   /** Sleeps, waking early if the shadow ends. */
   async #pause(ms: number): Promise<void> {
-    if (this.#early !== null) return
+    if (this.#earlyOutcome !== null) return
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, Math.max(0, ms))
       this.#wake = () => {

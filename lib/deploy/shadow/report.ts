@@ -17,7 +17,7 @@ export type ShadowStateInfo = NonNullable<ShadowReport['state']>
 const bytesMax = 512 * 1_024
 const outputMax = 4_096
 
-function fileOf(home: string, release: string): string {
+function reportPath(home: string, release: string): string {
   return join(home, 'daemon', 'shadow', `${release}.json`)
 }
 
@@ -29,16 +29,16 @@ export async function saveShadowReport(
 ): Promise<void> {
   await disk.makeFolder(join(home, 'daemon', 'shadow'), 0o700)
   const short = v.parse(reportSchema, { ...report, output: report.output.slice(-outputMax) })
-  await disk.writeDurable(fileOf(home, report.release), fromText(`${JSON.stringify(short)}\n`))
+  await disk.writeDurable(reportPath(home, report.release), fromText(`${JSON.stringify(short)}\n`))
 }
 
-/** The report of the last shadow of a release; null where there is none that can be read. */
+/** A release's latest shadow report; null if missing or invalid. */
 export async function readShadowReport(
   disk: Disk,
   home: string,
   release: string
 ): Promise<ShadowReport | null> {
-  const path = fileOf(home, release)
+  const path = reportPath(home, release)
   const found = await disk.stat(path)
   if (found?.type !== 'file' || found.size > bytesMax) return null
   const bytes = await disk.read(path)

@@ -54,7 +54,7 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
     network.answer === 'fail' ? 'phone-home' : null,
     shadow === 'fail' ? end.reason : null
   ]
-  const reason = reasons.find((one) => one !== null) ?? null
+  const reason = reasons.find((candidate) => candidate !== null) ?? null
   const inconclusive = shadow === 'unavailable' && (hasFailed || end.readyMs !== null)
   const { answer: phoneHome, unexpected } = network
   return { shadow, phoneHome, inconclusive, reason, why, unexpected }
@@ -95,12 +95,12 @@ function evaluateNetwork(
   if (end.seen === null) {
     return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }
   }
-  const usual = rules.baseline?.seen
+  const baseline = rules.baseline?.seen
   const isStruck = destinationMatcher(rules.struck ?? [])
-  const known = usual?.destinations.filter((one) => !isStruck(one)) ?? []
+  const known = baseline?.destinations.filter((destination) => !isStruck(destination)) ?? []
   const verdict = evaluateEgress(end.seen, rules.expect, [...rules.before, ...known])
   const isOnlyCounted = verdict.answer === 'fail' && verdict.unexpected.length === 0
-  if (isOnlyCounted && usual?.how === 'count' && usual.packets > 0) {
+  if (isOnlyCounted && baseline?.how === 'count' && baseline.packets > 0) {
     return { ...verdict, answer: 'unavailable' }
   }
   // An app that exited early may not have reached its network code.

@@ -79,9 +79,9 @@ interface Task {
 async function tryMethods(task: Task, options: CopyOptions): Promise<CopyResult> {
   const reasons: string[] = []
   for (const method of options.ways ?? copyMethods) {
-    const why = await findObstacle(method, task, options)
-    if (why !== null) {
-      reasons.push(`${method}: ${why}`)
+    const reason = await findObstacle(method, task, options)
+    if (reason !== null) {
+      reasons.push(`${method}: ${reason}`)
       continue
     }
     const { bytes, files, excluded } = task.plan
@@ -191,6 +191,6 @@ async function remove(folder: string): Promise<void> {
   await fs.rm(folder, { recursive: true, force: true })
 }
 
-function unavailable(why: string): CopyResult {
-  return { tag: 'unavailable', why }
+function unavailable(reason: string): CopyResult {
+  return { tag: 'unavailable', why: reason }
 }

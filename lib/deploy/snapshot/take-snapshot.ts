@@ -4,7 +4,7 @@ import { copyState, type CopyOptions, type CopyResult } from './copy-state.ts'
 
 /** Pauses and resumes the disk writes of a level 2 app. */
 export interface Freezer {
-  /** `OTA=freeze`; true when it said `frozen` in time. */
+  /** Sends `OTA=freeze`; true if the app confirmed in time. */
   freeze(): Promise<boolean>
   /** `OTA=thaw`; also sent after an unconfirmed freeze. */
   thaw(): Promise<void>

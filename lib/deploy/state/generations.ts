@@ -145,7 +145,7 @@ export class Generations {
     }
   }
 
-  /** Removes what was never sealed: left by a crash. */
+  /** Removes unsealed generations left by a crash. */
   async sweep(pointer: Pointer | null = null): Promise<void> {
     const used = await this.#used(pointer)
     for (const { gen, meta } of await this.#listWithMeta()) {

@@ -30,7 +30,7 @@ export interface MigratorDeps {
   readonly local: () => LocalApp
   /** Called for each job, since a jail may become available later. */
   readonly jail: () => Promise<JailLookup>
-  /** Hashes an installed tree again; a reason if it is not what was signed. */
+  /** Hashes an installed tree again. Returns the failure reason, or null. */
   readonly verify: (release: string) => Promise<Reason | null>
 }
 
@@ -61,7 +61,7 @@ export class Migrator {
       if (result.tag === 'failed') await this.#deps.home.discardGens(op)
       return result
     } catch (error) {
-      const reason = this.#reasonOf(error, command.release)
+      const reason = this.#recordFailure(error, command.release)
       await this.#deps.home.discardGens(op)
       return { tag: 'failed', op, reason }
     }
@@ -78,12 +78,12 @@ export class Migrator {
       if (result.tag === 'retry') return { tag: 'retry-later', op }
       return result.tag === 'failed' ? { tag: 'failed', op, reason: result.reason } : result.event
     } catch (error) {
-      return { tag: 'failed', op, reason: this.#reasonOf(error, release) }
+      return { tag: 'failed', op, reason: this.#recordFailure(error, release) }
     }
   }
 
   /** Records an expected failure and returns its reason; rethrows any other error. */
-  #reasonOf(error: unknown, release: string): Reason {
+  #recordFailure(error: unknown, release: string): Reason {
     const reason = journalReasonOf(error)
     if (reason === null) throw error
     const message = isOtaError(error) ? error.message : ''
@@ -125,21 +125,25 @@ export class Migrator {
     const pauseMs = Math.round(this.#clock.steadyMs() - startMs)
     this.#log('rehearsed', { op, ms: pauseMs })
     if (!migrates) return rehearsed
-    const again = `${made}.again`
+    const secondOutput = `${made}.again`
     try {
       const second = await this.#runTransition(jail, release, {
         ...transition,
-        made: await recreateFolder(again)
+        made: await recreateFolder(secondOutput)
       })
       if (second.tag !== 'done') return second
-      const path = await firstDifference(made, again)
+      const path = await firstDifference(made, secondOutput)
       if (path === null) return { tag: 'event', event: { ...rehearsed.event, pauseMs } }
       this.#log('state-not-moved', { reason: 'migrate', text: 'a second run differs', path })
       const text = `a second run differs at "${path}"`
       this.#deps.failures?.record({ release, source: 'hook', message: `migrate: ${text}` })
       return { tag: 'failed', reason: 'migrate', text }
     } finally {
-      await onDisk('remove', again, async () => await rm(again, { recursive: true, force: true }))
+      await onDisk(
+        'remove',
+        secondOutput,
+        async () => await rm(secondOutput, { recursive: true, force: true })
+      )
     }
   }
 
@@ -158,7 +162,7 @@ export class Migrator {
       op,
       release,
       from,
-      way: { down: false, before, after }
+      transition: { down: false, before, after }
     })
   }
 
@@ -169,12 +173,12 @@ export class Migrator {
     const { downTo, lossOk } = before.ota.state
     if (from.gen === to.gen) return { tag: 'sealed', op, gen: to.gen }
     const made = downTo.includes(after.ota.state.schema)
-      ? await this.#makeDown(command, { down: true, before, after })
+      ? await this.#migrateDown(command, { down: true, before, after })
       : ({ tag: 'failed', op, reason: 'migrate' } as const)
     return made.tag === 'failed' && lossOk ? { tag: 'sealed', op, gen: to.gen } : made
   }
 
-  async #makeDown(
+  async #migrateDown(
     { op, from }: StateCommand & { tag: 'down' },
     transition: Direction
   ): Promise<Event> {
@@ -182,12 +186,12 @@ export class Migrator {
     if (jail === null) return { tag: 'failed', op, reason: 'unavailable' }
     const damage = await this.#deps.verify(from.release)
     if (damage !== null) return { tag: 'failed', op, reason: damage }
-    return await this.#createGeneration(jail, { op, release: from.release, from, way: transition })
+    return await this.#createGeneration(jail, { op, release: from.release, from, transition })
   }
 
   async #createGeneration(
     jail: Jail,
-    { op, release, from, way: transition }: MigrationRequest & { readonly way: Direction }
+    { op, release, from, transition }: MigrationRequest & { readonly transition: Direction }
   ): Promise<Event> {
     const { home } = this.#deps
     const { gens } = home
@@ -246,10 +250,10 @@ export class Migrator {
   async #runBeforeHook({ op, release, from }: MigrationRequest): Promise<boolean> {
     const { home, local } = this.#deps
     const env = { OTA_OP: String(op), OTA_RELEASE: release, OTA_FROM_RELEASE: from.release }
-    const places = home.places(release, from.gen)
+    const paths = home.places(release, from.gen)
     const failure = await runLocalHook(local().hooks, 'before', {
       ...env,
-      OTA_STATE_DIR: places.state
+      OTA_STATE_DIR: paths.state
     })
     if (failure === null) return true
     this.#log('hook-failed', { when: 'before', ...failure })

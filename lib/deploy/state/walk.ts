@@ -21,10 +21,10 @@ export interface StateEntry {
  * each is opened with `O_NOFOLLOW` and read through `/proc/self/fd` where that exists.
  */
 export async function walkState(
-  top: string,
-  visit: (found: StateEntry) => Promise<void> | void
+  root: string,
+  visit: (entry: StateEntry) => Promise<void> | void
 ): Promise<void> {
-  await onDisk('walk', top, async () => await walk({ real: top, path: '' }, visit))
+  await onDisk('walk', root, async () => await walk({ real: root, path: '' }, visit))
 }
 
 interface Position {
@@ -34,7 +34,7 @@ interface Position {
 
 async function walk(
   { real, path }: Position,
-  visit: (found: StateEntry) => Promise<void> | void
+  visit: (entry: StateEntry) => Promise<void> | void
 ): Promise<void> {
   const folder = await fs.open(real, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
   try {
@@ -75,14 +75,14 @@ async function lstatOrNull(path: string): Promise<Stats | null> {
  * Removes a folder that an app may still write to. Each folder is held open while it is emptied, so
  * a link that is put in the way is removed and never followed. Fails while the app goes on adding.
  */
-export async function removeState(top: string): Promise<void> {
-  await onDisk('remove', top, async () => await removeAt(top))
+export async function removeState(root: string): Promise<void> {
+  await onDisk('remove', root, async () => await removeAt(root))
 }
 
 async function removeAt(path: string): Promise<void> {
-  const found = await lstatOrNull(path)
-  if (found === null) return
-  if (!found.isDirectory()) {
+  const entry = await lstatOrNull(path)
+  if (entry === null) return
+  if (!entry.isDirectory()) {
     await fs.unlink(path)
     return
   }
@@ -97,11 +97,11 @@ async function removeAt(path: string): Promise<void> {
 }
 
 /** The total file size and entry count of a state folder. */
-export async function measureState(top: string): Promise<{ bytes: number; entries: number }> {
+export async function measureState(root: string): Promise<{ bytes: number; entries: number }> {
   const sum = { bytes: 0, entries: 0 }
-  const found = await onDisk('look at', top, async () => await lstatOrNull(top))
-  if (found === null) return sum
-  await walkState(top, ({ stats }) => {
+  const entry = await onDisk('look at', root, async () => await lstatOrNull(root))
+  if (entry === null) return sum
+  await walkState(root, ({ stats }) => {
     sum.entries += 1
     if (stats.isFile()) sum.bytes += stats.size
   })
@@ -114,8 +114,8 @@ const SPECIAL_BITS = 0o6000
  * Syncs a tree bottom-up and chowns it to `owner`. Throws `BAD_TREE` for set-id files, devices,
  * pipes and sockets.
  */
-export async function sealTree(top: string, owner: Owner | null): Promise<void> {
-  await walkState(top, async ({ path, at, stats }) => {
+export async function sealTree(root: string, owner: Owner | null): Promise<void> {
+  await walkState(root, async ({ path, at, stats }) => {
     if (stats.isSymbolicLink()) {
       if (owner !== null) await fs.lchown(at, owner.uid, owner.gid)
       return
@@ -147,7 +147,7 @@ export interface Owner {
   readonly gid: number
 }
 
-/** The first path at which two folders differ in kind, mode or content; null: nowhere. */
+/** The first path at which two folders differ in type, mode or content; null if identical. */
 export async function firstDifference(first: string, second: string): Promise<string | null> {
   const [a, b] = [await listing(first), await listing(second)]
   for (const path of [...new Set([...a.keys(), ...b.keys()])].toSorted()) {
@@ -158,9 +158,9 @@ export async function firstDifference(first: string, second: string): Promise<st
 
 const CHUNK_BYTES = 1_048_576
 
-async function listing(top: string): Promise<ReadonlyMap<string, string>> {
+async function listing(root: string): Promise<ReadonlyMap<string, string>> {
   const map = new Map<string, string>()
-  await walkState(top, async ({ path, at, stats }) => {
+  await walkState(root, async ({ path, at, stats }) => {
     const mode = (stats.mode & 0o7777).toString(8)
     if (stats.isSymbolicLink()) map.set(path, `link ${await fs.readlink(at)}`)
     else if (!stats.isFile()) map.set(path, `other ${mode} ${stats.mode & constants.S_IFMT}`)

@@ -15,7 +15,7 @@ export interface ChannelOptions {
   readonly onMessage: (message: AppMessage) => void
   /** Called once each time the watchdog expires. */
   readonly onWatchdog: () => void
-  /** The app closed its end, or it is gone. Once. */
+  /** Called once when the app closes the stream or exits. */
   readonly onClosed: () => void
 }
 

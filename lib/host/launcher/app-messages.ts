@@ -63,24 +63,24 @@ export function parseAppMessage({ key, value }: ControlLine): AppMessage | null 
     case 'STATUS':
       return { tag: 'status', text: value.slice(0, textMax) }
     case 'OTA_STATE': {
-      const state = states.find((one) => one === value)
+      const state = states.find((known) => known === value)
       return state === undefined ? null : { tag: 'state', state }
     }
     case 'OTA_HEALTH':
-      return verdict('health', value)
+      return parseResult('health', value)
     case 'OTA_PARAMS':
-      return verdict('params', value)
+      return parseResult('params', value)
     case 'OTA_RESTARTED':
-      return verdict('restarted', value)
+      return parseResult('restarted', value)
     case 'OTA_METRIC':
     case 'OTA_COUNTER':
-      return number(key, value)
+      return parseNumeric(key, value)
     case 'OTA_PRIORITY': {
       const priority = /^\d{1,3}$/.test(value) ? Number(value) : Infinity
       return priority <= 100 ? { tag: 'priority', value: priority } : null
     }
     case 'OTA_SUPPORTS':
-      return supports(value)
+      return parseSupports(value)
     default:
       return null
   }
@@ -141,7 +141,7 @@ export function shouldForward(before: AppReport, message: AppMessage): boolean {
   }
 }
 
-function verdict(tag: 'health' | 'params' | 'restarted', value: string): AppMessage | null {
+function parseResult(tag: 'health' | 'params' | 'restarted', value: string): AppMessage | null {
   if (value === 'ok') return { tag, reason: null }
   const [, reason] = /^bad(?::(.*))?$/su.exec(value) ?? [null]
   // An unknown value never counts as healthy.
@@ -149,7 +149,7 @@ function verdict(tag: 'health' | 'params' | 'restarted', value: string): AppMess
   return { tag, reason: (reason ?? '').slice(0, textMax) }
 }
 
-function number(key: 'OTA_METRIC' | 'OTA_COUNTER', text: string): AppMessage | null {
+function parseNumeric(key: 'OTA_METRIC' | 'OTA_COUNTER', text: string): AppMessage | null {
   const cut = text.indexOf(':')
   const name = text.slice(0, cut)
   const digits = text.slice(cut + 1)
@@ -161,7 +161,7 @@ function number(key: 'OTA_METRIC' | 'OTA_COUNTER', text: string): AppMessage | n
   return { tag: isCounter ? 'counter' : 'metric', name, value }
 }
 
-function supports(value: string): AppMessage | null {
+function parseSupports(value: string): AppMessage | null {
   const eras = value === '' ? [] : value.split(',')
   const valid = eras.length <= erasMax && eras.every((era) => namePattern.test(era))
   return valid ? { tag: 'supports', eras: [...new Set(eras)] } : null

@@ -3,9 +3,9 @@
  * The input is untrusted: nothing here throws, and memory is bounded.
  */
 
-/** A longer line is dropped whole; reading goes on with the next one. */
+/** Longer lines are dropped entirely. */
 export const lineBytesMax = 4_096
-/** Lines taken within one second; metrics have a limit of their own within it. */
+/** Rate limit for all lines; metrics also have a lower limit. */
 export const linesPerSecondMax = 200
 export const metricsPerSecondMax = 10
 /** Extra allowance for lifecycle lines, so that a flood cannot trigger the watchdog. */
@@ -30,10 +30,10 @@ export interface ControlLine {
 
 /** `dropped` counts overlong, rate-limited and malformed lines. */
 export class ControlLines {
-  /** The line under way; never longer than a line may be. */
+  /** The incomplete line, at most `lineBytesMax` bytes. */
   #rest: Uint8Array[] = []
   #restBytes = 0
-  /** Within a line that is too long: its end is awaited, its bytes are not kept. */
+  /** True while discarding the rest of an overlong line. */
   #skipping = false
   #windowMs = -Infinity
   #lines = 0
@@ -41,23 +41,23 @@ export class ControlLines {
   #urgent = 0
   dropped = 0
 
-  /** Takes the next bytes; `nowMs` is any steady clock. */
+  /** Consumes a chunk and returns its complete lines. `nowMs` is monotonic time. */
   push(bytes: Uint8Array, nowMs: number): readonly ControlLine[] {
     const found: ControlLine[] = []
     let from = 0
     for (;;) {
       const end = bytes.indexOf(newline, from)
       if (end < 0) break
-      this.#keep(bytes.subarray(from, end))
-      const line = this.#line(nowMs)
+      this.#buffer(bytes.subarray(from, end))
+      const line = this.#takeLine(nowMs)
       if (line !== null) found.push(line)
       from = end + 1
     }
-    this.#keep(bytes.subarray(from))
+    this.#buffer(bytes.subarray(from))
     return found
   }
 
-  #keep(part: Uint8Array): void {
+  #buffer(part: Uint8Array): void {
     if (this.#skipping || part.byteLength === 0) return
     this.#restBytes += part.byteLength
     if (this.#restBytes > lineBytesMax) {
@@ -66,8 +66,8 @@ export class ControlLines {
     } else this.#rest.push(part.slice())
   }
 
-  #line(nowMs: number): ControlLine | null {
-    const whole = this.#skipping ? null : joined(this.#rest, this.#restBytes)
+  #takeLine(nowMs: number): ControlLine | null {
+    const whole = this.#skipping ? null : concatParts(this.#rest, this.#restBytes)
     this.#rest = []
     this.#restBytes = 0
     this.#skipping = false
@@ -78,7 +78,7 @@ export class ControlLines {
     return null
   }
 
-  /** Every line counts against the limit, a broken one too: reading it cost as much. */
+  /** Applies the rate limits. Malformed lines count too, since they cost as much to read. */
   #mayPass(line: ControlLine | null, nowMs: number): boolean {
     if (nowMs - this.#windowMs >= secondMs || nowMs < this.#windowMs) {
       this.#windowMs = nowMs
@@ -99,15 +99,15 @@ export class ControlLines {
   }
 }
 
-/** One line without its end; null if it is no UTF-8 or has no key. */
+/** Parses a line without its newline; null for invalid UTF-8 or a missing key. */
 export function parseLine(bytes: Uint8Array): ControlLine | null {
-  const text = textOf(bytes)
+  const text = decodeUtf8(bytes)
   const [, key, value] = (text === null ? null : /^([A-Z0-9_]+)=(.*)$/su.exec(text)) ?? []
   if (key === undefined || value === undefined) return null
   return { key, value: value.replaceAll(/\p{Cc}/gu, '') }
 }
 
-function joined(parts: readonly Uint8Array[], size: number): Uint8Array {
+function concatParts(parts: readonly Uint8Array[], size: number): Uint8Array {
   const [first] = parts
   if (parts.length === 1 && first !== undefined) return first
   const whole = new Uint8Array(size)
@@ -121,7 +121,7 @@ function joined(parts: readonly Uint8Array[], size: number): Uint8Array {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-function textOf(bytes: Uint8Array): string | null {
+function decodeUtf8(bytes: Uint8Array): string | null {
   try {
     return utf8.decode(bytes)
   } catch (error) {

@@ -4,7 +4,7 @@ import { errorCode } from '../../base/errors.ts'
 import type { LauncherEvent, LauncherEventDraft } from './types.ts'
 import { onLines, sendLine } from './json-lines.ts'
 
-/** Events kept for a daemon that was away. */
+/** Events retained for replay to a reconnecting daemon. */
 const eventsMax = 1_000
 
 /** Protocol versions this launcher speaks. */
@@ -12,7 +12,7 @@ const PROTOCOL = { low: 1, high: 1 } as const
 
 /** Handles a request. A thrown error becomes the response's `error` and `errno`. */
 export type LauncherRequestHandler = (
-  verb: string,
+  command: string,
   request: Record<string, unknown>
 ) => Promise<object> | object
 
@@ -45,7 +45,7 @@ export class ControlServer {
       this.#server.once('error', reject)
       this.#server.listen(path, resolve)
     })
-    // The folder is 0700, so nobody was able to connect before this.
+    // The folder has mode 0700, so no other user could connect before the chmod.
     chmodSync(path, 0o600)
   }
 
@@ -67,26 +67,26 @@ export class ControlServer {
       if (this.#controller === socket) this.#controller = null
     })
     onLines(socket, (request) => {
-      const { do: verb, id } = request
-      if (typeof verb !== 'string' || typeof id !== 'number') socket.destroy()
-      else void this.#answer(socket, verb, { ...request, id })
+      const { do: command, id } = request
+      if (typeof command !== 'string' || typeof id !== 'number') socket.destroy()
+      else void this.#respond(socket, command, { ...request, id })
     })
   }
 
-  async #answer(
+  async #respond(
     socket: Socket,
-    verb: string,
+    command: string,
     request: Record<string, unknown> & { readonly id: number }
   ): Promise<void> {
     const { id } = request
-    if (verb === 'hello') this.#takeControl(socket, request)
-    // Only the one in control acts; `list` is for anyone who may open the socket.
-    if (verb !== 'list' && this.#controller !== socket) {
+    if (command === 'hello') this.#takeControl(socket, request)
+    // Only the controlling connection may send commands other than `list`.
+    if (command !== 'list' && this.#controller !== socket) {
       sendLine(socket, { id, ok: false, error: 'say hello first', errno: 'NOT_IN_CONTROL' })
       return
     }
     try {
-      const answer = await this.#handler(verb, request)
+      const answer = await this.#handler(command, request)
       sendLine(socket, { id, ok: true, last: this.#last, ...answer })
     } catch (error) {
       const errno = errorCode(error) ?? 'INTERNAL'

@@ -15,28 +15,27 @@ const helloTimeoutMs = 60_000
 /** Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. */
 const MALLOC_ENV = { MALLOC_ARENA_MAX: '2' }
 
-/** Keeps the daemon running: started again after 1, 2, 4 … 60 s, unseen by the app. */
+/** Restarts the daemon with exponential backoff (1 to 60 s), without affecting the app. */
 export class DaemonSupervisor {
   readonly #config: LaunchConfig
   readonly #pids: string
-  readonly #gaveUp: (code: number) => void
-  readonly #missed: () => void
+  readonly #onFatalExit: (code: number) => void
+  readonly #onUnexpectedExit: () => void
   readonly #selector: DaemonSelector | null
   #child: ChildProcess | null = null
   #timer: NodeJS.Timeout | null = null
   #exits: readonly number[] = []
   #stopping = false
-  #gone: (() => void) | null = null
-  #isExchanged = false
+  #onStopped: (() => void) | null = null
+  #isReplacing = false
   #helloTimer: NodeJS.Timeout | null = null
   starts = 0
 
-  /** `gaveUp` is called with a code that no restart can cure. */
   constructor(config: LaunchConfig, deps: DaemonSupervisorDeps) {
     this.#config = config
     this.#pids = deps.pids
-    this.#gaveUp = deps.gaveUp
-    this.#missed = deps.missed
+    this.#onFatalExit = deps.gaveUp
+    this.#onUnexpectedExit = deps.missed
     this.#selector = deps.own
   }
 
@@ -56,8 +55,8 @@ export class DaemonSupervisor {
   /** Stops the daemon and starts its successor at once. */
   exchange(): void {
     const pid = this.#child?.pid
-    if (pid === undefined || this.#isExchanged) return
-    this.#isExchanged = true
+    if (pid === undefined || this.#isReplacing) return
+    this.#isReplacing = true
     void this.#end(pid)
   }
 
@@ -98,7 +97,7 @@ export class DaemonSupervisor {
 
   async #end(pid: number): Promise<void> {
     const gone = new Promise<void>((resolve) => {
-      this.#gone = resolve
+      this.#onStopped = resolve
     })
     signalGroup(pid, 'SIGTERM')
     const kill = setTimeout(() => signalGroup(pid, 'SIGKILL'), stopGraceMs)
@@ -119,19 +118,19 @@ export class DaemonSupervisor {
     this.#child = null
     removePidFile(this.#pids, 'daemon')
     if (this.#helloTimer !== null) clearTimeout(this.#helloTimer)
-    this.#gone?.()
+    this.#onStopped?.()
     if (this.#stopping) return
     const isFinal = code !== null && finalCodes.includes(code)
-    const isExchanged = this.#isExchanged
-    this.#isExchanged = false
-    if (isExchanged || this.#selector?.exited(isFinal, Date.now()) === true) {
+    const isReplacing = this.#isReplacing
+    this.#isReplacing = false
+    if (isReplacing || this.#selector?.exited(isFinal, Date.now()) === true) {
       this.#exits = []
       this.start()
       return
     }
-    if (isFinal) this.#gaveUp(code)
+    if (isFinal) this.#onFatalExit(code)
     this.#scheduleRestart()
-    this.#missed()
+    this.#onUnexpectedExit()
   }
 
   #scheduleRestart(): void {

@@ -80,7 +80,7 @@ export class Frontend {
       this.#addresses.set(name, actual)
       if (waitMs !== undefined) this.#hold.wait(waitMs)
       const serving = this.#options.activeSlot()?.serving
-      if (how === 'hold' && serving !== 'pass' && serving !== 'relay') this.#holdOn(name)
+      if (how === 'hold' && serving !== 'pass' && serving !== 'relay') this.#openInHoldProxy(name)
       return actual
     })
   }
@@ -103,7 +103,7 @@ export class Frontend {
     } else await this.#hold.hold()
     if (active === null || active.serving === 'none') return
     this.#queue
-      .run(async () => await this.#arrange(active))
+      .run(async () => await this.#assignListeners(active))
       .catch((error: unknown) => {
         if (!(error instanceof Error)) throw error
         failed(active.key, error)
@@ -116,7 +116,7 @@ export class Frontend {
     return (await this.#relay.drain(target, limits)) + (await current)
   }
 
-  /** Takes no more connections; the holding process ends with `stop`. */
+  /** Stops accepting connections. The hold proxy runs until `stop`. */
   close(): void {
     for (const name of this.#addresses.keys()) this.unlisten(name)
     this.#sockets.close()
@@ -154,7 +154,7 @@ export class Frontend {
     return await this.#sockets.listen(name, address, backlog)
   }
 
-  async #arrange({ serving, target }: ActiveSlot): Promise<void> {
+  async #assignListeners({ serving, target }: ActiveSlot): Promise<void> {
     if (serving === 'relay') {
       for (const name of Object.keys(target.ports)) {
         this.#hold.close(name)
@@ -165,7 +165,7 @@ export class Frontend {
     for (const name of this.#addresses.keys()) {
       if (this.#sockets.descriptor(name) === undefined) continue
       this.#relay.close(name)
-      if (serving === 'hold') this.#holdOn(name)
+      if (serving === 'hold') this.#openInHoldProxy(name)
       else this.#hold.close(name)
     }
   }
@@ -175,7 +175,7 @@ export class Frontend {
     if (copy !== undefined) await this.#relay.open(name, copy, defaultBacklog)
   }
 
-  #holdOn(name: string): void {
+  #openInHoldProxy(name: string): void {
     this.#hold.open(name, () => this.#sockets.raw(name))
   }
 }

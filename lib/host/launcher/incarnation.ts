@@ -46,7 +46,7 @@ export class Incarnation {
 }
 
 function writeDurable(path: string, text: string): void {
-  const isNew = !has(path)
+  const isNew = !exists(path)
   const file = openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o600)
   try {
     writeSync(file, text, 0)
@@ -58,17 +58,17 @@ function writeDurable(path: string, text: string): void {
 }
 
 function read(path: string): number {
-  const text = textOf(path)
+  const text = readOrNull(path)
   if (text === null) return 0
-  // Damage must not lead back to numbers that were in use; the clock is above all of them.
+  // A damaged file must not cause reuse; the current time exceeds every earlier number.
   return /^\d{16}\n$/.test(text) ? Number(text) : Date.now()
 }
 
-function has(path: string): boolean {
-  return textOf(path) !== null
+function exists(path: string): boolean {
+  return readOrNull(path) !== null
 }
 
-function textOf(path: string): string | null {
+function readOrNull(path: string): string | null {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {

@@ -29,7 +29,7 @@ function parse(line: string): Record<string, unknown> | null {
   try {
     const value: unknown = JSON.parse(line)
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return null
-    // An object that is no array has only string keys after JSON.parse.
+    // A parsed JSON object has only string keys.
     return value as Record<string, unknown>
   } catch (error) {
     if (error instanceof SyntaxError) return null

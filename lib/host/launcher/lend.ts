@@ -1,9 +1,9 @@
 import { rawOf } from './raw-socket.ts'
 
 /**
- * A helper process of the launcher for two things one process cannot do with its own socket.
- * `lend.js listen BACKLOG`: descriptor 3 begins to listen, and this process ends before it could
- * accept anything. `lend.js copy`: sends back the socket it is sent, which is a copy then.
+ * Helper process for two socket operations that the launcher cannot do itself.
+ * - `lend.js listen BACKLOG` calls listen on descriptor 3 and exits before accepting.
+ * - `lend.js copy` duplicates a socket by sending it back to the parent.
  */
 const [command = '', backlog = ''] = process.argv.slice(2)
 if (command === 'listen') {

@@ -10,11 +10,11 @@ export const defaultBacklog = 1_024
 const firstInherited = 3
 const helper = join(import.meta.dirname, 'lend.js')
 
-interface HeldSocket {
+interface Listener {
   readonly socket: RawSocket
   readonly address: string
   /** Inherited from the service manager, which also holds it. */
-  readonly given: boolean
+  readonly isInherited: boolean
 }
 
 /**
@@ -22,8 +22,8 @@ interface HeldSocket {
  * connections queue while none does.
  */
 export class ListeningSockets {
-  readonly #held = new Map<string, HeldSocket>()
-  readonly #inherited: ReadonlyMap<string, HeldSocket>
+  readonly #listeners = new Map<string, Listener>()
+  readonly #inherited: ReadonlyMap<string, Listener>
 
   /** Adopts sockets passed by the service manager. */
   constructor(env: NodeJS.ProcessEnv = process.env) {
@@ -33,22 +33,22 @@ export class ListeningSockets {
   }
 
   get addresses(): Readonly<Record<string, string>> {
-    return Object.fromEntries([...this.#held].map(([name, { address }]) => [name, address]))
+    return Object.fromEntries([...this.#listeners].map(([name, { address }]) => [name, address]))
   }
 
-  /** Whether the service manager gave a socket of that name. */
+  /** Whether the service manager passed a socket with this name. */
   isInherited(name: string): boolean {
     return this.#inherited.has(name)
   }
 
-  /** Number of the socket `name`; undefined if it is not held. */
+  /** The file descriptor of the socket `name`, if it is open. */
   descriptor(name: string): number | undefined {
-    return this.#held.get(name)?.socket.fd
+    return this.#listeners.get(name)?.socket.fd
   }
 
-  /** The socket `name` itself; undefined if it is not held. */
+  /** The handle of the socket `name`, if it is open. */
   raw(name: string): RawSocket | undefined {
-    return this.#held.get(name)?.socket
+    return this.#listeners.get(name)?.socket
   }
 
   /**
@@ -57,74 +57,77 @@ export class ListeningSockets {
    * accepting.
    */
   async listen(name: string, address: string, backlog = defaultBacklog): Promise<string> {
-    const held = this.#held.get(name)
-    if (held !== undefined && (held.given || sameAddress(held.address, address))) {
-      return held.address
+    const current = this.#listeners.get(name)
+    if (current !== undefined && (current.isInherited || sameAddress(current.address, address))) {
+      return current.address
     }
-    const given = this.#inherited.get(name)
-    const found = given ?? { ...(await bindAndListen(address, backlog)), given: false }
-    this.#held.set(name, found)
+    const passed = this.#inherited.get(name)
+    const found = passed ?? { ...(await bindAndListen(address, backlog)), isInherited: false }
+    this.#listeners.set(name, found)
     // Close the old socket only once the new one is open.
-    held?.socket.close()
+    current?.socket.close()
     return found.address
   }
 
-  /** Takes over a socket that another part of this process made, as a copy of its own. */
+  /** Keeps a duplicate of a socket created elsewhere in this process. */
   async adopt(name: string, socket: RawSocket): Promise<void> {
     const address = addressOf(socket)
     if (address === null) throw new Error(`the socket of "${name}" has no address`)
-    this.#held.get(name)?.socket.close()
-    this.#held.set(name, { socket: await copyOf(socket), address, given: false })
+    this.#listeners.get(name)?.socket.close()
+    this.#listeners.set(name, { socket: await duplicate(socket), address, isInherited: false })
   }
 
-  /** Another descriptor of the socket `name`; undefined if it is not held. */
+  /** Duplicates the socket `name`, if it is open. */
   async copy(name: string): Promise<RawSocket | undefined> {
-    const held = this.#held.get(name) ?? this.#inherited.get(name)
-    return held === undefined ? undefined : await copyOf(held.socket)
+    const current = this.#listeners.get(name) ?? this.#inherited.get(name)
+    return current === undefined ? undefined : await duplicate(current.socket)
   }
 
   /** Closes this copy of a socket, unless it is inherited. */
   unlisten(name: string): void {
-    const held = this.#held.get(name)
-    this.#held.delete(name)
-    if (held?.given === false) held.socket.close()
+    const current = this.#listeners.get(name)
+    this.#listeners.delete(name)
+    if (current?.isInherited === false) current.socket.close()
   }
 
   close(): void {
-    for (const name of this.#held.keys()) this.unlisten(name)
+    for (const name of this.#listeners.keys()) this.unlisten(name)
   }
 }
 
-/** `host:port`; a v6 host stands in brackets. */
+/** Parses `host:port`, with an IPv6 host in brackets. */
 export function splitAddress(address: string): { host: string; port: number } {
   const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
   return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
 }
 
 /** A requested port 0 matches any port. */
-export function sameAddress(held: string, asked: string): boolean {
-  return held === asked || (asked.endsWith(':0') && held.startsWith(asked.slice(0, -1)))
+export function sameAddress(current: string, requested: string): boolean {
+  return (
+    current === requested ||
+    (requested.endsWith(':0') && current.startsWith(requested.slice(0, -1)))
+  )
 }
 
-function inherited(env: NodeJS.ProcessEnv): ReadonlyMap<string, HeldSocket> {
-  const found = new Map<string, HeldSocket>()
+function inherited(env: NodeJS.ProcessEnv): ReadonlyMap<string, Listener> {
+  const found = new Map<string, Listener>()
   const count = Number(env['LISTEN_FDS'] ?? 0)
   if (Number(env['LISTEN_PID']) !== process.pid || !Number.isInteger(count) || count < 1) {
     return found
   }
   const names = (env['LISTEN_FDNAMES'] ?? '').split(':')
   for (let index = 0; index < count; index++) {
-    const socket = tcpOf(firstInherited + index)
+    const socket = wrapTcp(firstInherited + index)
     const address = socket === null ? null : addressOf(socket)
     const name = names[index] ?? ''
     if (socket === null || address === null || name === '') continue
-    found.set(name, { socket, address, given: true })
+    found.set(name, { socket, address, isInherited: true })
   }
   return found
 }
 
 /** Null for an inherited descriptor that is not TCP. */
-function tcpOf(fd: number): RawSocket | null {
+function wrapTcp(fd: number): RawSocket | null {
   try {
     const socket = rawOf(fd)
     return isRaw(socket) ? socket : null
@@ -147,8 +150,8 @@ async function bindAndListen(
   const socket = bindRaw(await resolveHost(host), port)
   if (typeof socket === 'number') throw systemError(-socket, address)
   const actual = addressOf(socket)
-  // libuv tells of a taken address only when it listens; the socket has no address then.
-  const errno = actual === null ? inUse : await listenBy(socket, backlog)
+  // libuv reports EADDRINUSE only on listen; until then the socket just has no address.
+  const errno = actual === null ? inUse : await listenInHelper(socket, backlog)
   if (errno === 0 && actual !== null) return { socket, address: actual }
   socket.close()
   throw systemError(errno, address)
@@ -157,7 +160,7 @@ async function bindAndListen(
 const inUse = process.platform === 'darwin' ? 48 : 98
 
 /** Calls `listen` in a helper process, so that this one never accepts. Returns the errno or 0. */
-async function listenBy(socket: RawSocket, backlog: number): Promise<number> {
+async function listenInHelper(socket: RawSocket, backlog: number): Promise<number> {
   const child = spawn(runningNode(), [helper, 'listen', String(backlog)], {
     stdio: ['ignore', 'ignore', 'ignore', socket.fd],
     env: {}
@@ -168,8 +171,8 @@ async function listenBy(socket: RawSocket, backlog: number): Promise<number> {
   })
 }
 
-/** Sent to another process and back: the only way Node duplicates a descriptor. */
-async function copyOf(socket: RawSocket): Promise<RawSocket> {
+/** Node can duplicate a descriptor only by sending it to another process and back. */
+async function duplicate(socket: RawSocket): Promise<RawSocket> {
   const child = spawn(runningNode(), [helper, 'copy'], {
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     env: {}
@@ -182,14 +185,14 @@ async function copyOf(socket: RawSocket): Promise<RawSocket> {
       if (isRaw(copy)) resolve(copy)
       else failed()
     })
-    // A raw socket may be sent, which the types of Node leave out.
+    // Node's types omit raw handles.
     child.send('copy', socket as never, { keepOpen: true }, (error) => {
       if (error !== null) failed()
     })
   })
 }
 
-/** Names are resolved as `listen` would; numbers stay. */
+/** Resolves a host name as `listen` would. IP addresses are returned unchanged. */
 async function resolveHost(host: string): Promise<string> {
   if (/^[0-9.]+$/.test(host) || host.includes(':')) return host
   const server = createServer()

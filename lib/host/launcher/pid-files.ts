@@ -24,10 +24,10 @@ interface PidFile {
 export function writePidFile(folder: string, name: string, pid: number, stop?: StopOptions): void {
   const start = startTime(pid)
   if (start === null) return
-  const note = JSON.stringify({ pid, start, boot: bootId(), ...stop } satisfies PidFile)
+  const text = JSON.stringify({ pid, start, boot: bootId(), ...stop } satisfies PidFile)
   bestEffort(() => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
-    writeFileSync(join(folder, name), note, { mode: 0o600 })
+    writeFileSync(join(folder, name), text, { mode: 0o600 })
   })
 }
 
@@ -45,9 +45,9 @@ export function livingPid(folder: string, name: string): number | null {
 export function listPidFiles(
   folder: string
 ): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
-  return listed(folder).map((name) => {
-    const { signal: recorded, graceMs } = parsed(readOrNull(join(folder, name)) ?? '')
-    const signal = stopSignals.find((one) => one === recorded)
+  return listFolder(folder).map((name) => {
+    const { signal: recorded, graceMs } = parseFields(readOrNull(join(folder, name)) ?? '')
+    const signal = stopSignals.find((known) => known === recorded)
     const stop = signal !== undefined && typeof graceMs === 'number' ? { signal, graceMs } : null
     return { name, pid: livingPid(folder, name), stop }
   })
@@ -75,14 +75,14 @@ export function startTime(pid: number): string | null {
   }
 }
 
-function listed(folder: string): readonly string[] {
+function listFolder(folder: string): readonly string[] {
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   return readdirSync(folder)
 }
 
 function readPidFile(path: string): PidFile | null {
   const text = readOrNull(path)
-  const { pid, start, boot = bootId() } = text === null ? {} : parsed(text)
+  const { pid, start, boot = bootId() } = text === null ? {} : parseFields(text)
   const valid = Number.isSafeInteger(pid) && typeof pid === 'number' && pid > 1
   // After a reboot another process may have the same PID and start time.
   const isSameBoot = boot === bootId()
@@ -93,7 +93,7 @@ function bootId(): string | null {
   return readOrNull('/proc/sys/kernel/random/boot_id')?.trim() ?? null
 }
 
-function parsed(text: string): Partial<Record<keyof PidFile | keyof StopOptions, unknown>> {
+function parseFields(text: string): Partial<Record<keyof PidFile | keyof StopOptions, unknown>> {
   try {
     const value: unknown = JSON.parse(text)
     return typeof value === 'object' && value !== null ? value : {}

@@ -9,14 +9,14 @@ const killWaitMs = 2_000
 
 /** Stops what an earlier launcher left running; `graceMs` applies where it recorded none. */
 export async function endStrays(folder: string, graceMs: number): Promise<readonly number[]> {
-  const noted = listPidFiles(folder)
+  const pidFiles = listPidFiles(folder)
   await Promise.all(
-    noted.map(async ({ name, pid, stop }) => {
+    pidFiles.map(async ({ name, pid, stop }) => {
       if (pid !== null) await stopGroup(pid, stop ?? { signal: 'SIGTERM', graceMs })
       removePidFile(folder, name)
     })
   )
-  return noted.flatMap(({ pid }) => pid ?? [])
+  return pidFiles.flatMap(({ pid }) => pid ?? [])
 }
 
 /**

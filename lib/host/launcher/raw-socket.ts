@@ -5,7 +5,7 @@ import * as net from 'node:net'
  * test fails if Node drops them.
  */
 
-/** A socket as Node's core holds it. */
+/** Node's internal socket handle. */
 export interface RawSocket {
   readonly fd: number
   /** Fills in the address; returns 0 or a negative errno. */
@@ -15,7 +15,7 @@ export interface RawSocket {
   close(done?: () => void): void
 }
 
-type Create = (
+type HandleFactory = (
   host: string | null,
   port: number | null,
   family: 4 | 6 | null,
@@ -24,7 +24,7 @@ type Create = (
 
 /** Whether this Node lets us bind without accepting. */
 export function canBind(): boolean {
-  return creator() !== null
+  return findHandleFactory() !== null
 }
 
 /** Binds and does not accept. Returns a negative errno when the system refuses. */
@@ -57,14 +57,14 @@ export function isRaw(value: unknown): value is RawSocket {
   return 'fd' in value && 'getsockname' in value && 'listen' in value && 'close' in value
 }
 
-function create(...how: Parameters<Create>): RawSocket | number {
-  const make = creator()
+function create(...args: Parameters<HandleFactory>): RawSocket | number {
+  const make = findHandleFactory()
   if (make === null) throw new Error('this Node version cannot bind a socket without accepting')
-  return make(...how)
+  return make(...args)
 }
 
-function creator(): Create | null {
+function findHandleFactory(): HandleFactory | null {
   const found: unknown = Object.entries(net).find(([key]) => key === '_createServerHandle')?.[1]
   // The signature is covered by a test.
-  return typeof found === 'function' ? (found as Create) : null
+  return typeof found === 'function' ? (found as HandleFactory) : null
 }

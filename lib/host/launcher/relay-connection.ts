@@ -9,7 +9,7 @@ export interface RelayTarget {
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
   readonly links: Set<RelayConnection>
   readonly counts: { connections: number; lost: number }
-  /** Whether this very process ever got a connection. */
+  /** Whether this process has ever received a connection. */
   served: boolean
 }
 
@@ -22,9 +22,9 @@ export interface UpstreamAddress {
 export interface LinkOptions {
   /** The active process; null means wait. */
   readonly target: () => RelayTarget | null
-  /** How to reach it; null: not yet. */
+  /** The target's address; null if it is not reachable yet. */
   readonly address: (target: RelayTarget) => UpstreamAddress | null
-  /** Time within which a connection must have found its target. */
+  /** Timeout for connecting to a target. */
   readonly findMs: number
   readonly refused: () => void
   /** Called while the client waits because no process serves. */

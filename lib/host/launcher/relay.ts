@@ -6,7 +6,7 @@ import { rawOfServer, type RawSocket } from './raw-socket.ts'
 import { splitAddress } from './listening-sockets.ts'
 import { busyCloseMs, drainLeftMs } from './stall-limits.ts'
 
-/** A connection that has not found the app by then is given up; the app may be starting. */
+/** How long a connection waits for the app, which may be starting. */
 const findMs = 30_000
 /** A connection is busy if it started this many requests during the drain. */
 const busyRequests = 2
@@ -40,18 +40,19 @@ export class Relay {
   }
 
   /**
-   * Accepts for `name` on `host:port`, or on a socket that is bound already; returns the address in
-   * force. What was open under that name closes once the new one is open. Rejects with the system's
-   * error if the address is taken.
+   * Accepts for `name` on `host:port` or on a bound socket, and returns the actual address. A
+   * previous listener of that name closes once the new one is open. Rejects with the system error
+   * if the address is in use.
    */
-  async open(name: string, at: string | RawSocket, backlog: number): Promise<string> {
+  async open(name: string, endpoint: string | RawSocket, backlog: number): Promise<string> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
       const refused = (): void => void this.refused++
-      const way = (target: RelayTarget): UpstreamAddress | null => this.#upstreamFor(name, target)
+      const findUpstream = (target: RelayTarget): UpstreamAddress | null =>
+        this.#upstreamFor(name, target)
       const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
       new RelayConnection(client, {
         target: this.#target,
-        address: way,
+        address: findUpstream,
         findMs,
         refused,
         stalled
@@ -59,19 +60,20 @@ export class Relay {
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)
-      if (typeof at === 'string') server.listen({ ...splitAddress(at), backlog }, resolve)
-      else server.listen(at, resolve)
+      if (typeof endpoint === 'string')
+        server.listen({ ...splitAddress(endpoint), backlog }, resolve)
+      else server.listen(endpoint, resolve)
     })
     const bound = server.address()
     const { address = '', port } = typeof bound === 'object' && bound !== null ? bound : { port: 0 }
     this.#public.set(name, { host: loopbackOf(address), port })
     this.#servers.get(name)?.close()
     this.#servers.set(name, server)
-    const host = typeof at === 'string' ? at.slice(0, at.lastIndexOf(':')) : ''
+    const host = typeof endpoint === 'string' ? endpoint.slice(0, endpoint.lastIndexOf(':')) : ''
     return `${host}:${port}`
   }
 
-  /** Takes no more connections for `name`; those there are stay. */
+  /** Stops accepting for `name`; existing connections stay open. */
   close(name: string): void {
     this.#servers.get(name)?.close()
     this.#servers.delete(name)

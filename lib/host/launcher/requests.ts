@@ -55,7 +55,7 @@ export function parseShutdownOptions({ drain, graceMs }: Request): ShutdownOptio
 
 export function parseSpawnOrder(run: unknown): SpawnOrder {
   const fields = fieldsOf(run, 'run')
-  const argv = texts(fields['argv'])
+  const argv = parseStrings(fields['argv'])
   if (argv.length === 0) throw new Error('no program')
   const env: [string, string][] = []
   for (const [key, value] of Object.entries(fields['env'] ?? {})) env.push([key, String(value)])
@@ -65,16 +65,16 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     argv,
     env: Object.fromEntries(env),
     cwd: requireString(fields, 'cwd'),
-    ports: texts(fields['ports']),
+    ports: parseStrings(fields['ports']),
     signal: stopSignals.find((name) => name === fields['signal']) ?? 'SIGTERM',
-    pass: passOf(fields['pass']),
+    pass: parsePassOptions(fields['pass']),
     hold: fields['hold'] === true,
-    proxyProtocol: proxyProtocolOf(fields['proxyProtocol']),
-    limits: limitsIn(fields['limits'])
+    proxyProtocol: parseProxyProtocol(fields['proxyProtocol']),
+    limits: parseLimits(fields['limits'])
   }
 }
 
-function proxyProtocolOf(value: unknown): Readonly<Record<string, ProxyProtocol>> {
+function parseProxyProtocol(value: unknown): Readonly<Record<string, ProxyProtocol>> {
   const versions: Record<string, ProxyProtocol> = {}
   for (const [name, version] of Object.entries(fieldsOf(value ?? {}, 'proxyProtocol'))) {
     if (version !== 'v1' && version !== 'v2') throw new Error('unknown PROXY protocol version')
@@ -85,15 +85,15 @@ function proxyProtocolOf(value: unknown): Readonly<Record<string, ProxyProtocol>
 
 const spareMax = 64
 
-function passOf(value: unknown): PassOptions {
+function parsePassOptions(value: unknown): PassOptions {
   if (value === undefined) return defaultPassOptions
   const { level, mode, sockets, watchdogMs } = fieldsOf(value, 'pass')
-  const asked = Array.isArray(sockets) ? sockets : []
+  const requested = Array.isArray(sockets) ? sockets : []
   return {
-    level: ([0, 1, 2] as const).find((one) => one === level) ?? 0,
+    level: ([0, 1, 2] as const).find((item) => item === level) ?? 0,
     mode: mode === 'wait' ? 'wait' : 'live',
-    sockets: asked.map((one) => {
-      const fields = fieldsOf(one, 'socket')
+    sockets: requested.map((item) => {
+      const fields = fieldsOf(item, 'socket')
       const spares = Number(fields['spares'] ?? 0)
       if (!(Number.isInteger(spares) && spares >= 0 && spares <= spareMax)) {
         throw new Error('invalid number of spares')
@@ -104,21 +104,21 @@ function passOf(value: unknown): PassOptions {
   }
 }
 
-function limitsIn(value: unknown): Limits {
+function parseLimits(value: unknown): Limits {
   const { memory, pids, nofile } = value === undefined ? {} : fieldsOf(value, 'limits')
-  return { memory: countOf(memory), pids: countOf(pids), nofile: countOf(nofile) }
+  return { memory: parseCount(memory), pids: parseCount(pids), nofile: parseCount(nofile) }
 }
 
-function countOf(value: unknown): number | null {
+function parseCount(value: unknown): number | null {
   return typeof value === 'number' && Number.isSafeInteger(value) && value > 0 ? value : null
 }
 
 /** Throws if `value` is not an object. */
-export function fieldsOf(value: unknown, what: string): Request {
-  if (typeof value !== 'object' || value === null) throw new Error(`missing ${what}`)
+export function fieldsOf(value: unknown, label: string): Request {
+  if (typeof value !== 'object' || value === null) throw new Error(`missing ${label}`)
   return Object.fromEntries(Object.entries(value))
 }
 
-function texts(value: unknown): readonly string[] {
+function parseStrings(value: unknown): readonly string[] {
   return Array.isArray(value) ? value.map(String) : []
 }

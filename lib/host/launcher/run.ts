@@ -2,16 +2,12 @@ import type { Log } from '../../base/ports.ts'
 import type { LaunchConfig } from './types.ts'
 import { Launcher } from './launcher.ts'
 
-/**
- * Flags of Node for a daemon. A small young generation: it mostly waits, and 130 MB resident become
- * 90.
- */
+/** Node flags for the daemon. A small young generation cuts resident memory from 130 to 90 MB. */
 export const daemonFlags: readonly string[] = ['--enable-source-maps', '--max-semi-space-size=1']
 
 /**
- * Runs the launcher of a home until it is told to end: SIGTERM and SIGINT let the app finish first.
- * Returns the exit code: 0, or the daemon's own when no restart can cure it. `LOCKED` if the home
- * is run already.
+ * Runs a home's launcher until it is stopped; SIGTERM and SIGINT drain the app first. Returns 0, or
+ * the daemon's exit code if a restart cannot help. Throws `LOCKED` if the home is in use.
  */
 export async function runLauncher(config: LaunchConfig, log: Log): Promise<number> {
   const launcher = new Launcher(config, log)

@@ -53,10 +53,10 @@ export interface ShutdownOptions {
 const portTriesMax = 5
 /** Part of `allMs` reserved for the app to close its files. */
 const closeMs = 10_000
-/** Output still on its way after the exit. */
+/** Time allowed for remaining output after the exit. */
 const flushMs = 500
 
-/** One process of the app, in a process group of its own, started again if so ordered. */
+/** Runs one app process in its own process group, and optionally restarts it. */
 export class AppSlot {
   /** How its release is stopped when the launcher stops. */
   ending: ShutdownOptions = { drain: null, graceMs: 5_000 }
@@ -80,7 +80,7 @@ export class AppSlot {
   #timer: NodeJS.Timeout | null = null
   #exitWaiters: (() => void)[] = []
   /** Clean-up after the previous process. */
-  #tidying: Promise<unknown> = Promise.resolve()
+  #cleanup: Promise<unknown> = Promise.resolve()
 
   constructor(options: SlotOptions) {
     this.#options = options
@@ -90,7 +90,7 @@ export class AppSlot {
     return this.#order === null || this.#status === 'down'
   }
 
-  /** Whether its process runs, ending or not. */
+  /** The relay target while the process runs or is stopping; otherwise null. */
   get target(): RelayTarget | null {
     return this.#status === 'up' || this.#status === 'ending' ? this.#target : null
   }
@@ -175,7 +175,7 @@ export class AppSlot {
     return this.#channel.send(`${line}:${this.#inc}`)
   }
 
-  /** One signal; SIGKILL is for the whole group. */
+  /** Signals the process; SIGKILL goes to its whole group. */
   signal(name: NodeJS.Signals): boolean {
     const child = this.#child
     if (child?.pid === undefined) return false
@@ -195,12 +195,12 @@ export class AppSlot {
       drain !== null && target !== null ? await this.#drain(target, capTimeouts(drain, drainMs)) : 0
     if (this.#leader === child && child?.pid !== undefined) {
       await stopGroup(child.pid, { signal: order?.signal ?? 'SIGTERM', graceMs })
-      if (this.#child === child) await this.#whenGone()
+      if (this.#child === child) await this.#waitForExit()
       setTimeout(() => closeOutput(child), flushMs).unref()
     }
     // A concurrent call may have finished first, and the slot may hold a new process.
     if (this.#order !== order) return
-    await this.#tidy(this.#options.sweep())
+    await this.#trackCleanup(this.#options.sweep())
     if (this.#order !== order) return
     this.#clear()
     this.#options.emit({ slot: this.#options.name, what: 'ended', lost })
@@ -221,7 +221,7 @@ export class AppSlot {
   async #drain(target: RelayTarget, timeouts: DrainTimeouts): Promise<number> {
     const lost = this.#options.drain(target, timeouts)
     if (this.#channel?.send('OTA=drain') === true && this.#child !== null) {
-      const gone = this.#whenGone()
+      const gone = this.#waitForExit()
       await Promise.race([
         gone,
         sleep(timeouts.lingerMs + timeouts.drainMaxMs, undefined, { ref: false })
@@ -230,7 +230,7 @@ export class AppSlot {
     return await lost
   }
 
-  async #whenGone(): Promise<void> {
+  async #waitForExit(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#exitWaiters.push(resolve)
     })
@@ -243,7 +243,7 @@ export class AppSlot {
   async #spawn(order: SpawnOrder): Promise<void> {
     const { name, incarnation, emit, output, pids, socket } = this.#options
     this.#markWaiting()
-    await this.#tidying
+    await this.#cleanup
     const ports: Record<string, number> = {}
     for (const port of order.ports) ports[port] = await freePort()
     const confine = await this.#options.confine(order)
@@ -288,13 +288,13 @@ export class AppSlot {
     const isCurrent = (): boolean => this.#channel === channel
     const channel = new AppChannel(stream, {
       watchdogMs: (order.pass ?? defaultPassOptions).watchdogMs,
-      onMessage: (said) => {
-        if (isCurrent()) emit({ slot: name, what: 'said', said })
+      onMessage: (message) => {
+        if (isCurrent()) emit({ slot: name, what: 'said', said: message })
       },
       onWatchdog: () => {
         if (!isCurrent() || this.#status !== 'up') return
         emit({ slot: name, what: 'watchdog' })
-        // Committed: it is started again, daemon or not. On trial the daemon decides.
+        // A committed release restarts without the daemon. During a trial the daemon decides.
         if (this.#restart) this.signal('SIGKILL')
       },
       onClosed: () => {
@@ -329,13 +329,13 @@ export class AppSlot {
     const order = this.#order
     // Roll back before any asynchronous work.
     const isRolledBack = this.#options.onExit()
-    const oom = await this.#tidy(this.#tidyUp(signal))
-    const isPortLost = !isRolledBack && (await this.#lostItsPort())
+    const oom = await this.#trackCleanup(this.#cleanUpAfterExit(signal))
+    const isPortLost = !isRolledBack && (await this.#isPortTaken())
     // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status !== 'down') return
     if (isPortLost) {
       this.#portTries++
-      await this.#spawnAgain()
+      await this.#respawn()
       return
     }
     this.#exits = recordExit(this.#exits, Date.now())
@@ -346,19 +346,19 @@ export class AppSlot {
   }
 
   /** Makes the next start wait for `work`. */
-  async #tidy<T>(work: Promise<T>): Promise<T> {
-    this.#tidying = Promise.allSettled([this.#tidying, work])
+  async #trackCleanup<T>(work: Promise<T>): Promise<T> {
+    this.#cleanup = Promise.allSettled([this.#cleanup, work])
     return await work
   }
 
   /** Kills leftover processes and reports any OOM kill. */
-  async #tidyUp(signal: string | null): Promise<'own' | 'machine' | null> {
+  async #cleanUpAfterExit(signal: string | null): Promise<'own' | 'machine' | null> {
     const oom = await this.#options.oom(signal)
     await this.#options.sweep()
     return oom
   }
 
-  async #lostItsPort(): Promise<boolean> {
+  async #isPortTaken(): Promise<boolean> {
     const { ports, served } = this.#target ?? { ports: {}, served: true }
     if (served || this.#portTries >= portTriesMax) return false
     return await someTaken(Object.values(ports))
@@ -366,11 +366,11 @@ export class AppSlot {
 
   #scheduleRestart(): void {
     this.#markWaiting()
-    this.#timer = setTimeout(() => void this.#spawnAgain(), backoffMs(this.#exits.length))
+    this.#timer = setTimeout(() => void this.#respawn(), backoffMs(this.#exits.length))
   }
 
   /** No caller awaits a restart, so errors become events. */
-  async #spawnAgain(): Promise<void> {
+  async #respawn(): Promise<void> {
     if (this.#order === null || this.#child !== null || this.#status === 'ending') return
     try {
       await this.#spawn(this.#order)

@@ -41,8 +41,8 @@ export const defaultPassOptions: PassOptions = {
 }
 
 /**
- * Starts one process of the app in a group of its own, with its sockets from descriptor 3 on, then
- * its control stream, then the spare copies of its sockets in rounds, and no other descriptor.
+ * Starts an app process in its own group. From descriptor 3 on, it inherits only its sockets, its
+ * control stream and the spare copies of its sockets, in that order.
  */
 export function startProcess(options: StartOptions): Started {
   const { order, ports, socket, output, confine } = options
@@ -51,14 +51,14 @@ export function startProcess(options: StartOptions): Started {
   const command = order.argv.map(fill)
   const sockets = descriptors(pass, socket)
   const inner = sockets.length > 0 ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
-  const { argv, ...rights } = confine(inner)
+  const { argv, ...ids } = confine(inner)
   const [program = '', ...args] = argv
   const hasStream = pass.level === 2
   const spares = spareRounds(pass, socket)
   const child = spawn(program, args, {
-    ...rights,
+    ...ids,
     cwd: order.cwd,
-    env: { ...filledIn(order.env, fill), ...variables(options, sockets.length) },
+    env: { ...expandEnv(order.env, fill), ...variables(options, sockets.length) },
     detached: true,
     stdio: [
       'ignore',
@@ -98,9 +98,9 @@ function descriptors(
 ): readonly number[] {
   if (level === 0) return []
   return sockets.map(({ name }) => {
-    const held = socket(name)
-    if (held === undefined) throw new Error(`no socket is held for "${name}"`)
-    return held
+    const fd = socket(name)
+    if (fd === undefined) throw new Error(`no socket is held for "${name}"`)
+    return fd
   })
 }
 
@@ -110,7 +110,7 @@ function spareRounds(
   socket: (name: string) => number | undefined
 ): readonly number[] {
   if (pass.level < 2) return []
-  const rounds = Math.max(0, ...pass.sockets.map((one) => one.spares))
+  const rounds = Math.max(0, ...pass.sockets.map((entry) => entry.spares))
   const round = descriptors(pass, socket)
   return Array.from({ length: rounds }, () => round).flat()
 }
@@ -133,7 +133,7 @@ function variables(
   }
 }
 
-function filledIn(
+function expandEnv(
   env: Readonly<Record<string, string>>,
   fill: (text: string) => string
 ): Readonly<Record<string, string>> {

@@ -14,11 +14,11 @@ export interface LaunchConfig {
   readonly daemon: readonly string[]
   /** Daemon restart delay; 1 s to 60 s by default. */
   readonly backoff?: Backoff
-  /** Where the output of the daemon goes: to ours, or nowhere. The app's goes to `log/app.log`. */
+  /** Whether the daemon inherits stdout and stderr. App output goes to `log/app.log`. */
   readonly output?: 'inherit' | 'ignore'
   /** The app user; defaults to the launcher's. */
   readonly user?: AppUser | null
-  /** `host:port` that may be held; null or left out: any. */
+  /** Allowed `host:port` values; any by default. */
   readonly addresses?: readonly string[] | null
   /** Time for the app to stop at shutdown; 55 s by default. */
   readonly stopMs?: number
@@ -51,7 +51,7 @@ export interface PassOptions {
 /** The stop signals that an app can choose. */
 export const stopSignals = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
 
-/** How a process is to be started, ready but for its ports. */
+/** A request to start a process. The launcher chooses its ports. */
 export interface SpawnOrder {
   readonly release: string
   readonly gen: string
@@ -67,9 +67,9 @@ export interface SpawnOrder {
   readonly hold?: boolean
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>>
-  /** Left out: level 0, live. */
+  /** Defaults to level 0, live. */
   readonly pass?: PassOptions
-  /** Left out: none. */
+  /** Unlimited by default. */
   readonly limits?: Limits
 }
 
@@ -79,7 +79,7 @@ export interface SlotView {
   /** The release that the process started from; differs from `release` after `renew`. */
   readonly tree: string
   readonly gen: string
-  /** `waiting`: about to be started, for the first time or again; `down`: ended and left so. */
+  /** `waiting`: about to start or restart; `down`: exited and not restarting. */
   readonly status: 'up' | 'waiting' | 'ending' | 'down'
   readonly pid: number | null
   readonly ports: Readonly<Record<string, number>>
@@ -117,7 +117,7 @@ export interface LauncherView {
   readonly traffic: Readonly<Record<'a' | 'b', Traffic>>
   /** Connections that found no slot in time. */
   readonly refused: number
-  /** It knows the verb `renew`; one of an earlier version does not. */
+  /** Set if the launcher supports `renew`; older ones do not. */
   readonly renews?: true
   /** It can send PROXY protocol headers; an older launcher cannot. */
   readonly proxyProtocol?: true
@@ -125,7 +125,7 @@ export interface LauncherView {
   readonly hold?: HoldCounts | null
 }
 
-/** What happened to a slot; `ev` numbers rise by one. */
+/** A slot event. `ev` is a consecutive sequence number. */
 export type LauncherEvent = { readonly ev: number; readonly slot: 'a' | 'b' } & (
   | { readonly what: 'started'; readonly pid: number; readonly ports: Record<string, number> }
   | { readonly what: 'spawn-failed'; readonly errno: string }

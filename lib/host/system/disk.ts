@@ -18,7 +18,7 @@ const createNew = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW
  */
 export function realDisk({ links = true } = {}): Disk {
   const cloner = new FileCloner({ links })
-  /** Two replacements of one file share its temporary name, so they take turns. */
+  /** Writes to one path share a temporary file, so they are serialized. */
   const writes = new KeyedMutex()
 
   return {
@@ -87,13 +87,13 @@ async function readPart(
 ): Promise<Bytes> {
   const file = await fs.open(path, openForReading)
   try {
-    let got = 0
-    while (got < size) {
-      const { bytesRead } = await file.read(part, got, size - got, offset + got)
+    let length = 0
+    while (length < size) {
+      const { bytesRead } = await file.read(part, length, size - length, offset + length)
       if (bytesRead === 0) break
-      got += bytesRead
+      length += bytesRead
     }
-    return part.subarray(0, got)
+    return part.subarray(0, length)
   } finally {
     await file.close()
   }
@@ -114,7 +114,7 @@ export function toStat(found: Stats): Stat {
   return { type: found.isSymbolicLink() ? 'link' : 'other', size: found.size, mode }
 }
 
-/** Temporary file, fsync, rename, fsync of the folder: the old content or the new, never half. */
+/** Replaces a file atomically: write a temporary file, fsync, rename, fsync the folder. */
 async function replace(path: string, bytes: Bytes): Promise<void> {
   const temporary = `${path}.tmp`
   await fs.rm(temporary, { force: true })
@@ -168,7 +168,7 @@ async function removeAll(path: string): Promise<void> {
   await fs.rm(path, { recursive: true, force: true })
 }
 
-/** Version folders are 0555; nothing inside one can be removed before its owner may write. */
+/** Version folders have mode 0555 and must be made writable before removal. */
 async function makeWritable(path: string): Promise<void> {
   await fs.chmod(path, 0o700)
   for (const entry of await fs.readdir(path, { withFileTypes: true })) {

@@ -39,18 +39,18 @@ export function checkPatchMemory(memoryBytes: number): void {
  * low, and `INTERNAL` if the child exits without a result.
  */
 export async function makePatches(
-  order: PatchJob,
+  job: PatchJob,
   options: MakePatchesOptions
 ): Promise<PatchJobResult> {
   options.signal.throwIfAborted()
-  const bytes = order.bases.reduce((sum, { manifest }) => sum + totalFileBytes(manifest), 0)
-  const bounded = { ...order, memoryBytes: windowBudget(order) }
-  return bytes + order.to.pack.bytes <= SMALL_BYTES
+  const bytes = job.bases.reduce((sum, { manifest }) => sum + totalFileBytes(manifest), 0)
+  const bounded = { ...job, memoryBytes: windowBudget(job) }
+  return bytes + job.to.pack.bytes <= SMALL_BYTES
     ? await runPatchJob(bounded, options.onStep)
     : await inChild(bounded, options)
 }
 
-async function inChild(order: PatchJob, options: MakePatchesOptions): Promise<PatchJobResult> {
+async function inChild(job: PatchJob, options: MakePatchesOptions): Promise<PatchJobResult> {
   const { signal, onStep } = options
   const child = fork(join(import.meta.dirname, 'patch-process.js'), [], {
     serialization: 'advanced',
@@ -69,15 +69,15 @@ async function inChild(order: PatchJob, options: MakePatchesOptions): Promise<Pa
     const onAbort = (): void => end(() => reject(abortError(signal)))
     signal.addEventListener('abort', onAbort, { once: true })
     child.on('message', (message: PatchProcessMessage) => {
-      if (message.tag === 'ready') child.send(order)
+      if (message.tag === 'ready') child.send(job)
       else if (message.tag === 'step') onStep(message.step)
       else if (message.tag === 'made') end(() => resolve(message.made))
       else end(() => reject(failure(message)))
     })
     child.once('error', (cause) => reject(processError('could not be started', cause)))
-    child.once('close', (code, by) => {
+    child.once('close', (code, exitSignal) => {
       signal.removeEventListener('abort', onAbort)
-      if (settle === null) reject(processError(`ended with ${by ?? code}`))
+      if (settle === null) reject(processError(`ended with ${exitSignal ?? code}`))
       else settle()
     })
   })
@@ -88,9 +88,9 @@ function windowBudget({ memoryBytes, bases, to }: PatchJob): number | null {
   if (memoryBytes === null) return null
   const trees = [to.pack, ...bases]
   const entries = trees.reduce((sum, { manifest }) => sum + manifest.entries.length, 0)
-  const taken = BASE_BYTES + ENTRY_BYTES * entries
-  if (memoryBytes >= taken + MIN_WINDOW_BYTES) return memoryBytes - taken
-  const min = Math.ceil((taken + MIN_WINDOW_BYTES) / MIB)
+  const overhead = BASE_BYTES + ENTRY_BYTES * entries
+  if (memoryBytes >= overhead + MIN_WINDOW_BYTES) return memoryBytes - overhead
+  const min = Math.ceil((overhead + MIN_WINDOW_BYTES) / MIB)
   throw new OtaError('USAGE', `patches of trees with ${entries} files need ${min} MiB of memory`, {
     hint: 'raise --patch-memory, or leave patches out with --no-patches'
   })

@@ -10,9 +10,9 @@ const STEP_MS = 200
  * Entry point of the patch process. Suffix arrays and brotli use a core and much memory for
  * minutes; killing the process frees both at once.
  */
-process.once('message', (order: PatchJob) => {
-  runPatchJob(order, progressReporter())
-    .then((made) => send({ tag: 'made', made }))
+process.once('message', (job: PatchJob) => {
+  runPatchJob(job, progressReporter())
+    .then((result) => send({ tag: 'made', made: result }))
     .catch((error: unknown) => send(failure(error)))
 })
 // Exit with the parent.

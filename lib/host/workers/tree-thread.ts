@@ -21,7 +21,10 @@ const port = parentPort
 assert(port !== null, 'running in a worker thread')
 const aborted = new AbortController()
 /** Unanswered requests by number. */
-const pending = new Map<number, { give: (bytes: Bytes) => void; fail: (error: unknown) => void }>()
+const pending = new Map<
+  number,
+  { resolve: (bytes: Bytes) => void; fail: (error: unknown) => void }
+>()
 let count = 0
 let blocks: AsyncIterator<Bytes> | null = null
 
@@ -36,7 +39,7 @@ async function request(body: WorkerRequest): Promise<Bytes> {
   count += 1
   const number = count
   return await new Promise<Bytes>((resolve, reject) => {
-    pending.set(number, { give: resolve, fail: reject })
+    pending.set(number, { resolve, fail: reject })
     send({ tag: 'ask', number, ask: body })
   })
 }
@@ -49,7 +52,7 @@ function onMessage(message: ToTreeWorker): void {
     pending.delete(message.number)
     if (message.tag === 'refusal')
       waiting?.fail(new Refused('the request failed on the main thread'))
-    else waiting?.give(message.bytes ?? new Uint8Array(0))
+    else waiting?.resolve(message.bytes ?? new Uint8Array(0))
   }
 }
 

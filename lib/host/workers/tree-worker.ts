@@ -71,7 +71,7 @@ type RequestHandler = (request: WorkerRequest) => Promise<Bytes | null>
 
 interface Waiting {
   readonly tag: FromTreeWorker['tag']
-  readonly give: (message: FromTreeWorker) => void
+  readonly resolve: (message: FromTreeWorker) => void
   readonly fail: (error: unknown) => void
 }
 
@@ -142,18 +142,18 @@ class Thread {
     this.#early = null
     if (early !== null) return early
     return await new Promise<FromTreeWorker>((resolve, reject) => {
-      this.#waiting = { tag, give: resolve, fail: reject }
+      this.#waiting = { tag, resolve, fail: reject }
     })
   }
 
   #onMessage(message: FromTreeWorker): void {
     if (message.tag === 'ask') this.#reply(message.number, message.ask)
-    else if (message.tag === 'failed') this.#fail(this.#errorOf(message.fault))
+    else if (message.tag === 'failed') this.#fail(this.#deserializeError(message.fault))
     else if (this.#waiting === null) this.#early = message
     else {
-      const { give } = this.#waiting
+      const { resolve } = this.#waiting
       this.#waiting = null
-      give(message)
+      resolve(message)
     }
   }
 
@@ -180,11 +180,11 @@ class Thread {
     this.#waiting = null
   }
 
-  #errorOf(fault: WorkerError): unknown {
-    if (fault.tag === 'broken') return new Error(fault.text)
-    if (fault.tag === 'yours')
+  #deserializeError(error: WorkerError): unknown {
+    if (error.tag === 'broken') return new Error(error.text)
+    if (error.tag === 'yours')
       return this.#localError?.error ?? workerError('the tree worker was aborted')
-    const { code, message, hint, facts } = fault
+    const { code, message, hint, facts } = error
     return new OtaError(code, message, { ...(hint !== null && { hint }), facts })
   }
 }

@@ -43,7 +43,7 @@ interface Entry {
   readonly sinceMs: number
 }
 
-interface Waiting extends Entry {
+interface QueuedEntry extends Entry {
   readonly bytes: number
   timer: NodeJS.Timeout
 }
@@ -62,7 +62,7 @@ export class HoldProxy {
   #bounds: HoldBounds
   readonly #servers = new Map<string, Server>()
   readonly #backends = new Map<string, Backend>()
-  #queue: Waiting[] = []
+  #queue: QueuedEntry[] = []
   #queuedBytes = 0
   #active: Backend | null = null
   /** When a drain last kept requests waiting. */
@@ -104,7 +104,7 @@ export class HoldProxy {
     return server
   }
 
-  /** Takes no more connections for `name`; those there are stay. */
+  /** Stops accepting for `name`; existing connections stay open. */
   close(name: string): void {
     const server = this.#servers.get(name)
     this.#servers.delete(name)
@@ -117,7 +117,7 @@ export class HoldProxy {
     this.#active = null
     if (backend === null) return
     const until = performance.now() + settleMs
-    const isBusy = (): boolean => [...backend.transfers].some((one) => !one.isLongLived)
+    const isBusy = (): boolean => [...backend.transfers].some((pending) => !pending.isLongLived)
     while (isBusy() && performance.now() < until) await sleep(2)
   }
 
@@ -160,14 +160,14 @@ export class HoldProxy {
   #send(entry: Entry): void {
     const backend = this.#active
     const port = backend?.ports[entry.name]
-    if (backend === null) this.#wait(entry)
+    if (backend === null) this.#enqueue(entry)
     else if (port === undefined) this.#reject(entry)
     else {
       const onEnd = (outcome: Outcome): void => {
         backend.transfers.delete(transfer)
         this.#ended(entry, backend, outcome)
       }
-      const transfer = transferOf(entry, { backend, port, onEnd })
+      const transfer = createTransfer(entry, { backend, port, onEnd })
       backend.transfers.add(transfer)
       transfer.start()
     }
@@ -179,7 +179,7 @@ export class HoldProxy {
       this.#counts.lost++
       backend.lost++
     } else if (outcome === 'unsent') {
-      const waiting = this.#wait(entry)
+      const waiting = this.#enqueue(entry)
       if (waiting !== null) setTimeout(() => this.#retry(waiting), retryMs)
     }
   }
@@ -192,7 +192,7 @@ export class HoldProxy {
     else if (!response.destroyed) response.writeHead(503, headers).end()
   }
 
-  #wait(entry: Entry): Waiting | null {
+  #enqueue(entry: Entry): QueuedEntry | null {
     const bytes = queuedSize(entry.request)
     const isFull = this.#queue.length >= this.#bounds.requests
     const leftMs = this.#waitLeftMs(entry)
@@ -203,7 +203,7 @@ export class HoldProxy {
     this.#counts.held++
     this.#queuedBytes += bytes
     const timer = setTimeout(() => this.#expire(waiting), leftMs)
-    const waiting: Waiting = { ...entry, bytes, timer }
+    const waiting: QueuedEntry = { ...entry, bytes, timer }
     this.#queue.push(waiting)
     return waiting
   }
@@ -213,19 +213,19 @@ export class HoldProxy {
     return sinceMs + creditMs + this.#bounds.ms - performance.now()
   }
 
-  #expire(waiting: Waiting): void {
+  #expire(waiting: QueuedEntry): void {
     const leftMs = this.#waitLeftMs(waiting)
     if (leftMs > 0) waiting.timer = setTimeout(() => this.#expire(waiting), leftMs)
-    else if (this.#leave(waiting)) this.#reject(waiting)
+    else if (this.#dequeue(waiting)) this.#reject(waiting)
   }
 
-  #retry(waiting: Waiting): void {
-    if (this.#active === null || !this.#leave(waiting)) return
+  #retry(waiting: QueuedEntry): void {
+    if (this.#active === null || !this.#dequeue(waiting)) return
     clearTimeout(waiting.timer)
     this.#send(waiting)
   }
 
-  #leave(waiting: Waiting): boolean {
+  #dequeue(waiting: QueuedEntry): boolean {
     const index = this.#queue.indexOf(waiting)
     if (index < 0) return false
     this.#queue.splice(index, 1)
@@ -234,7 +234,7 @@ export class HoldProxy {
   }
 }
 
-function transferOf({ request, response }: Entry, options: TransferOptions): Transfer {
+function createTransfer({ request, response }: Entry, options: TransferOptions): Transfer {
   return response === null ? new Tunnel(request, options) : new Exchange(request, response, options)
 }
 

@@ -10,7 +10,7 @@ import type { HoldCounts } from './proxy.ts'
 const script = join(import.meta.dirname, 'main.js')
 const restartMs = 200
 const settleMs = 2_000
-const none: HoldCounts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
+const zeroCounts: HoldCounts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 
 /** Supervises the hold proxy process (slot `p`) and tells it where to route. */
 export class HoldSupervisor {
@@ -20,10 +20,10 @@ export class HoldSupervisor {
   #child: ChildProcess | null = null
   #flow: { readonly key: string; readonly ports: Readonly<Record<string, number>> } | null = null
   #waitMs: number | null = null
-  #last = 0
-  /** Counts of processes before this one. */
-  #before: HoldCounts = none
-  #counts: HoldCounts = none
+  #lastId = 0
+  /** Totals of earlier proxy processes. */
+  #before: HoldCounts = zeroCounts
+  #counts: HoldCounts = zeroCounts
   #stopped = false
 
   constructor(pids: string) {
@@ -39,7 +39,7 @@ export class HoldSupervisor {
   }
 
   get counts(): HoldCounts {
-    return added(this.#before, this.#counts)
+    return addCounts(this.#before, this.#counts)
   }
 
   /** Serves a socket. `socket` is called again after a proxy restart. */
@@ -69,21 +69,21 @@ export class HoldSupervisor {
   /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
   async hold(): Promise<void> {
     this.#flow = null
-    await this.#ask({ do: 'hold', settleMs })
+    await this.#request({ do: 'hold', settleMs })
   }
 
   /** Resolves with the requests that were cut off. */
   async drain(key: string, { drainMaxMs, stallMaxMs }: DrainLimits): Promise<number> {
-    return await this.#ask({ do: 'drain', key, drainMaxMs, stallMaxMs })
+    return await this.#request({ do: 'drain', key, drainMaxMs, stallMaxMs })
   }
 
-  async #ask(question: object): Promise<number> {
+  async #request(message: object): Promise<number> {
     const child = this.#child
     if (child === null) return 0
-    const id = ++this.#last
+    const id = ++this.#lastId
     return await new Promise((resolve) => {
       this.#drains.set(id, resolve)
-      child.send({ ...question, id })
+      child.send({ ...message, id })
     })
   }
 
@@ -118,7 +118,7 @@ export class HoldSupervisor {
 
   #sendSocket(name: string, socket: () => RawSocket | undefined): void {
     const found = socket()
-    // A raw socket may be sent, which the types of Node leave out.
+    // Node's types omit raw handles.
     if (found !== undefined)
       this.#child?.send({ do: 'open', name }, found as never, { keepOpen: true })
   }
@@ -126,7 +126,7 @@ export class HoldSupervisor {
   #onMessage(message: unknown): void {
     const fields = new Map<string, unknown>(Object.entries(message ?? {}))
     const counts = fields.get('counts')
-    // From our own program.
+    // Messages from the proxy process are trusted.
     if (counts !== undefined) this.#counts = counts as HoldCounts
     const id = fields.get('drained')
     if (typeof id !== 'number') return
@@ -141,7 +141,7 @@ export class HoldSupervisor {
     for (const resolve of this.#drains.values()) resolve(0)
     this.#drains.clear()
     this.#before = this.counts
-    this.#counts = none
+    this.#counts = zeroCounts
     if (!this.#stopped && this.isUsed) this.#scheduleRestart()
   }
 
@@ -152,7 +152,7 @@ export class HoldSupervisor {
   }
 }
 
-function added(a: HoldCounts, b: HoldCounts): HoldCounts {
+function addCounts(a: HoldCounts, b: HoldCounts): HoldCounts {
   return {
     passed: a.passed + b.passed,
     held: a.held + b.held,

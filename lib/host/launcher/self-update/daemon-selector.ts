@@ -12,12 +12,12 @@ import { packagedName } from './packaged-daemon.ts'
 import { resetToPackaged, readPointer } from './home-files.ts'
 import { findDaemonScript } from './daemon-script.ts'
 
-type Name = 'a' | 'b'
+type SlotName = 'a' | 'b'
 
 /** Consecutive starts allowed without taking control. */
 const silentMax = 3
 const verifyTimeoutMs = 120_000
-const none = { connections: 0, open: 0, lost: 0 }
+const noTraffic = { connections: 0, open: 0, lost: 0 }
 
 export interface DaemonSelectorDeps {
   /** The self-update home. */
@@ -40,22 +40,22 @@ export interface DaemonSelectorDeps {
 export class DaemonSelector {
   readonly #deps: DaemonSelectorDeps
   readonly #server: ControlServer
-  readonly #slots: Record<Name, SlotView | null> = { a: null, b: null }
-  /** Not started again by this launcher. */
+  readonly #slots: Record<SlotName, SlotView | null> = { a: null, b: null }
+  /** Releases that this launcher will not start again. */
   readonly #unfit = new Set<string>()
   #packaged = ''
-  #live: Name = 'a'
+  #live: SlotName = 'a'
   /** The release of the running daemon. */
   #release = ''
   #pid: number | null = null
   #exits: readonly number[] = []
   #silent = 0
   #isGreeted = false
-  #next: { readonly slot: Name; readonly release: string; readonly gen: string } | null = null
+  #next: { readonly slot: SlotName; readonly release: string; readonly gen: string } | null = null
 
   constructor(deps: DaemonSelectorDeps) {
     this.#deps = deps
-    this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
+    this.#server = new ControlServer((command, request) => this.#perform(command, request))
   }
 
   /** Selects the first daemon and opens the control socket. */
@@ -67,8 +67,8 @@ export class DaemonSelector {
     if (resetToPackaged(home, this.#packaged)) log('own-daemon-begun', { packaged: this.#packaged })
     const pointer = readPointer(home)
     // A daemon on trial is started by its predecessor, which counts the starts.
-    const isTried = pointer?.phase === 'trial'
-    const first = isTried ? pointer.prev?.release : pointer?.release
+    const isOnTrial = pointer?.phase === 'trial'
+    const first = isOnTrial ? pointer.prev?.release : pointer?.release
     this.#select('a', first ?? this.#packaged, pointer?.gen ?? '0-1')
     await this.#server.listen(socketPath(run, 'launcher.sock'))
   }
@@ -93,7 +93,7 @@ export class DaemonSelector {
     return packaged
   }
 
-  /** A daemon was started; true if it has to prove itself by taking control. */
+  /** Records a start. True for a self-updated daemon, which must take control in time. */
   started(pid: number): boolean {
     this.#pid = pid
     this.#isGreeted = false
@@ -101,7 +101,7 @@ export class DaemonSelector {
     return this.#release !== this.#packaged
   }
 
-  /** It took control: it could read its configuration, its keys and its journal. */
+  /** Records that the daemon took control, having read its configuration, keys and journal. */
   greeted(): void {
     this.#isGreeted = true
     this.#silent = 0
@@ -134,8 +134,8 @@ export class DaemonSelector {
     if (this.#next !== null && !this.#deps.isBusy()) this.#deps.exchange()
   }
 
-  #perform(verb: string, request: Record<string, unknown>): object {
-    switch (verb) {
+  #perform(command: string, request: Record<string, unknown>): object {
+    switch (command) {
       case 'hello':
       case 'list':
         return this.#view()
@@ -145,7 +145,7 @@ export class DaemonSelector {
       case 'end':
         this.#end(parseSlot(request['slot']))
         return {}
-      // It has no addresses and no control stream, and is always started again.
+      // A daemon has no addresses or control stream, and is always restarted.
       case 'keep':
       case 'route':
       case 'arm':
@@ -153,11 +153,14 @@ export class DaemonSelector {
       case 'manners':
         return {}
       default:
-        throw new Error(`unsupported command for a daemon: ${verb}`)
+        throw new Error(`unsupported command for a daemon: ${command}`)
     }
   }
 
-  #spawn(slot: Name, { release, gen }: { readonly release: string; readonly gen: string }): void {
+  #spawn(
+    slot: SlotName,
+    { release, gen }: { readonly release: string; readonly gen: string }
+  ): void {
     const { log } = this.#deps
     this.#slots[slot] = slotView({ release, gen })
     if (release === this.#release && this.#pid !== null) {
@@ -175,7 +178,7 @@ export class DaemonSelector {
   }
 
   /** Reports the slot as ended; the process runs until it has a successor. */
-  #end(slot: Name): void {
+  #end(slot: SlotName): void {
     this.#slots[slot] = null
     if (this.#next?.slot === slot) this.#next = null
     this.#server.emit({ slot, what: 'ended', lost: 0 })
@@ -195,7 +198,7 @@ export class DaemonSelector {
     this.#select(this.#live === 'a' ? 'b' : 'a', release, gen)
   }
 
-  #select(slot: Name, release: string, gen: string): void {
+  #select(slot: SlotName, release: string, gen: string): void {
     this.#live = slot
     this.#release = release
     this.#exits = []
@@ -203,7 +206,7 @@ export class DaemonSelector {
     this.#slots[slot] = slotView({ release, gen })
   }
 
-  #set(slot: Name, change: Partial<SlotView>): void {
+  #set(slot: SlotName, change: Partial<SlotView>): void {
     const view = this.#slots[slot]
     if (view !== null) this.#slots[slot] = { ...view, ...change }
   }
@@ -228,17 +231,17 @@ export class DaemonSelector {
       routed: this.#live,
       armed: null,
       listens: {},
-      traffic: { a: none, b: none },
+      traffic: { a: noTraffic, b: noTraffic },
       refused: 0,
       hold: null
     }
   }
 }
 
-function slotView(of: Pick<SlotView, 'release' | 'gen'>): SlotView {
+function slotView(version: Pick<SlotView, 'release' | 'gen'>): SlotView {
   return {
-    ...of,
-    tree: of.release,
+    ...version,
+    tree: version.release,
     status: 'up',
     pid: null,
     ports: {},

@@ -30,6 +30,6 @@ await new Promise<void>((resolve) => {
 const seen = await monitor?.seen()
 const isSeen =
   seen?.how === 'full'
-    ? seen.destinations.some((one) => one.host === testAddress && one.port === port)
+    ? seen.destinations.some((target) => target.host === testAddress && target.port === port)
     : (seen?.packets ?? 0) > 0
 channel.end(isSeen ? 'seen\n' : 'missed\n', () => process.exit(0))

@@ -84,7 +84,7 @@ export function sessionArgv({ job, scratch, system, isRoot }: SessionSetup): rea
   const mode = isRoot ? 'root-watch' : 'user-watch'
   const variables = [...new Map([['PATH', systemPath], ...job.env])]
   // The job's mounts override system files.
-  const isOwn = ({ at }: Mount): boolean => !job.readOnly.some((one) => one.at === at)
+  const isOwn = ({ at }: Mount): boolean => !job.readOnly.some((mount) => mount.at === at)
   return [
     namespaces(isRoot, [scratch.root, String(job.tmpBytes), job.cwd, ownerOf(job), mode]),
     ['net', job.network, '-'],
@@ -93,7 +93,7 @@ export function sessionArgv({ job, scratch, system, isRoot }: SessionSetup): rea
     ['lock', '-', '-'],
     job.links.flatMap(({ path, at }) => ['link', path, at]),
     job.writable.flatMap(mountArgs),
-    job.overlays.flatMap((one) => ['overlay', overlayOptions(one, isRoot), one.at]),
+    job.overlays.flatMap((mount) => ['overlay', overlayOptions(mount, isRoot), mount.at]),
     ['--', 'sh', '-c', begin, 'sh', 'env', '-i'],
     variables.map(([name, value]) => `${name}=${value}`),
     job.argv
@@ -126,12 +126,15 @@ export function bwrapArgv(setup: JailSetup): readonly string[] {
   const readOnly = [...system.readOnly, ...identity(scratch), ...job.readOnly]
   const devices = ['null', 'zero', 'full', 'random', 'urandom'].map((name) => `/dev/${name}`)
   const user = ['--unshare-user', '--uid', jailUser, '--gid', jailUser]
-  const rights = ['CAP_SETUID', 'CAP_SETGID', 'CAP_SETPCAP'].flatMap((one) => ['--cap-add', one])
+  const capabilities = ['CAP_SETUID', 'CAP_SETGID', 'CAP_SETPCAP'].flatMap((cap) => [
+    '--cap-add',
+    cap
+  ])
   const drop = ['setpriv', `--reuid=${jailUser}`, `--regid=${jailUser}`, '--clear-groups']
   return [
     ['bwrap', '--die-with-parent', '--new-session', ...(isRoot ? [] : user)],
     ['--unshare-pid', '--unshare-net', '--unshare-ipc', '--unshare-uts', '--cap-drop', 'ALL'],
-    isRoot ? rights : [],
+    isRoot ? capabilities : [],
     system.links.flatMap(({ path, at }) => ['--symlink', path, at]),
     foldersAbove([...readOnly, ...job.writable]).flatMap((at) => openFolder(at)),
     readOnly.flatMap(({ path, at }) => ['--ro-bind', path, at]),
@@ -143,7 +146,7 @@ export function bwrapArgv(setup: JailSetup): readonly string[] {
     ['--remount-ro', '/', '--chdir', isRoot ? '/' : job.cwd, '--'],
     isRoot ? [...drop, '--inh-caps=-all', '--bounding-set=-all'] : [],
     isRoot && countsApart ? userNamespaceArgv : [],
-    isRoot ? goTo(job.cwd) : [],
+    isRoot ? chdirArgv(job.cwd) : [],
     programArgv(job)
   ].flat()
 }
@@ -159,7 +162,7 @@ const userNamespaceArgv = [
 ]
 
 /** Root without capabilities cannot enter the jail user's folders, so `cd` runs last. */
-function goTo(folder: string): readonly string[] {
+function chdirArgv(folder: string): readonly string[] {
   return ['sh', '-c', 'cd "$1" && shift && exec "$@"', 'sh', folder]
 }
 
@@ -168,9 +171,9 @@ function openFolder(at: string): readonly string[] {
 }
 
 /** Bubblewrap would create these parents accessible only to its own user. */
-function foldersAbove(places: JailJob['readOnly']): readonly string[] {
+function foldersAbove(mounts: JailJob['readOnly']): readonly string[] {
   const folders = new Set<string>()
-  for (const { at } of places) {
+  for (const { at } of mounts) {
     const parts = at.split('/').slice(1, -1)
     for (let count = 1; count <= parts.length; count++) {
       folders.add(`/${parts.slice(0, count).join('/')}`)

@@ -59,13 +59,13 @@ export async function findJail(options: FindJailOptions = {}): Promise<JailLooku
       reasons.push(`${kind} is not installed`)
       continue
     }
-    let why: string | null = null
+    let failure: string | null = null
     for (const counting of countingModes()) {
       const jail: Jail = { kind, path, system, ...counting }
-      why = await tryJail(jail)
-      if (why === null) return { tag: 'jail', jail }
+      failure = await tryJail(jail)
+      if (failure === null) return { tag: 'jail', jail }
     }
-    reasons.push(`${kind}: ${why}`)
+    reasons.push(`${kind}: ${failure}`)
   }
   return { tag: 'none', why: reasons.join('; ') }
 }
@@ -105,22 +105,22 @@ export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
   job.signal?.throwIfAborted()
   return await withScratch(async (scratch) => {
     const isRoot = process.getuid?.() === 0
-    const make = jail.kind === 'bwrap' ? bwrapArgv : unshareArgv
+    const buildArgv = jail.kind === 'bwrap' ? bwrapArgv : unshareArgv
     const { system, countsApart = false } = jail
     const counted = isRoot && !countsApart ? await allowForExistingThreads(job) : job
-    const argv = make({ job: counted, scratch, system, isRoot, countsApart })
+    const argv = buildArgv({ job: counted, scratch, system, isRoot, countsApart })
     try {
       if (isRoot) for (const { path } of job.writable) await chownForJail(path, jail.path)
       const { end, started } = await spawnBounded(argv, jail.path, job)
       job.signal?.throwIfAborted()
       if (started || end.timedOut) return end
-      throw noJail(toText(end.output).trim().split('\n').at(-1) ?? '')
+      throw jailSetupError(toText(end.output).trim().split('\n').at(-1) ?? '')
     } catch (cause) {
       // Already explained, or aborted by the caller.
       if (isOtaError(cause, 'CANNOT_BUILD') || job.signal?.aborted === true) throw cause
-      const why = isOtaError(cause) ? cause.message : errnoOf(cause)
-      if (why === null) throw cause
-      throw noJail(why, cause)
+      const failure = isOtaError(cause) ? cause.message : errnoOf(cause)
+      if (failure === null) throw cause
+      throw jailSetupError(failure, cause)
     }
   })
 }
@@ -131,8 +131,8 @@ async function allowForExistingThreads(job: JailJob): Promise<JailJob> {
   return { ...job, limits: { ...job.limits, processes } }
 }
 
-function noJail(why: string, cause?: unknown): OtaError {
-  const reason = why === '' ? 'it exited during setup' : why.slice(0, 300)
+function jailSetupError(failure: string, cause?: unknown): OtaError {
+  const reason = failure === '' ? 'it exited during setup' : failure.slice(0, 300)
   return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, {
     hint: 'it needs Linux with bubblewrap, or util-linux and user namespaces',
     cause
@@ -147,7 +147,7 @@ function checkJob({ argv, cwd, readOnly, writable, env }: JailJob): void {
   for (const path of [cwd, ...paths]) {
     assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
   }
-  const isHidden = ({ at }: Mount): boolean => writable.some((one) => isWithin(at, one.at))
+  const isHidden = ({ at }: Mount): boolean => writable.some((mount) => isWithin(at, mount.at))
   assert(!readOnly.some(isHidden), 'nothing read-only lies in a place that may be written')
   for (const name of env.keys()) assert(/^[A-Za-z_]\w*$/.test(name), 'a name of a variable')
 }

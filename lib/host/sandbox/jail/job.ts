@@ -38,7 +38,9 @@ export interface JailLimits {
 
 /** One program in a jail. */
 export interface JailJob {
-  /** The program, found on the fixed PATH or named from the root of the jail; no shell reads it. */
+  /**
+   * The command, run without a shell. The program is on the fixed PATH or an absolute jail path.
+   */
   readonly argv: readonly string[]
   /** A path in the jail. */
   readonly cwd: string
@@ -46,13 +48,13 @@ export interface JailJob {
   readonly readOnly: readonly Mount[]
   /** Under root these are recursively chowned to the jail user, so they must not be shared. */
   readonly writable: readonly Mount[]
-  /** The whole environment, but for PATH: nothing is inherited. */
+  /** The complete environment apart from PATH; nothing is inherited. */
   readonly env: ReadonlyMap<string, string>
   readonly limits: JailLimits
   readonly signal?: AbortSignal | undefined
 }
 
-/** How it ended. Nothing of it is left running. */
+/** The result of a jailed program, after all its processes have exited. */
 export interface JailExit {
   /** Null when a signal ended it. */
   readonly exit: number | null
@@ -60,7 +62,7 @@ export interface JailExit {
   readonly timedOut: boolean
   /** It exceeded the output limit. */
   readonly overflowed: boolean
-  /** Both streams as they came, at most `outputBytes`. */
+  /** Interleaved stdout and stderr, at most `outputBytes`. */
   readonly output: Bytes
   /** Stdout alone. */
   readonly stdout: Bytes

@@ -12,7 +12,7 @@ import { ownerOf, sessionArgv, withScratch } from './command-line.ts'
 import { chownForJail } from './spawn.ts'
 
 /** Bytes of trailing output to keep. */
-const outputKept = 64 * 1_024
+const tailBytes = 64 * 1_024
 
 /** Handlers for the line channel on descriptor 4. */
 export interface SessionHandlers {
@@ -43,11 +43,11 @@ export async function runJailSession(
     try {
       if (isRoot) await chownWritable(job, jail.path)
       const argv = sessionArgv({ job, scratch, system: jail.system, isRoot })
-      return await spawnSession(argv, { path: jail.path, job, talk: handlers })
+      return await spawnSession(argv, { path: jail.path, job, handlers })
     } catch (cause) {
       const errno = errnoOf(cause)
       if (errno === null || cause instanceof OtaError) throw cause
-      throw noJail(errno, cause)
+      throw jailSetupError(errno, cause)
     }
   }, ownerOf(job))
 }
@@ -60,12 +60,12 @@ async function chownWritable(job: SessionJob, path: string): Promise<void> {
 interface Session {
   readonly path: string
   readonly job: SessionJob
-  readonly talk: SessionHandlers
+  readonly handlers: SessionHandlers
 }
 
 async function spawnSession(
   [name = '', ...rest]: readonly string[],
-  { path, job, talk: handlers }: Session
+  { path, job, handlers }: Session
 ): Promise<SessionExit> {
   return await new Promise((resolve, reject) => {
     const child = spawn(name, rest, {
@@ -73,10 +73,10 @@ async function spawnSession(
       env: { PATH: path, LC_ALL: 'C' },
       stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe']
     })
-    const [, stdout, stderr, begun, channel] = child.stdio
+    const [, stdout, stderr, ready, channel] = child.stdio
     const output = tail([stdout, stderr])
     let started = false
-    begun?.on('data', () => {
+    ready?.on('data', () => {
       if (started) return
       started = true
       handlers.onBegin((line) => {
@@ -97,20 +97,20 @@ async function spawnSession(
       job.signal?.removeEventListener('abort', kill)
       const isEnded = job.signal?.aborted === true
       if (started || isEnded) resolve({ exit, output: output() })
-      else reject(noJail(output().trim().split('\n').at(-1) ?? ''))
+      else reject(jailSetupError(output().trim().split('\n').at(-1) ?? ''))
     })
   })
 }
 
 /** The last bytes of some streams, in the order they came. */
 function tail(streams: readonly (NodeJS.ReadableStream | null | undefined)[]): () => string {
-  let kept: Uint8Array = new Uint8Array()
+  let buffer: Uint8Array = new Uint8Array()
   for (const stream of streams) {
     stream?.on('data', (bytes: Uint8Array) => {
-      kept = concat([kept, bytes]).slice(-outputKept)
+      buffer = concat([buffer, bytes]).slice(-tailBytes)
     })
   }
-  return () => toText(kept)
+  return () => toText(buffer)
 }
 
 /** Drops overlong lines. */
@@ -129,8 +129,8 @@ function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void)
   })
 }
 
-function noJail(why: string, cause?: unknown): OtaError {
-  const reason = why === '' ? 'it exited during setup' : why.slice(0, 300)
+function jailSetupError(failure: string, cause?: unknown): OtaError {
+  const reason = failure === '' ? 'it exited during setup' : failure.slice(0, 300)
   return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, {
     hint: 'a shadow needs Linux, util-linux, iproute2 and user namespaces',
     cause
@@ -138,12 +138,12 @@ function noJail(why: string, cause?: unknown): OtaError {
 }
 
 function checkJob({ cwd, readOnly, writable, links, overlays }: SessionJob): void {
-  const places = [...readOnly, ...writable, ...links].flatMap(({ path, at }) => [path, at])
+  const paths = [...readOnly, ...writable, ...links].flatMap(({ path, at }) => [path, at])
   const layers = overlays.flatMap(({ lower, upper, work }) => [lower, upper, work])
-  for (const path of [cwd, ...places, ...layers, ...overlays.map(({ at }) => at)]) {
+  for (const path of [cwd, ...paths, ...layers, ...overlays.map(({ at }) => at)]) {
     assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
   }
   for (const path of layers) assert(!/[,:\\]/.test(path), 'a path that options of a mount can name')
-  const isHidden = (at: string): boolean => writable.some((one) => isWithin(at, one.at))
+  const isHidden = (at: string): boolean => writable.some((mount) => isWithin(at, mount.at))
   assert(!readOnly.some(({ at }) => isHidden(at)), 'nothing read-only in what may be written')
 }

@@ -29,7 +29,8 @@ export async function withHomeAccess(user: AppUser, home: string): Promise<AppUs
       hint: `run: chown -hR root:root ${home}`
     })
   }
-  const reachesHome = async (who: AppUser) => (await outputAs(who, ['test', '-d', home])) !== null
+  const reachesHome = async (candidate: AppUser) =>
+    (await outputAs(candidate, ['test', '-d', home])) !== null
   if (await reachesHome(user)) return user
   const [closed] = await closedParents(user, home)
   if (closed === undefined || closed === '/') {
@@ -51,8 +52,8 @@ export async function withHomeAccess(user: AppUser, home: string): Promise<AppUs
 /** The output of a short program run as `user`; null if it fails. */
 export async function outputAs(user: AppUser, argv: readonly string[]): Promise<string | null> {
   const bounds = { cwd: '/', env: { PATH: systemPath }, timeMs: 30_000 }
-  const { end, said } = await new AppCommandRunner(user).run(argv, bounds)
-  return end.exit === 0 ? said.trim() : null
+  const { end, said: output } = await new AppCommandRunner(user).run(argv, bounds)
+  return end.exit === 0 ? output.trim() : null
 }
 
 /** Asks the kernel rather than reading modes, so that ACLs count. */
