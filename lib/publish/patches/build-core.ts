@@ -1,10 +1,10 @@
 import type { Pack } from '../../artifact/pack.ts'
 import type { PackStep } from '../../artifact/patch/pack-patches.ts'
-import { errorCode } from '../../base/errors.ts'
 import { makePatches } from '../../host/workers/make-patches.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import type { PublisherContext } from '../context.ts'
 import type { Lint } from '../size-lint.ts'
+import { removeAbandonedWorkFolders, withWorkFolder } from '../work-folder.ts'
 import { isPatchIneffective, findUnpatchableFiles } from './similarity.ts'
 import type { PatchBase } from './bases.ts'
 import { patchFile, cachePatches } from './cache.ts'
@@ -49,13 +49,10 @@ export async function makePatchCore(
   const { disk, places } = publisher
   const { folder, platform, pack, bases, memoryBytes } = request
   const { signal } = options
-  await clearWork(publisher)
-  jobCount += 1
-  const work = `${places.home}/work/${process.pid}-${jobCount}`
-  const output = `${work}/patches`
-  await disk.makeFolder(work, 0o700)
+  await removeAbandonedWorkFolders(publisher)
   await disk.makeFolder(places.packs, 0o700)
-  try {
+  return await withWorkFolder(publisher, async (work) => {
+    const output = `${work}/patches`
     const { trees, missing } = await findBaseTrees(publisher, bases, { scratch: work, signal })
     request.onMissing(missing)
     const job = {
@@ -86,29 +83,7 @@ export async function makePatchCore(
     const to = { folder, manifest: pack.manifest }
     const lint = useless ? await findUnpatchableFiles(disk, tree.tree, to) : []
     return { core, updates, solidBytes, lint }
-  } finally {
-    await disk.remove(work)
-  }
-}
-
-/** Makes work folder names unique within this process. */
-let jobCount = 0
-
-/** Removes work folders left by dead processes. */
-async function clearWork({ disk, places }: PublisherContext): Promise<void> {
-  for (const name of await disk.list(`${places.home}/work`)) {
-    const pid = Number(name.split('-')[0])
-    if (!isAlive(pid)) await disk.remove(`${places.home}/work/${name}`)
-  }
-}
-
-function isAlive(pid: number): boolean {
-  if (!Number.isSafeInteger(pid) || pid <= 0) return false
-  try {
-    return process.kill(pid, 0)
-  } catch (error) {
-    return errorCode(error) === 'EPERM'
-  }
+  })
 }
 
 function withoutBlocks(pack: Pack): Omit<Pack, 'blocks'> {

@@ -1,4 +1,3 @@
-import { alloc, toHex } from '../../../base/bytes.ts'
 import { OtaError, isOtaError } from '../../../base/errors.ts'
 import { MINUTE, formatSize } from '../../../base/units.ts'
 import type { Pack } from '../../../artifact/pack.ts'
@@ -11,6 +10,7 @@ import { removeWorkspace, type BuildWorkspace } from '../../../builder/workspace
 import type { PublisherContext } from '../../../publish/context.ts'
 import { cachedBundle, requireJail, packSource } from '../../../publish/source-core.ts'
 import { encodeSourceFile, cacheSource } from '../../../publish/source-cache.ts'
+import { withWorkFolder } from '../../../publish/work-folder.ts'
 import type { Artifact, Source } from '../../../records/authority/release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../base/format-text.ts'
@@ -33,7 +33,7 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
   const publisher = createPublisherContext(context)
   const into = flags.text('into')
   const jail = await requireJail()
-  return await withTempFolder(publisher, async (work) => {
+  return await withWorkFolder(publisher, async (work) => {
     const bundle = `${work}/bundle`
     out.progress('bundling', from.tag === 'git' ? from.repository : from.folder)
     const excluded = await excludedFrom(context, publisher, from)
@@ -127,7 +127,7 @@ export async function withRecipe<T>(
     })
   }
   const jail = await requireJail()
-  return await withTempFolder(publisher, async (work) => {
+  return await withWorkFolder(publisher, async (work) => {
     const bundle = (await cachedBundle(publisher, source)) ?? `${work}/bundle`
     if (bundle.startsWith(work))
       await fetchBundle(context, publisher, { source, authority, bundle })
@@ -236,19 +236,4 @@ function readBundleSource({ flags, args }: CommandContext): GitBundleSource {
   if (name !== null) throw new OtaError('USAGE', '--tag requires --git REPO')
   if (folder !== null) return { tag: 'folder', folder: absolute(folder) }
   throw new OtaError('USAGE', '--into requires --source DIR or --git REPO')
-}
-
-/** Runs with a temporary folder that is always removed. */
-async function withTempFolder<T>(
-  publisher: PublisherContext,
-  run: (work: string) => Promise<T>
-): Promise<T> {
-  const random = toHex(publisher.random.fill(alloc(8)))
-  const work = `${publisher.places.home}/work/${random}`
-  await publisher.disk.makeFolder(work, 0o700)
-  try {
-    return await run(work)
-  } finally {
-    await publisher.disk.remove(work)
-  }
 }

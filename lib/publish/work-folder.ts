@@ -1,0 +1,40 @@
+/** Temporary folders under `HOME/work`. Their names, `PID-RANDOM`, identify the owning process. */
+import { alloc, toHex } from '../base/bytes.ts'
+import { errorCode } from '../base/errors.ts'
+import type { PublisherContext } from './context.ts'
+
+/** Runs with a new work folder and always removes it afterwards. */
+export async function withWorkFolder<T>(
+  { disk, random, places }: PublisherContext,
+  run: (folder: string) => Promise<T>
+): Promise<T> {
+  const folder = `${places.home}/work/${process.pid}-${toHex(random.fill(alloc(8)))}`
+  await disk.makeFolder(folder, 0o700)
+  try {
+    return await run(folder)
+  } finally {
+    await disk.remove(folder)
+  }
+}
+
+/**
+ * Removes the work folders of processes that have exited. A folder without a pid in its name is
+ * kept, because an older ota-publish may still be using it.
+ */
+export async function removeAbandonedWorkFolders({
+  disk,
+  places
+}: PublisherContext): Promise<void> {
+  for (const name of await disk.list(`${places.home}/work`)) {
+    const pid = /^([1-9]\d*)-/.exec(name)?.[1]
+    if (pid !== undefined && !isAlive(Number(pid))) await disk.remove(`${places.home}/work/${name}`)
+  }
+}
+
+function isAlive(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return errorCode(error) === 'EPERM'
+  }
+}
