@@ -36,7 +36,7 @@ test(
       ...offline
     )
     t.is(soon.exit, 40)
-    t.ok(soon.stderr.includes('promises 168 hours of notice'))
+    t.ok(soon.stderr.includes('requires 168 hours of notice'))
     const late = await signers.run(
       'a',
       'era',

@@ -60,7 +60,7 @@ test('a whole quorum is swapped without giving up the live release (S91)', async
   const partial = await signers.run('a', ...commit.slice(0, 3), 'file:r1.d.sig', ...commit.slice(3))
   t.is(partial.exit, 10)
   t.ok(
-    hintOf(partial).startsWith(`let e or f run: ota-publish sign ${short}`),
+    hintOf(partial).startsWith(`have e or f run: ota-publish sign ${short}`),
     'one more is needed'
   )
 
