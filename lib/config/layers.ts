@@ -4,7 +4,16 @@ import { join } from 'node:path'
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { readToml } from './toml.ts'
-import type { ConfigError } from './read-config.ts'
+
+/** A configuration error and its location. */
+export interface ConfigError {
+  /** A dotted key such as `swarm.port`, or "" if the error concerns the whole file. */
+  readonly key: string
+  /** Path of a file, `environment` or `flag`. */
+  readonly origin: string
+  readonly line: number | null
+  readonly text: string
+}
 
 /** A partial configuration as nested plain values. */
 export type ConfigLayer = Readonly<Record<string, unknown>>

@@ -11,7 +11,8 @@ import {
   readEnv,
   readConfigFiles,
   type ConfigLayer,
-  type ConfigSource
+  type ConfigSource,
+  type ConfigError
 } from './layers.ts'
 import { findKeyLine, indexKeyLines } from './key-lines.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
@@ -20,16 +21,6 @@ import { knownKeys, schema, type NodeConfig } from './schema.ts'
 export interface LoadedConfig {
   readonly config: NodeConfig
   readonly origins: ReadonlyMap<string, string>
-}
-
-/** A configuration error and its location. */
-export interface ConfigError {
-  /** A dotted key such as `swarm.port`, or "" if the error concerns the whole file. */
-  readonly key: string
-  /** Path of a file, `environment` or `flag`. */
-  readonly origin: string
-  readonly line: number | null
-  readonly text: string
 }
 
 export interface ConfigInputs {

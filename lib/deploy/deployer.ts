@@ -30,9 +30,10 @@ import { recoveredSlot } from './app/app-process.ts'
 import type { HostFacts, LocalApp } from './app/runspec.ts'
 import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import { shadowCapabilities } from './shadow/capabilities.ts'
-import { Rehearsal, type RehearsalOptions } from './shadow/rehearsal.ts'
+import { Rehearsal } from './shadow/rehearsal.ts'
 import type { Freezer } from './snapshot/take-snapshot.ts'
 import { Migrator } from './state/migrator.ts'
+import type { RehearsalOptions } from './shadow/options.ts'
 
 export interface DeployerOptions {
   /** Absolute path. */

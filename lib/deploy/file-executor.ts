@@ -25,11 +25,11 @@ import {
   writeRunSpec,
   type Deadlines,
   type HostFacts,
-  type LocalApp,
-  type RunSpec
+  type LocalApp
 } from './app/runspec.ts'
 import { hookFailure, runLocalHook } from './state/local-hook.ts'
 import { planHandover } from './state/handover-plan.ts'
+import type { RunSpec } from './app/runspec-format.ts'
 
 /** The signed properties of a release's artifact for this platform. */
 export interface ReleaseFacts {

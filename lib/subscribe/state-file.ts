@@ -8,10 +8,15 @@ import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
 import { noEras, type EraMemory } from '../rollout/eras/state-machine.ts'
 import { fromZ32, toZ32 } from '../trust/z32.ts'
 import type { ParamsByRelease } from './release-params.ts'
-import type { Trial } from './trial-state.ts'
 import * as json from '../records/json-format.ts'
 import { rolloutMemoryFormat, treatmentFormat } from '../rollout/decide/memory-format.ts'
 import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
+import type { Treatment } from '../rollout/decide/input.ts'
+
+/** The stored result of an upgrade. `release` is a z32 id. */
+export interface Trial extends Omit<Treatment, 'release'> {
+  readonly release: string
+}
 
 /** The subscription state that survives restarts. */
 export interface SubscriptionState {

@@ -4,11 +4,6 @@ import { fromZ32 } from '../trust/z32.ts'
 import type { SubscriptionState } from './state-file.ts'
 import type { FailureCause } from './subscribe-types.ts'
 
-/** The stored result of an upgrade. `release` is a z32 id. */
-export interface Trial extends Omit<Treatment, 'release'> {
-  readonly release: string
-}
-
 const maxFailedReleases = 8
 
 interface TrialContext {

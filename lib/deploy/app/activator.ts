@@ -3,7 +3,7 @@ import { inBackground } from '../../base/resource.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { SlotName } from '../../cutover/state.ts'
 import { isState, type AppControl, type AppRequest } from './control.ts'
-import type { RunSpec } from './runspec.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 const releaseMs = 10_000
 const overlapTakeoverMs = 5_000

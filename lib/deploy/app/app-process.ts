@@ -6,7 +6,7 @@ import type { MemoryMonitor } from './memory-monitor.ts'
 import type { ResponsibilityProbe } from './responsibility-probe.ts'
 import type { Activatable } from './activator.ts'
 import type { HealthGate, HealthMonitor } from './health-monitor.ts'
-import type { RunSpec } from './runspec.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 const drainedGraceMs = 5_000
 /** Consecutive passes required on a socket that the old version also accepts on. */

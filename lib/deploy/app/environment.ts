@@ -1,7 +1,7 @@
 /** Builds the command line and environment of an app process. */
 import { dirname } from 'node:path'
 import type { SpawnOrder } from '../../host/launcher/types.ts'
-import type { RunSpec } from './runspec.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 /** The paths that placeholders in a start command can refer to. */
 export interface AppPaths {

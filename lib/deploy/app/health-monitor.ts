@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/resource.ts'
 import { probeFailure, type ProbeTarget } from './health-probe.ts'
-import type { RunSpec } from './runspec.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 export type HealthChange = 'healthy' | 'unhealthy' | 'start-timeout'
 

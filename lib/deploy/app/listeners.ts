@@ -3,7 +3,7 @@ import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
 import type { ServingMode } from '../../host/launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from './launcher-client.ts'
 import { toLoopback } from './app-process.ts'
-import type { RunSpec } from './runspec.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 /** Manages the addresses that the launcher listens on for the app. */
 export class Listeners {

@@ -10,7 +10,8 @@ import { LauncherRefusal, type LauncherClient } from './launcher-client.ts'
 import type { AppControl } from './control.ts'
 import { restartForParams } from './params.ts'
 import type { AppProcess } from './app-process.ts'
-import { readRunSpec, type RunSpec } from './runspec.ts'
+import { readRunSpec } from './runspec.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 const superseded = 'superseded by a newer update'
 

@@ -40,8 +40,9 @@ import {
   type AppProcess
 } from './app-process.ts'
 import { environment, pathExpander, spawnOrder } from './environment.ts'
-import { readRunSpec, type RunSpec } from './runspec.ts'
+import { readRunSpec } from './runspec.ts'
 import { ParamsUpdater, type TellCommand } from './params-updater.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 export type ProcessCommand =
   | TellCommand

@@ -1,8 +1,74 @@
 import * as json from '../../records/json-format.ts'
-import type { Probe } from '../../records/ota-json/types.ts'
-import { stopSignals } from '../../host/launcher/types.ts'
-import type { Limits, RunSpec } from './runspec.ts'
+import type {
+  Probe,
+  Argv,
+  OtaJson,
+  ProxyProtocol,
+  StateRules
+} from '../../records/ota-json/types.ts'
+import { stopSignals, type SpawnOrder } from '../../host/launcher/types.ts'
 import { defaultDrainMaxMs, defaultStallMaxMs } from '../../records/ota-json/service-sections.ts'
+import type { CheckRequirement } from '../../cutover/state.ts'
+
+/** Resource limits in bytes and counts; null means unlimited. */
+export type Limits = OtaJson['limits']
+
+/** Stored in `versions/<release>.run`; takes effect at the next start. */
+export interface RunSpec {
+  readonly v: 1
+  readonly release: string
+  readonly name: string
+  readonly version: string
+  /** Integration level: 0 signals, 1 passed sockets, 2 control stream. */
+  readonly level: 0 | 1 | 2
+  readonly argv: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+  /** The operator's command stands in place of the release's. */
+  readonly overridden: boolean
+  readonly startTimeoutMs: number
+  readonly signal: SpawnOrder['signal']
+  readonly stopTimeoutMs: number
+  /** `host:port` by name, in the order of `ota.json`. */
+  readonly listen: readonly {
+    readonly name: string
+    readonly address: string
+    readonly spares: number
+    readonly proxyProtocol?: ProxyProtocol
+  }[]
+  /** The launcher holds the addresses and passes connections on. */
+  readonly proxy: boolean
+  /** With `proxy`: requests are queued while no process serves. */
+  readonly hold: boolean
+  /** The launcher holds the addresses and hands the sockets on; else the app binds them itself. */
+  readonly passes: boolean
+  readonly probes: readonly Probe[]
+  readonly intervalMs: number
+  readonly badForMs: number
+  /** 0: none. */
+  readonly watchdogMs: number
+  readonly handover: 'overlap' | 'exclusive'
+  readonly split: boolean
+  readonly warmMs: number
+  readonly observeMs: number
+  readonly lingerMs: number
+  readonly drainMaxMs: number
+  /** How long a drain may keep new clients waiting while no process serves. */
+  readonly stallMaxMs: number
+  /** Null: not bounded. */
+  readonly maxPauseMs: number | null
+  readonly schema: number
+  readonly stateClass: StateRules['class']
+  readonly limits: Limits
+  readonly shadow: { readonly policy: CheckRequirement; readonly windowMs: number }
+  /** An additional probe for the shadow. */
+  readonly shadowProbe: Argv | null
+  readonly phoneHome: CheckRequirement
+  readonly expect: readonly string[]
+  /** Whether the release takes parameters. */
+  readonly params: boolean
+  /** A fixed value from 0 to 100, `app` if self-reported, or a command that prints it. */
+  readonly responsibility: number | 'app' | Argv
+}
 
 const strings = json.array(json.string)
 const proxyProtocol = json.optional(json.oneOf('v1', 'v2'))

@@ -1,6 +1,6 @@
 import { findJail, type JailLookup } from '../../host/sandbox/jail/jail.ts'
 import { canMonitorEgress } from '../../host/sandbox/egress/probe.ts'
-import type { RehearsalOptions } from './rehearsal.ts'
+import type { RehearsalOptions } from './options.ts'
 
 /**
  * Lazily detects and caches the jail and the egress monitoring mode. A failed jail lookup is

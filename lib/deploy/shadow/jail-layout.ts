@@ -2,7 +2,6 @@
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { environment, pathExpander } from '../app/environment.ts'
-import type { RunSpec } from '../app/runspec.ts'
 import type { Overlay, Mount, SessionJob } from '../../host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
 import {
@@ -16,6 +15,7 @@ import { listeningSockets, socketsMax } from '../../host/sandbox/egress/unix-soc
 import type { Decoy, EgressMonitorOptions } from '../../host/sandbox/egress/monitor.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
 import type { ShadowJob } from './messages.ts'
+import type { RunSpec } from '../app/runspec-format.ts'
 
 /** Paths inside the jail, the same on every host. */
 const jailPaths = {

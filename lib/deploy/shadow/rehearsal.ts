@@ -3,13 +3,8 @@ import type { Clock, Disk, Log } from '../../base/ports.ts'
 import { SerialQueue } from '../../base/queue.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
-import type { Reason } from '../../cutover/failure-reasons.ts'
 import { readRunSpec } from '../app/runspec.ts'
-import type { FailureRecorder } from '../diagnostics/failure-store.ts'
-import type { Home } from '../home/home.ts'
-import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
 import { journalReasonOf } from '../file-executor.ts'
-import type { Freezer } from '../snapshot/take-snapshot.ts'
 import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
 import {
   pruneShadowReports,
@@ -19,8 +14,8 @@ import {
 } from './report.ts'
 import { skippedShadow } from './jail-run.ts'
 import { ShadowRunner, type ShadowResult } from './runner.ts'
-import type { Migrator } from '../state/migrator.ts'
 import { prepareShadowState, type PreparedState } from './state.ts'
+import type { RehearsalOptions } from './options.ts'
 
 /** Commands that precede a hand-over. `from` is the running version, if any. */
 export type RehearsalCommand = Extract<
@@ -28,26 +23,6 @@ export type RehearsalCommand = Extract<
   { tag: 'snapshot' | 'rehearse' | 'shadow' | 'end-shadow' }
 >
 type CommandOf<T extends RehearsalCommand['tag']> = Extract<RehearsalCommand, { tag: T }>
-
-export interface RehearsalOptions {
-  readonly home: Home
-  readonly failures?: FailureRecorder
-  /** Migrates and checks a copy of the state. */
-  readonly state: Pick<Migrator, 'rehearse'>
-  /** Hashes an installed tree again; a reason if it is not what was signed. */
-  readonly verify: (release: string) => Promise<Reason | null>
-  /** The running app, for a copy of its state; null: it does not run. */
-  readonly app: () => Freezer | null
-  /** Receives `shadow-ready`. */
-  readonly onEvent: (event: Event) => void
-  readonly jail: () => Promise<JailLookup>
-  /** The available egress monitoring mode, if any. */
-  readonly watches: (jail: Jail) => Promise<'full' | 'count' | null>
-  /** Time allowed beyond the shadow's own timeouts; two minutes by default. */
-  readonly slackMs?: number
-  /** Size limit for a full copy of the state. */
-  readonly copyMax?: number
-}
 
 interface RunningShadow {
   readonly op: number

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import type { Limits } from '../app/runspec.ts'
 import { noMeters, type Meters } from './messages.ts'
+import type { Limits } from '../app/runspec-format.ts'
 
 /** Clock ticks in a second: `USER_HZ`, the same on every Linux that Node runs on. */
 const ticks = 100

@@ -4,8 +4,8 @@ import {
   type StateBefore
 } from '../../records/ota-json/state-compatibility.ts'
 import type { StateRules } from '../../records/ota-json/types.ts'
-import type { RunSpec } from '../app/runspec.ts'
 import type { HandoverPlan, CheckRequirement } from '../../cutover/state.ts'
+import type { RunSpec } from '../app/runspec-format.ts'
 
 /** `before` is null for a first install. */
 export interface HandoverPlanInput {

@@ -4,13 +4,13 @@ import { toText, type Bytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/ports.ts'
 import { GIB, MIB } from '../../base/units.ts'
 import type { Hook } from '../../records/ota-json/types.ts'
-import type { Limits } from '../app/runspec.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { runJailed, type Jail } from '../../host/sandbox/jail/jail.ts'
 import type { JailExit, JailLimits, Mount } from '../../host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
 import { interpretHookExit, type HookVerdict } from './hook-verdict.ts'
 import { DiskGuard } from './disk-guard.ts'
+import type { Limits } from '../app/runspec-format.ts'
 
 /** One run of a release's migration or check hook. */
 export interface HookJob {

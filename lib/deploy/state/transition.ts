@@ -8,7 +8,6 @@ import type { Clock, Log } from '../../base/ports.ts'
 import type { Reason } from '../../cutover/failure-reasons.ts'
 import { decodeCheckResult, type CheckResult } from '../../records/ota-json/hook-result.ts'
 import type { OtaJson, Hook } from '../../records/ota-json/types.ts'
-import type { Limits } from '../app/runspec.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import type { Jail } from '../../host/sandbox/jail/jail.ts'
 import { jailUser } from '../../host/sandbox/jail/job.ts'
@@ -22,6 +21,7 @@ import {
 } from './data-loss-check.ts'
 import { runHook, type HookJob, type HookOutcome } from './jailed-hook.ts'
 import { freeDiskBytes } from './disk-guard.ts'
+import type { Limits } from '../app/runspec-format.ts'
 
 export interface InstalledVersion {
   readonly ota: OtaJson

@@ -1,9 +1,16 @@
 import type { Limits } from '../sandbox/privileges/limits.ts'
-import { parseShutdownOptions, fieldsOf, parseSpawnOrder } from './requests.ts'
+import { parseShutdownOptions, fieldsOf, parseSpawnOrder, type Request } from './requests.ts'
 import type { PassOptions, SpawnOrder } from './types.ts'
 import type { DrainTimeouts } from './drain-timeouts.ts'
 import type { ShutdownOptions } from './slot.ts'
-import type { SavedApp } from './fallback-starter.ts'
+
+/** Everything needed to start the app without a daemon. */
+export interface SavedApp {
+  readonly order: SpawnOrder
+  /** The original `listen` requests. */
+  readonly listens: readonly Request[]
+  readonly ending: ShutdownOptions
+}
 
 // The format of `run/app.json`, written without a schema library: the launcher loads no packages.
 

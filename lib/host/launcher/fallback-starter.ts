@@ -7,20 +7,12 @@ import type { Request } from './requests.ts'
 import { readPointer } from './self-update/home-files.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import type { ShutdownOptions } from './slot.ts'
-import { decodeAppFile, encodeAppFile } from './app-file.ts'
+import { decodeAppFile, encodeAppFile, type SavedApp } from './app-file.ts'
 
 /** How long to wait for a daemon to take control. */
 const daemonWaitMs = 60_000
 /** Daemons in a row that ended before they took control. */
 const missedMax = 3
-
-/** Everything needed to start the app without a daemon. */
-export interface SavedApp {
-  readonly order: SpawnOrder
-  /** The original `listen` requests. */
-  readonly listens: readonly Request[]
-  readonly ending: ShutdownOptions
-}
 
 export interface FallbackStarterDeps {
   readonly home: string

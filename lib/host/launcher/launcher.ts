@@ -28,8 +28,9 @@ import { ControlServer } from './control-server.ts'
 import { AppSlot, type ShutdownOptions } from './slot.ts'
 import { socketPath } from './socket-path.ts'
 import { DaemonSelector } from './self-update/daemon-selector.ts'
-import { FallbackStarter, type SavedApp } from './fallback-starter.ts'
+import { FallbackStarter } from './fallback-starter.ts'
 import { detachBlocker } from './detach-check.ts'
+import type { SavedApp } from './app-file.ts'
 
 const strayGraceMs = 1_000
 /** Limits the drain at shutdown, because many service managers wait only a minute. */

@@ -16,8 +16,12 @@ import { recipeFile } from '../../../lib/records/build-recipe.ts'
 import { selectArtifact } from '../../../lib/rollout/decide/select-artifact.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { requireJail, packSource } from '../../../lib/publish/source-core.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
-import type { PublishCliResult, Line } from '../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  type PublishCliResult,
+  type Line
+} from '../../support/cli/in-process-cli.ts'
 import {
   git,
   hasGit,

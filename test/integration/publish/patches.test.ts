@@ -5,8 +5,11 @@ import { readRequest } from '../../../lib/publish/drafts/request.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { disk, prose } from '../../support/artifact/trees.ts'
 import { link as connect, openStore, type TestStore } from '../../support/feed/stores.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
-import type { Line } from '../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  type Line
+} from '../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

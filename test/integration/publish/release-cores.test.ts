@@ -6,8 +6,13 @@ import { readRequest } from '../../../lib/publish/drafts/request.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { disk, prose } from '../../support/artifact/trees.ts'
 import { link, openStore } from '../../support/feed/stores.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf, type PublishCliResult, type Line } from '../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  type PublishCliResult,
+  type Line
+} from '../../support/cli/in-process-cli.ts'
+import { errorOf, hintOf } from '../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 

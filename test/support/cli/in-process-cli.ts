@@ -5,7 +5,22 @@ import sodium from 'sodium-native'
 import { publishProgram } from '../../../lib/cli/publish/program.ts'
 import { runProgram } from '../../../lib/cli/shared/program.ts'
 import type { InputStream } from '../../../lib/cli/shared/prompt.ts'
-import type { PublishCliResult, Line } from './signers.ts'
+
+export interface PublishCliResult {
+  readonly exit: number | null
+  readonly stdout: string
+  readonly stderr: string
+  /** The lines of stdout as JSON, for `--json`. */
+  readonly lines: readonly Line[]
+}
+
+export interface Line {
+  readonly tag: string
+  readonly code?: string | null
+  readonly exit?: number
+  readonly ok?: boolean
+  readonly data: Readonly<Record<string, unknown>>
+}
 
 /** Captures an output stream. */
 class OutputCapture {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import pLimit from 'p-limit'
 import { binPath } from '../paths.ts'
 import { cacheDerivedKeys } from '../key-cache.ts'
-import { runInProcess } from './in-process-cli.ts'
+import { runInProcess, type PublishCliResult, type Line } from './in-process-cli.ts'
 
 const bin = binPath('ota-publish')
 
@@ -16,26 +16,10 @@ const lowMemory = ['--memory', '64MiB']
 /** In-process commands take turns, because they share the working directory. */
 const exclusive = pLimit(1)
 
-export interface PublishCliResult {
-  readonly exit: number | null
-  readonly stdout: string
-  readonly stderr: string
-  /** The lines of stdout as JSON, for `--json`. */
-  readonly lines: readonly Line[]
-}
-
 /** A long-running command. `stop` returns its exit code. */
 export interface Running {
   readonly line: Line
   readonly stop: () => Promise<number | null>
-}
-
-export interface Line {
-  readonly tag: string
-  readonly code?: string | null
-  readonly exit?: number
-  readonly ok?: boolean
-  readonly data: Readonly<Record<string, unknown>>
 }
 
 /** Signers with separate keys and homes, and a shared working folder. */

@@ -1,8 +1,7 @@
 import { copyFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { splitCommand } from '../../../lib/publish/signer/split-command.ts'
-import { InProcessCli } from './in-process-cli.ts'
-import type { PublishCliResult } from './signers.ts'
+import { InProcessCli, type PublishCliResult } from './in-process-cli.ts'
 
 /** How many leading and trailing lines of long output the transcript keeps. */
 const shown = { first: 12, last: 3 }

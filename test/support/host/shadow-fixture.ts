@@ -12,16 +12,13 @@ import {
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { findJail, type JailLookup } from '../../../lib/host/sandbox/jail/jail.ts'
-import {
-  Rehearsal,
-  type RehearsalCommand,
-  type RehearsalOptions
-} from '../../../lib/deploy/shadow/rehearsal.ts'
+import { Rehearsal, type RehearsalCommand } from '../../../lib/deploy/shadow/rehearsal.ts'
 import { readShadowReport, type ShadowReport } from '../../../lib/deploy/shadow/report.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
 import { writeParams } from '../../../lib/deploy/app/params.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import type { Pair } from '../../../lib/records/current-pointer.ts'
+import type { RehearsalOptions } from '../../../lib/deploy/shadow/options.ts'
 
 export const jail = await findJail({ kinds: ['unshare'] })
 /** Containers and hardened kernels may not allow namespaces. */

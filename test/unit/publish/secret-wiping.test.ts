@@ -7,9 +7,10 @@ import { toHex } from '../../../lib/base/bytes.ts'
 import {
   InProcessCli,
   InProcessSigners,
-  useFastKeyDerivation
+  useFastKeyDerivation,
+  type PublishCliResult
 } from '../../support/cli/in-process-cli.ts'
-import { errorOf, type PublishCliResult } from '../../support/cli/signers.ts'
+import { errorOf } from '../../support/cli/signers.ts'
 
 interface Secret {
   readonly what: string

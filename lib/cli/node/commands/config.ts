@@ -3,13 +3,12 @@ import { withoutLogin } from '../../../records/mirror-location.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile } from '../paths.ts'
-import { dropInWarnings } from '../../../config/layers.ts'
+import { dropInWarnings, type ConfigError } from '../../../config/layers.ts'
 import {
   formatConfigError,
   validateConfig,
   originOf,
-  readConfig,
-  type ConfigError
+  readConfig
 } from '../../../config/read-config.ts'
 import type { NodeConfig } from '../../../config/schema.ts'
 import { windowText } from '../../../config/value-schemas.ts'

@@ -4,9 +4,10 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import {
   InProcessCli,
   InProcessSigners,
-  useFastKeyDerivation
+  useFastKeyDerivation,
+  type PublishCliResult
 } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf, type PublishCliResult } from '../../../support/cli/signers.ts'
+import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 
