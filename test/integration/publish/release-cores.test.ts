@@ -131,7 +131,7 @@ test('review shows download sizes and notes that patches are not rebuilt', async
   const drafter = await signers.run('a', ...review)
   t.is(drafter.exit, 0, errorOf(drafter))
   const patchNote =
-    /^patches [\d.]+ k?B, not rebuilt here: they only transport, the tree digest decides$/m
+    /^patches [\d.]+ k?B, not rebuilt here: nodes verify the result by its tree digest$/m
   t.ok(patchNote.test(drafter.stdout), drafter.stdout)
   const update = /^ {2}update from (\w{8}) "1\.0\.1" \d+ B \(patch\), \d+\.\d+ % of a full/m
   t.is(update.exec(drafter.stdout)?.[1], first.slice(0, 8))

@@ -6,7 +6,7 @@ import { InProcessCli, type PublishCliResult } from './in-process-cli.ts'
 /** How many leading and trailing lines of long output the transcript keeps. */
 const shown = { first: 12, last: 3 }
 /** Passphrase prompts, which the transcript omits. */
-const prompt = /^(?:new )?pass phrase (?:of|for) |^the same again/
+const prompt = /^(?:new )?passphrase (?:of|for) |^repeat it/
 
 /**
  * Signers in separate folders who share only the files they send. Records each command and its

@@ -176,6 +176,6 @@ test('a descriptor supplies one passphrase for all keys, or one line per key', a
   const short = await signWith('of x\n\nof z')
   t.is(errorOf(short), 'wrong pass phrase for key "y"')
   const none = await signWith('\n')
-  t.ok(errorOf(none).endsWith('has no pass phrase for x'))
+  t.ok(errorOf(none).endsWith('has no passphrase for x'))
   t.alike(inspectBuffers().left, [])
 })

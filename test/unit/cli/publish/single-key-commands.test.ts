@@ -48,7 +48,7 @@ test('one key can brake a release once, and a resume lifts the brake', async (t)
     [['--reason', 'x', '--for', '25h'], 'a brake lasts 1m to 24h, not 90000 s'],
     [['--reason', 'x', '--for', '5s'], 'a brake lasts 1m to 24h, not 5 s'],
     [['--reason', 'x', '--key', 'b'], 'there is no key "b"'],
-    [['--reason', 'x', '--reach', '2'], '--alone and --reach exclude each other']
+    [['--reason', 'x', '--reach', '2'], '--alone and --reach are mutually exclusive']
   ] as const) {
     const result = await brake(...args, ...yesJson)
     t.is(result.exit, 2, message)
@@ -84,10 +84,10 @@ test('one key can brake a release once, and a resume lifts the brake', async (t)
 
   const listed = await desk.run('a', 'resume', short, '-o', 'file:resume.req')
   t.is(listed.exit, 2)
-  t.ok(listed.stderr.includes('error: nothing is lifted'), 'each lift needs confirmation')
+  t.ok(listed.stderr.includes('error: no block was selected'), 'each lift needs confirmation')
   t.ok(/in force: \w{8} {2}brake by a {2}"security: keys\\u\{202e\}/.test(listed.stderr))
   const unknownLift = await desk.run('a', 'resume', short, '--lift', 'yyyyyyyy')
-  t.is(errorOf(unknownLift), 'no refusal in force "yyyyyyyy" is known')
+  t.is(errorOf(unknownLift), 'no active block "yyyyyyyy" is known')
   const lift = ['--lift', String(data['brake']).slice(0, 8), '-o', 'file:resume.req']
   const resumed = await desk.must('a', 'resume', short, ...lift)
   t.alike([resumed['number'], resumed['lifts']], [1, [data['brake']]])
@@ -139,7 +139,7 @@ test('a key without the role, a wrong pass phrase and a draft are refused', asyn
   t.is(errorOf(await desk.run('a', 'widen', short)), '--to is missing')
   t.is(
     errorOf(await desk.run('a', 'widen', short, '--to', 'all')),
-    '--to is the number of a stage, got "all"'
+    '--to must be a stage number, got "all"'
   )
   t.absent(existsSync(`widen-${short}.req`))
 })
@@ -203,10 +203,10 @@ test('an invite can be revoked entirely or by slot', async (t) => {
   const revoke = (...args: readonly string[]) => desk.run('a', 'revoke', ...args, ...yesJson)
   for (const [args, message] of [
     [['file:demo.invite:3', '--alone'], 'slot 3 is outside the invite, which has 3'],
-    [['file:demo.invite:70000', '--alone'], 'there is no slot 70000'],
+    [['file:demo.invite:70000', '--alone'], 'invalid slot 70000'],
     [['file:gone.invite', '--alone'], `there is no file ${desk.file('gone.invite')}`],
-    [['yyyyyyyy', '--alone'], 'no invite made here "yyyyyyyy" is known'],
-    [['file:demo.invite', '--alone', '--seeds', '1'], '--alone and --seeds exclude each other']
+    [['yyyyyyyy', '--alone'], 'no locally issued invite "yyyyyyyy" is known'],
+    [['file:demo.invite', '--alone', '--seeds', '1'], '--alone and --seeds are mutually exclusive']
   ] as const) {
     const result = await revoke(...args)
     t.is(result.exit, 2, args[0])
