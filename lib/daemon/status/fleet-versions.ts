@@ -25,13 +25,13 @@ export interface FleetView extends Omit<FleetSummary, LabelledKey> {
   readonly eras: readonly LabelledShare[]
 }
 
-/** Reasons why a node is not upgrading, by census flag bit. */
+/** Reasons why a node is not upgrading, by census flag bit. Scripts match these JSON values. */
 const waitNames: Readonly<Record<number, string>> = {
   0: 'held',
   1: 'pinned',
-  2: 'has a quarantined release',
+  2: 'something in quarantine',
   3: 'cannot build',
-  4: 'needs operator approval',
+  4: 'asks its operator',
   8: 'state too old for the release'
 }
 

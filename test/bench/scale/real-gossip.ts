@@ -20,7 +20,7 @@ import { hopMs, type Outcome } from './outcome.ts'
 const ref: SetRef = { type: 50, subject: alloc(8), a: 0, b: 0, c: 0 }
 const kthRank = alloc(8).fill(0xff)
 /** Stub: authority statements are not simulated. */
-const pull = { tell: () => undefined }
+const statements = { sendHeads: () => undefined }
 
 /** A pool that holds at most one statement. */
 class OnePool implements EvidencePool {
@@ -90,8 +90,9 @@ export function runRealGossip(graph: Graph, dice: Random, options: GossipRunOpti
       throw new Error(reason)
     })
     const walk = new AntiEntropy(hub, spread)
+    const handlers = { broadcast: spread, antiEntropy: walk, statements }
     // Cast: evidence frames use only these handlers.
-    return { pool, spread, walk, parts: { spread, walk, pull } as unknown as FrameHandlers }
+    return { pool, spread, walk, parts: handlers as unknown as FrameHandlers }
   })
   const ends = Array.from({ length: graph.nodes }, () => new Map<number, Peer>())
   const deliver = (from: number, to: number, frame: Frame): void => {

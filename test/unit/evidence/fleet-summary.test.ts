@@ -77,3 +77,15 @@ test('without a census nothing is claimed', (t) => {
   t.alike(fleet.versions, [])
   t.is(formatFleet(labelFleet(fleet, emptyTrustState(alloc(32)))).length, 1)
 })
+
+test('wait reasons keep their released JSON names', (t) => {
+  const fleet = summariseSample([node(old, { flags: 0b11111 })], { nodes: 1, before: 0 })
+  const { waits } = labelFleet(fleet, emptyTrustState(alloc(32)))
+  t.alike(waits.map(({ name }) => name).toSorted(), [
+    'asks its operator',
+    'cannot build',
+    'held',
+    'pinned',
+    'something in quarantine'
+  ])
+})

@@ -39,7 +39,7 @@ test('a new peer receives every id of a large set in paced batches', async (t) =
   const advertised = new Set<string>()
   const broadcast = {
     advertise: (_: Peer, sid: string) => advertised.add(sid),
-    expect: () => undefined
+    grantCredit: () => undefined
   } as unknown as Broadcast
   const antiEntropy = new AntiEntropy(hub, broadcast)
   t.teardown(() => antiEntropy.close())
