@@ -43,35 +43,14 @@ export interface OpenNodeOptions {
 /** Opens a home's components in dependency order and returns its `Node`. */
 export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
   const { own, local, onFatal, self } = options
-  const {
-    clock,
-    disk,
-    log,
-    home,
-    authority,
-    pool,
-    identity,
-    config,
-    mirrors,
-    join: networkJoin
-  } = context
+  const { clock, disk, log, home, authority, pool, identity, config, mirrors } = context
   const { user = null } = options.machine
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
-  const deployer = new Deployer(clock, disk, log, {
-    ...options.machine,
-    home,
-    local: () => local,
-    facts: hostFacts,
-    release: (name) => releaseFacts(context, name),
-    crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
-    onMetric: (reading) => readings.add(reading, clock.wallMs()),
-    parked: createEraStartupCheck(context),
-    onLost: () => onFatal(new OtaError('INTERNAL', 'lost the connection to the launcher'))
-  })
+  const deployer = createDeployer(context, options, readings)
   own(deployer)
   await deployer.ready()
   const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
-    network: networkJoin.network,
+    network: context.join.network,
     pair: identity.pair
   })
   const store = createNodeStore(context)
@@ -121,6 +100,26 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   mirrors.follow(createMirrorReceiver(context, wire))
   log('ready', { address: wire.address() ?? '', release: node.runs() })
   return node
+}
+
+function createDeployer(
+  context: DaemonContext,
+  options: OpenNodeOptions,
+  readings: MetricHistory
+): Deployer {
+  const { clock, disk, log, home } = context
+  const { local, onFatal } = options
+  return new Deployer(clock, disk, log, {
+    ...options.machine,
+    home,
+    local: () => local,
+    facts: hostFacts,
+    release: (name) => releaseFacts(context, name),
+    crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
+    onMetric: (reading) => readings.add(reading, clock.wallMs()),
+    parked: createEraStartupCheck(context),
+    onLost: () => onFatal(new OtaError('INTERNAL', 'lost the connection to the launcher'))
+  })
 }
 
 function createDeploymentReader(

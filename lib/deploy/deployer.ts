@@ -45,7 +45,7 @@ export interface DeployerOptions {
   readonly release: (name: string) => ReleaseFacts | null
   /** Additional tree validation; rejects with `BAD_TREE`. */
   readonly check?: (tree: string) => Promise<void>
-  /** Edges after whose journal line this process is to die; for tests. */
+  /** For tests: crash after journaling these edges. */
   readonly crashAfter?: string | undefined
   /** Defaults to the daemon's user. */
   readonly user?: AppUser | null
@@ -157,7 +157,7 @@ export class Deployer extends Resource {
    * `fetch`, `confirm`, `report` and `alarm`.
    */
   perform(command: Command): boolean {
-    const work = this.#workOf(command)
+    const work = this.#taskFor(command)
     if (work === null) return false
     this.#enqueue(work)
     return true
@@ -168,12 +168,12 @@ export class Deployer extends Resource {
     for (const slot of ['a', 'b'] as const) await this.#processes?.control.tell(slot, line)
   }
 
-  /** Resolves when the commands given so far are performed. */
+  /** Resolves when all queued commands have run. */
   async idle(): Promise<void> {
     await this.#queue
   }
 
-  /** Hashes an installed tree again; a reason if it is not what was signed. */
+  /** Hashes an installed tree again. Returns the failure reason, or null. */
   async verify(release: string): Promise<Reason | null> {
     const { live } = this.#state ?? this.recovered.state
     return await this.#files.verifyInstalled(release, startedAt(join(this.home.run, 'pids'), live))
@@ -244,7 +244,7 @@ export class Deployer extends Resource {
     await processes.adopt(view)
     const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
     const found = restored.pointer
-    const named = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
+    const releases = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
     this.#recovered = recover(
       {
         lines: journal.lines,
@@ -252,7 +252,7 @@ export class Deployer extends Resource {
         slots: { a: recoveredSlot(view.slots.a), b: recoveredSlot(view.slots.b) },
         routed: view.routed,
         alive: view.daemonStarts > 1,
-        parked: (await this.#options.parked?.(journal.notes, named)) ?? []
+        parked: (await this.#options.parked?.(journal.notes, releases)) ?? []
       },
       nowMs()
     )
@@ -277,7 +277,7 @@ export class Deployer extends Resource {
     })
   }
 
-  #workOf(command: Command): (() => Promise<void>) | null {
+  #taskFor(command: Command): (() => Promise<void>) | null {
     switch (command.tag) {
       case 'preflight':
       case 'verify':

@@ -135,7 +135,7 @@ export class FileExecutor {
     }
   }
 
-  /** Hashes an installed tree again; a reason if it is not what was signed. */
+  /** Hashes an installed tree again. Returns the failure reason, or null. */
   async verifyInstalled(release: string, startedMs = 0): Promise<Reason | null> {
     const expected = this.#options.release(release)
     if (expected === null) return null
@@ -258,17 +258,17 @@ export class FileExecutor {
   /** Throws if the operator's command is missing for the new tree, so the old version stays. */
   async #checkCommand(spec: RunSpec): Promise<void> {
     const { release, argv } = spec
-    const places = this.#home.places(release, '0-0')
-    const program = pathExpander(places)(argv[0] ?? '')
-    const path = environment(places, spec)['PATH'] ?? ''
+    const appPaths = this.#home.places(release, '0-0')
+    const program = pathExpander(appPaths)(argv[0] ?? '')
+    const path = environment(appPaths, spec)['PATH'] ?? ''
     const paths = program.includes('/')
-      ? [resolve(places.tree, program)]
+      ? [resolve(appPaths.tree, program)]
       : path.split(':').map((folder) => join(folder, program))
     for (const candidate of paths) {
       if (await canRun(candidate)) return
     }
     throw new OtaError('CONFIG_INVALID', `[app] command: there is no program "${program}"`, {
-      hint: `release ${release} may have moved it; check ${places.tree}`
+      hint: `release ${release} may have moved it; check ${appPaths.tree}`
     })
   }
 
@@ -290,7 +290,7 @@ export class FileExecutor {
       if (isRollback && current.gen !== pointer.gen) await this.#home.gens.reject(current.gen)
       await this.#disk.writeDurable(`${this.#home.path}/current`, encodePointer(pointer))
     })
-    await this.#showLive(pointer.gen)
+    await this.#linkLive(pointer.gen)
     const isCommitted = pointer.phase === 'committed' && pointer.prev !== null && !isRollback
     if (isCommitted && current?.phase === 'trial') await this.#runHook('after', pointer)
     return { tag: 'flipped', seq }
@@ -308,7 +308,7 @@ export class FileExecutor {
   }
 
   /** Best effort: the next flip repairs the link. */
-  async #showLive(gen: string): Promise<void> {
+  async #linkLive(gen: string): Promise<void> {
     try {
       await this.#home.gens.linkLive(gen)
     } catch (error) {

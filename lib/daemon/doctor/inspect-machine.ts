@@ -56,7 +56,7 @@ export async function inspectMachine(disk: Disk, home: string): Promise<MachineF
     modes: await readPermissions(home),
     space: await measureSpace(disk, home, pointer),
     capabilities: await probeHome(home),
-    means: await detectConfinement({ look: true }),
+    means: await detectConfinement({ readOnly: true }),
     systemd: await inspectSystemd(home),
     launcherPid,
     isGrouped: await managesCgroup(launcherPid),

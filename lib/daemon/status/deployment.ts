@@ -53,7 +53,7 @@ export async function readDeploymentView(
   const { running, next } = releases
   const subject = next ?? running
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
-  const capabilities = await (cachedCapabilities ??= detectConfinement({ look: true }))
+  const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
   const group = (await managesCgroup(launcherPid)) ? home.path : null
   return {
     user: user?.name ?? null,

@@ -33,24 +33,24 @@ export class Activator {
   }
 
   /** Emits `primary` or `takeover-timeout`. Below level 2 a healthy process is active. */
-  activate(slot: SlotName, verb: 'takeover' | 'resume', process: Activatable | null): void {
-    const late = (): void => this.#emit({ tag: 'takeover-timeout', slot })
+  activate(slot: SlotName, command: 'takeover' | 'resume', process: Activatable | null): void {
+    const onTimeout = (): void => this.#emit({ tag: 'takeover-timeout', slot })
     const primary = (): void => this.#emit({ tag: 'primary', slot })
     if (process === null) {
-      late()
+      onTimeout()
       return
     }
     const { spec } = process
     const startMs = spec.handover === 'overlap' ? overlapTakeoverMs : spec.startTimeoutMs
-    const timeoutMs = verb === 'resume' ? resumeMs : startMs
+    const timeoutMs = command === 'resume' ? resumeMs : startMs
     if (spec.level === 2) {
-      const question = { line: `OTA=${verb}`, isAnswer: isState('primary'), timeoutMs }
-      this.#ask(slot, question, { answered: primary, late })
+      const request = { line: `OTA=${command}`, isAnswer: isState('primary'), timeoutMs }
+      this.#request(slot, request, { answered: primary, late: onTimeout })
       return
     }
     const cancel = this.#clock.after(timeoutMs, () => {
       process.onHealthy = null
-      late()
+      onTimeout()
     })
     process.onHealthy = () => {
       process.onHealthy = null
@@ -63,34 +63,37 @@ export class Activator {
   /** Emits `released` or `release-timeout`. Below level 2 only an `overlap` app can be released. */
   release(slot: SlotName, process: Activatable | null): void {
     const released = (): void => this.#emit({ tag: 'released', slot })
-    const late = (): void => this.#emit({ tag: 'release-timeout', slot })
+    const onTimeout = (): void => this.#emit({ tag: 'release-timeout', slot })
     if (process?.spec.level === 2) {
       const isAnswer = isState('released')
-      const question = { line: 'OTA=release', isAnswer, timeoutMs: releaseMs }
-      this.#ask(slot, question, { answered: released, late })
+      const request = { line: 'OTA=release', isAnswer, timeoutMs: releaseMs }
+      this.#request(slot, request, { answered: released, late: onTimeout })
     } else if (process?.spec.handover === 'overlap') released()
-    else late()
+    else onTimeout()
   }
 
   close(): void {
     this.#closed = true
   }
 
-  #ask(
+  #request(
     slot: SlotName,
-    question: AppRequest,
-    { answered, late }: { readonly answered: () => void; readonly late: () => void }
+    request: AppRequest,
+    {
+      answered: onReply,
+      late: onTimeout
+    }: { readonly answered: () => void; readonly late: () => void }
   ): void {
-    const ask = async (): Promise<void> => {
-      const answer = await this.#control.ask(slot, question)
+    const send = async (): Promise<void> => {
+      const answer = await this.#control.ask(slot, request)
       if (this.#closed) return
       if (typeof answer === 'object') {
-        answered()
+        onReply()
         return
       }
-      this.#log('app-did-not-answer', { slot, line: question.line, answer })
-      late()
+      this.#log('app-did-not-answer', { slot, line: request.line, answer })
+      onTimeout()
     }
-    ask().catch(inBackground)
+    send().catch(inBackground)
   }
 }

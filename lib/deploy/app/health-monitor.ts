@@ -31,7 +31,7 @@ export class HealthMonitor {
   readonly #clock: Clock
   readonly #spec: RunSpec
   readonly #target: ProbeTarget
-  readonly #onChange: (news: HealthChange) => void
+  readonly #onChange: (change: HealthChange) => void
   #state: 'starting' | 'late' | 'healthy' | 'bad' = 'starting'
   #badSinceMs: number | null = null
   readonly #gate: () => HealthGate
@@ -45,13 +45,13 @@ export class HealthMonitor {
     clock: Clock,
     spec: RunSpec,
     target: ProbeTarget & { readonly gate?: () => HealthGate },
-    news: (news: HealthChange) => void
+    change: (change: HealthChange) => void
   ) {
     this.#clock = clock
     this.#spec = spec
     this.#target = target
     this.#gate = target.gate ?? (() => openGate)
-    this.#onChange = news
+    this.#onChange = change
   }
 
   get isHealthy(): boolean {
@@ -84,25 +84,26 @@ export class HealthMonitor {
     const timeoutMs = Math.min(answerMsMax, Math.max(1_000, intervalMs))
     this.#polling = true
     const { isReady, isOpen } = this.#gate()
-    const asked = probes.filter(({ tag }) => isOpen || tag === 'alive' || tag === 'command')
+    const activeProbes = probes.filter(({ tag }) => isOpen || tag === 'alive' || tag === 'command')
     const failures = await Promise.all(
-      asked.map(async (probe) =>
+      activeProbes.map(async (probe) =>
         isReady ? await probeFailure(this.#clock, probe, this.#target, timeoutMs) : notReady
       )
     )
     this.#polling = false
     if (this.#stopped) return
     const gate = this.#gate()
-    this.#failure = gate.isReady ? (failures.find((one) => one !== null) ?? null) : notReady
+    this.#failure = gate.isReady ? (failures.find((failure) => failure !== null) ?? null) : notReady
     const passed = !gate.isBad && this.#failure === null
     this.#passes = passed ? this.#passes + 1 : 0
     if (!passed || this.#state !== 'starting' || this.#passes >= gate.requiredPasses)
       this.#update(passed)
     // The listener may have stopped this monitor.
     if (this.#isStopped()) return
-    const quick = this.#state === 'starting' || this.#state === 'late'
-    this.#cancel = this.#clock.after(quick ? Math.min(startPollMs, intervalMs) : intervalMs, () =>
-      this.start()
+    const isStarting = this.#state === 'starting' || this.#state === 'late'
+    this.#cancel = this.#clock.after(
+      isStarting ? Math.min(startPollMs, intervalMs) : intervalMs,
+      () => this.start()
     )
   }
 
@@ -127,8 +128,8 @@ export class HealthMonitor {
     if (this.#state === 'healthy' && isBad) this.#transition('bad', 'unhealthy')
   }
 
-  #transition(state: 'late' | 'healthy' | 'bad', news: HealthChange): void {
+  #transition(state: 'late' | 'healthy' | 'bad', change: HealthChange): void {
     this.#state = state
-    this.#onChange(news)
+    this.#onChange(change)
   }
 }

@@ -39,7 +39,8 @@ import {
   defaultStopSettings,
   type AppProcess
 } from './app-process.ts'
-import { environment, pathExpander, spawnOrder } from './environment.ts'
+import { spawnOrder } from './environment.ts'
+import { probeSetup } from './probe-setup.ts'
 import { readRunSpec } from './runspec.ts'
 import { ParamsUpdater, type TellCommand } from './params-updater.ts'
 import type { RunSpec } from './runspec-format.ts'
@@ -105,7 +106,7 @@ export class ProcessExecutor {
       ...deps,
       control: this.control,
       running: (slot) => this.#running[slot],
-      orderOf: (spec, gen) => this.#orderOf(spec, gen, 'live')
+      orderOf: (spec, gen) => this.#spawnOrder(spec, gen, 'live')
     })
   }
 
@@ -276,19 +277,19 @@ export class ProcessExecutor {
     }
   }
 
-  #activate(slot: SlotName, verb: 'takeover' | 'resume'): void {
-    const taken = this.#running[slot]
-    if (taken !== null) taken.waits = false
-    this.#activator.activate(slot, verb, taken)
+  #activate(slot: SlotName, command: 'takeover' | 'resume'): void {
+    const running = this.#running[slot]
+    if (running !== null) running.waits = false
+    this.#activator.activate(slot, command, running)
   }
 
   async #start(command: ProcessCommand & { tag: 'start' }): Promise<void> {
     const { slot, release, gen, restart, mode } = command
     const fail = (reason: Reason): void => this.#deps.emit({ tag: 'start-failed', slot, reason })
     // Hashed again before the first start of a release on trial.
-    const broken = restart ? null : await this.#deps.verify(release)
-    if (broken !== null) {
-      fail(broken)
+    const failure = restart ? null : await this.#deps.verify(release)
+    if (failure !== null) {
+      fail(failure)
       return
     }
     try {
@@ -300,7 +301,7 @@ export class ProcessExecutor {
       const { lingerMs, drainMaxMs } = spec
       const graceMs = shutdownGraceOf(spec)
       this.#deps.client.notify('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
-      const run = this.#orderOf(spec, gen, mode)
+      const run = this.#spawnOrder(spec, gen, mode)
       await this.#deps.client.request('spawn', { slot, run, restart })
       if (this.#running[slot]?.prober !== null) return
       // No `started` event: the process already ran, and an earlier daemon got the event.
@@ -320,7 +321,7 @@ export class ProcessExecutor {
     }
   }
 
-  #orderOf(spec: RunSpec, gen: string, mode: 'live' | 'wait'): SpawnOrder {
+  #spawnOrder(spec: RunSpec, gen: string, mode: 'live' | 'wait'): SpawnOrder {
     const { level, watchdogMs, limits, hold, passes, listen, release } = spec
     const sockets = passes ? listen.map(({ name, spares }) => ({ name, spares })) : []
     const pass = { level, mode, sockets, watchdogMs }
@@ -344,26 +345,14 @@ export class ProcessExecutor {
     if (running === null) return
     this.#stopProbing(slot)
     const { spec, gen } = running
-    const places = this.#deps.home.places(spec.release, gen)
-    const fill = pathExpander(places)
-    const [first] = spec.listen
-    const port = first === undefined ? undefined : ports[first.name]
+    const { probes, cwd, env } = probeSetup(spec, this.#deps.home.places(spec.release, gen), ports)
     const target = {
-      cwd: places.tree,
-      env: {
-        ...environment(places, spec),
-        ...spec.env,
-        ...(port === undefined ? {} : { PORT: String(port) })
-      },
+      cwd,
+      env,
       addresses: this.#listeners.addressesOf(spec, ports),
       startedMs: this.#clock.steadyMs(),
       programs: this.#programs
     }
-    const probes = spec.probes.map((probe) =>
-      probe.tag === 'command'
-        ? { ...probe, run: probe.run.map((one) => fill(one).replaceAll('${PORT}', String(port))) }
-        : probe
-    )
     const gate = () => gateOf(running)
     running.prober = new HealthMonitor(
       this.#clock,
@@ -379,11 +368,11 @@ export class ProcessExecutor {
     running.prober.start()
     const { responsibility } = spec
     if (typeof responsibility === 'object') {
-      const bounds = { cwd: target.cwd, env: target.env, timeMs: responsibilityTimeoutMs }
-      const ask = async () => await this.#programs.run(responsibility, bounds)
+      const bounds = { cwd, env, timeMs: responsibilityTimeoutMs }
+      const query = async () => await this.#programs.run(responsibility, bounds)
       running.responsibilityProbe = new ResponsibilityProbe(
         this.#clock,
-        ask,
+        query,
         running.responsibilityProbe?.value
       )
     }

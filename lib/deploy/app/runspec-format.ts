@@ -23,7 +23,7 @@ export interface RunSpec {
   readonly level: 0 | 1 | 2
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string>>
-  /** The operator's command stands in place of the release's. */
+  /** Whether the operator's command replaces the release's. */
   readonly overridden: boolean
   readonly startTimeoutMs: number
   readonly signal: SpawnOrder['signal']
@@ -35,11 +35,11 @@ export interface RunSpec {
     readonly spares: number
     readonly proxyProtocol?: ProxyProtocol
   }[]
-  /** The launcher holds the addresses and passes connections on. */
+  /** The launcher listens and relays connections. */
   readonly proxy: boolean
   /** With `proxy`: requests are queued while no process serves. */
   readonly hold: boolean
-  /** The launcher holds the addresses and hands the sockets on; else the app binds them itself. */
+  /** The launcher binds the sockets and passes them to the app. */
   readonly passes: boolean
   readonly probes: readonly Probe[]
   readonly intervalMs: number

@@ -23,7 +23,7 @@ export interface LocalHooks {
 
 /** The operator's app settings, which survive every upgrade. */
 export interface LocalApp {
-  /** Replaces `start` whole. */
+  /** Replaces the entire `start` command. */
   readonly command: readonly string[] | null
   readonly env: Readonly<Record<string, string>>
   /** `host:port` by listen name. */
@@ -32,7 +32,7 @@ export interface LocalApp {
   readonly startTimeoutMs: number | null
   readonly drainMaxMs: number | null
   readonly lingerMs: number | null
-  /** Beside the release's own probe; all must pass. */
+  /** In addition to the release's probe; all must pass. */
   readonly probes: readonly Probe[]
   /** Null: use the release's interval. */
   readonly healthIntervalMs: number | null
@@ -133,7 +133,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     shadow: { policy: stricter(shadow.policy, local.shadow), windowMs: shadow.windowMs },
     shadowProbe: shadow.probe,
     phoneHome: stricter(network.policy, local.phoneHome),
-    expect: network.expect.filter((one) => !local.strike.includes(one)),
+    expect: network.expect.filter((destination) => !local.strike.includes(destination)),
     params: ota.params.size > 0,
     responsibility: responsibilityOf(ota)
   }
@@ -203,22 +203,22 @@ function handoverSettings(
 }
 
 function smaller(signed: Limits, local: Limits): Limits {
-  const least = (key: keyof Limits): number | null => {
-    const both = [signed[key], local[key]].filter((one) => one !== null)
+  const min = (key: keyof Limits): number | null => {
+    const both = [signed[key], local[key]].filter((limit) => limit !== null)
     return both.length === 0 ? null : Math.min(...both)
   }
   return {
-    memory: least('memory'),
-    pids: least('pids'),
-    nofile: least('nofile'),
-    disk: least('disk')
+    memory: min('memory'),
+    pids: min('pids'),
+    nofile: min('nofile'),
+    disk: min('disk')
   }
 }
 
-function stricter(one: CheckRequirement, other: CheckRequirement | null): CheckRequirement {
-  if (other === null) return one
+function stricter(signed: CheckRequirement, local: CheckRequirement | null): CheckRequirement {
+  if (local === null) return signed
   const ranks = ['off', 'prefer', 'require'] as const
-  return ranks[Math.max(ranks.indexOf(one), ranks.indexOf(other))] ?? 'require'
+  return ranks[Math.max(ranks.indexOf(signed), ranks.indexOf(local))] ?? 'require'
 }
 
 /** Reads `ota.json` of a placed tree; `BAD_TREE` if it is missing or breaks a rule. */

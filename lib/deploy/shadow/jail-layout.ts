@@ -27,7 +27,7 @@ const jailPaths = {
 }
 const tmpBytes = 1 << 28
 
-/** A busy machine may bring a signal late. */
+/** Signal delivery can be slow on a busy host. */
 const signalSlackMs = 5_000
 
 /** How the state is mounted. */
@@ -47,7 +47,7 @@ export interface Staging {
   readonly gen: string
   readonly tree: string
   readonly config: string | null
-  /** The file with its parameters; null: it takes none. */
+  /** The parameters file; null if the release has none. */
   readonly params: string | null
   readonly state: StateMount
   /** The decoy folder, and the live state path to mount it at. */
@@ -144,7 +144,7 @@ function filledProbe(probe: Probe, fill: (text: string) => string): Probe {
   return probe.tag === 'command' ? { ...probe, run: probe.run.map(fill) } : probe
 }
 
-/** The same port on the loopback of the jail, which is not that of the machine. */
+/** The same port on the jail's private loopback interface. */
 function onLoopback(address: string): string {
   const port = address.slice(address.lastIndexOf(':') + 1)
   return address.startsWith('[::1]') ? `::1:${port}` : `127.0.0.1:${port}`
@@ -188,7 +188,9 @@ async function decoysFor({ decoy }: Staging, system: SystemMounts): Promise<read
     decoy?.at ?? packageMountPoint
   ]
   const isFree = (path: string): boolean =>
-    !mounted.some((one) => path === one || path.startsWith(`${one}/`) || one.startsWith(`${path}/`))
+    !mounted.some(
+      (mount) => path === mount || path.startsWith(`${mount}/`) || mount.startsWith(`${path}/`)
+    )
   return listeningSockets(table)
     .filter(({ kind, name }) => kind === 'abstract' || isFree(name))
     .slice(0, socketsMax)

@@ -11,7 +11,7 @@ export interface RehearsalOptions {
   readonly failures?: FailureRecorder
   /** Migrates and checks a copy of the state. */
   readonly state: Pick<Migrator, 'rehearse'>
-  /** Hashes an installed tree again; a reason if it is not what was signed. */
+  /** Hashes an installed tree again. Returns the failure reason, or null. */
   readonly verify: (release: string) => Promise<Reason | null>
   /** The running app, for a copy of its state; null: it does not run. */
   readonly app: () => Freezer | null

@@ -134,9 +134,9 @@ export class Rehearsal {
     // State that is not copied is not migrated.
     if (from === null || copy === null) return { tag: 'rehearsed', op }
     const event = await this.#options.state.rehearse(op, release, from, copy)
-    const made = this.#options.home.rehearsed(op)
-    if ((await this.#disk.stat(made))?.type === 'folder') {
-      this.#snapshotState = { ...prepared, state: { tag: 'folder', path: made } }
+    const migrated = this.#options.home.rehearsed(op)
+    if ((await this.#disk.stat(migrated))?.type === 'folder') {
+      this.#snapshotState = { ...prepared, state: { tag: 'folder', path: migrated } }
     }
     return event
   }
@@ -162,8 +162,8 @@ export class Rehearsal {
 
   async #runShadow(command: CommandOf<'shadow'>, signal: AbortSignal): Promise<Event | null> {
     const { op, release } = command
-    const broken = await this.#options.verify(release)
-    if (broken !== null) return { tag: 'failed', op, reason: broken }
+    const failure = await this.#options.verify(release)
+    if (failure !== null) return { tag: 'failed', op, reason: failure }
     const deps = { ...this.#options, clock: this.#clock, disk: this.#disk, log: this.#log }
     const prepared = this.#stateFor(op)
     const result = await new ShadowRunner(deps, command, signal).evaluate(prepared)
@@ -173,12 +173,12 @@ export class Rehearsal {
   }
 
   /** Records why no shadow ran. A full disk is a likely cause, so the write may fail too. */
-  async #saveSkipped(about: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
+  async #saveSkipped(subject: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
     try {
-      const spec = await readRunSpec(this.#disk, this.#options.home.runSpec(about.release))
+      const spec = await readRunSpec(this.#disk, this.#options.home.runSpec(subject.release))
       const end = skippedShadow(why)
       const verdict = evaluateShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
-      await this.#saveReport(about, { end, verdict, prepared: null })
+      await this.#saveReport(subject, { end, verdict, prepared: null })
     } catch (error) {
       if (journalReasonOf(error) === null) throw error
     }

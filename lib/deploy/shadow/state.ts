@@ -84,7 +84,7 @@ async function mountLive(
   | ({ readonly tag: 'shown' } & PreparedState)
   | { readonly tag: 'unavailable'; readonly why: string }
 > {
-  const { uid, gid } = await onDisk('look at', live, async () => await fs.lstat(live))
+  const { uid, gid } = await onDisk('stat', live, async () => await fs.lstat(live))
   if (uid === 0) {
     return {
       tag: 'unavailable',
@@ -149,7 +149,7 @@ async function snapshotWithHook(
   const path = join(folder, 'copy', 'state')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
   const node = await nodeMounts()
-  const { uid, gid } = await onDisk('look at', live, async () => await fs.lstat(live))
+  const { uid, gid } = await onDisk('stat', live, async () => await fs.lstat(live))
   const timeout = AbortSignal.timeout(hookMs)
   const end = await runJailSession(
     found.jail,

@@ -92,7 +92,7 @@ async function readableState(
   { old, scratch }: StateTransition
 ): Promise<string | null> {
   if (process.getuid?.() !== 0) return old
-  const { uid } = await onDisk('look at', old, async () => await lstat(old))
+  const { uid } = await onDisk('stat', old, async () => await lstat(old))
   if (uid === Number(jailUser)) return old
   const ways = ['reflink', 'copy'] as const
   const result = await copyState(old, join(scratch, 'old'), { still: true, ways })

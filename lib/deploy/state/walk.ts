@@ -99,7 +99,7 @@ async function removeAt(path: string): Promise<void> {
 /** The total file size and entry count of a state folder. */
 export async function measureState(root: string): Promise<{ bytes: number; entries: number }> {
   const sum = { bytes: 0, entries: 0 }
-  const entry = await onDisk('look at', root, async () => await lstatOrNull(root))
+  const entry = await onDisk('stat', root, async () => await lstatOrNull(root))
   if (entry === null) return sum
   await walkState(root, ({ stats }) => {
     sum.entries += 1

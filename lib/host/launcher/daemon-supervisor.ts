@@ -34,8 +34,8 @@ export class DaemonSupervisor {
   constructor(config: LaunchConfig, deps: DaemonSupervisorDeps) {
     this.#config = config
     this.#pids = deps.pids
-    this.#onFatalExit = deps.gaveUp
-    this.#onUnexpectedExit = deps.missed
+    this.#onFatalExit = deps.onFatalExit
+    this.#onUnexpectedExit = deps.onUnexpectedExit
     this.#selector = deps.own
   }
 
@@ -142,9 +142,10 @@ export class DaemonSupervisor {
 
 export interface DaemonSupervisorDeps {
   readonly pids: string
-  readonly gaveUp: (code: number) => void
+  /** Called with an exit code that a restart cannot fix. */
+  readonly onFatalExit: (code: number) => void
   /** Called after an unexpected exit. */
-  readonly missed: () => void
+  readonly onUnexpectedExit: () => void
   /** Chooses the daemon; null always runs the packaged one. */
   readonly own: DaemonSelector | null
 }

@@ -11,8 +11,8 @@ import { decodeAppFile, encodeAppFile, type SavedApp } from './app-file.ts'
 
 /** How long to wait for a daemon to take control. */
 const daemonWaitMs = 60_000
-/** Daemons in a row that ended before they took control. */
-const missedMax = 3
+/** Consecutive daemon exits before the launcher starts the app itself. */
+const daemonExitsMax = 3
 
 export interface FallbackStarterDeps {
   readonly home: string
@@ -28,8 +28,8 @@ export class FallbackStarter {
   readonly #deps: FallbackStarterDeps
   readonly #path: string
   readonly #listens = new Map<string, Request>()
-  #isOver = false
-  #missed = 0
+  #isDisabled = false
+  #daemonExits = 0
   #timer: NodeJS.Timeout | null = null
   #written = ''
   readonly #queue = new SerialQueue()
@@ -39,32 +39,32 @@ export class FallbackStarter {
     this.#path = join(deps.home, 'run', 'app.json')
   }
 
-  /** A daemon is being started: it has a minute to take control. */
+  /** Gives a starting daemon one minute to take control. */
   wait(): void {
     this.#timer = setTimeout(() => void this.start(), daemonWaitMs).unref()
   }
 
-  /** A daemon ended by itself. */
+  /** Counts an unexpected daemon exit. */
   onDaemonExit(): void {
-    this.#missed++
-    if (this.#missed >= missedMax) void this.start()
+    this.#daemonExits++
+    if (this.#daemonExits >= daemonExitsMax) void this.start()
   }
 
-  /** A daemon took control, or the launcher ends. */
+  /** Called when a daemon takes control or the launcher stops. */
   disable(): void {
-    this.#isOver = true
+    this.#isDisabled = true
     if (this.#timer !== null) clearTimeout(this.#timer)
   }
 
   /** Starts the app at most once. False if there is none or a daemon is in control. */
   async start(): Promise<boolean> {
-    if (this.#isOver) return false
+    if (this.#isDisabled) return false
     this.disable()
     const { home, log, start } = this.#deps
     const app = await this.#load()
     const pointer = readPointer(home)
-    const isNamed = pointer?.release === app?.order.release && pointer?.gen === app?.order.gen
-    if (app === null || pointer?.phase !== 'committed' || !isNamed) return false
+    const isInstalled = pointer?.release === app?.order.release && pointer?.gen === app?.order.gen
+    if (app === null || pointer?.phase !== 'committed' || !isInstalled) return false
     log('no-daemon', { release: app.order.release, text: 'the launcher starts the app by itself' })
     await start(app)
     return true

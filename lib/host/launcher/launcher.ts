@@ -84,19 +84,19 @@ export class Launcher {
       activeSlot: () => this.#activeSlot(),
       failed: (slot, error) => log('front-failed', { slot, message: error.message })
     })
-    this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
+    this.#server = new ControlServer((command, request) => this.#perform(command, request))
     this.#selector = this.#createSelector()
-    const gaveUp = (code: number): void => this.#gaveUp(code)
+    const onFatalExit = (code: number): void => this.#onFatalExit(code)
     this.#fallback = new FallbackStarter({
       home: config.home,
       log,
-      start: async (app) => await this.#startAlone(app)
+      start: async (app) => await this.#startFallback(app)
     })
-    const missed = (): void => this.#fallback.onDaemonExit()
+    const onUnexpectedExit = (): void => this.#fallback.onDaemonExit()
     this.#daemon = new DaemonSupervisor(config, {
       pids: this.#pids,
-      gaveUp,
-      missed,
+      onFatalExit,
+      onUnexpectedExit,
       own: this.#selector
     })
   }
@@ -151,7 +151,7 @@ export class Launcher {
     this.#end(code)
   }
 
-  #gaveUp(code: number): void {
+  #onFatalExit(code: number): void {
     const isServing = Object.values(this.#slots).some((slot) => slot.target !== null)
     // A daemon that cannot start must not stop the app or keep it from restarting.
     if (isServing && code === 2) return
@@ -164,7 +164,7 @@ export class Launcher {
   }
 
   /** Starts the app without a daemon. */
-  async #startAlone({ order, listens, ending }: SavedApp): Promise<void> {
+  async #startFallback({ order, listens, ending }: SavedApp): Promise<void> {
     try {
       for (const request of listens) await this.#listen(request)
       this.#ending = ending
@@ -240,9 +240,9 @@ export class Launcher {
     await this.#front.reroute()
   }
 
-  async #perform(verb: string, request: Record<string, unknown>): Promise<object> {
+  async #perform(command: string, request: Record<string, unknown>): Promise<object> {
     const { slot, restart } = request
-    switch (verb) {
+    switch (command) {
       case 'hello':
         this.#fallback.disable()
         this.#selector?.greeted()
@@ -287,7 +287,7 @@ export class Launcher {
       case 'quit':
         return this.#quit(request['app'] === 'keep')
       default:
-        throw new Error(`unknown verb ${verb}`)
+        throw new Error(`unknown verb ${command}`)
     }
   }
 
@@ -312,9 +312,9 @@ export class Launcher {
     const how = servingOf(request['how'])
     const waitMs = waitOf(request['waitMs'])
     const name = requireString(request, 'name')
-    const held = await this.#front.listen(name, address, { how, backlog, waitMs })
+    const bound = await this.#front.listen(name, address, { how, backlog, waitMs })
     this.#fallback.listens(name, { name, addr: address, how, backlog, waitMs })
-    return held
+    return bound
   }
 
   #unlisten(name: string): void {
@@ -345,10 +345,10 @@ export class Launcher {
     this.#guard.checkSpawn(order)
     if (this.#stopped !== null) throw new OtaError('HELD', 'the launcher is stopping')
     if (!slot.isFree) {
-      const held = slot.view()
-      const isSame = held?.release === order.release && held.gen === order.gen
-      if (isSame && held.status !== 'ending') return
-      throw new OtaError('HELD', `slot ${name} is in use by release ${held?.release}`)
+      const view = slot.view()
+      const isSame = view?.release === order.release && view.gen === order.gen
+      if (isSame && view.status !== 'ending') return
+      throw new OtaError('HELD', `slot ${name} is in use by release ${view?.release}`)
     }
     slot.ending = this.#ending
     const { terms } = this.#server

@@ -53,7 +53,7 @@ export function blockingDisk(): Disk {
         return sortBytewise((await nullIfMissing(asPromise(() => readdirSync(path)))) ?? [])
       }),
     stat: async (path) =>
-      await runBlocking('look at', path, async () => {
+      await runBlocking('stat', path, async () => {
         const found = await nullIfMissing(names.lstat(path))
         return found === null ? null : toStat(found)
       }),

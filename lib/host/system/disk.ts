@@ -28,7 +28,7 @@ export function realDisk({ links = true } = {}): Disk {
       await onDisk('read', path, async () => await readPart(path, offset, size, into)),
     list: async (path) => await onDisk('list', path, async () => await listNames(path)),
     stat: async (path) =>
-      await onDisk('look at', path, async () => {
+      await onDisk('stat', path, async () => {
         const found = await nullIfMissing(fs.lstat(path))
         return found === null ? null : toStat(found)
       }),

@@ -16,7 +16,7 @@ export class AppCommandRunner {
     argv: readonly string[],
     bounds: Omit<RunBounds, 'uid' | 'gid'>
   ): Promise<CommandResult> {
-    this.#support ??= detectConfinement({ look: true })
+    this.#support ??= detectConfinement({ readOnly: true })
     const want = { user: this.#user, limits: noLimits }
     const { argv: command, uid, gid } = dropPrivileges(argv, want, await this.#support)
     return await runBounded(command, {

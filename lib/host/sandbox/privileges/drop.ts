@@ -83,14 +83,14 @@ function withoutGroup(limits: LimitsView): LimitsView {
 }
 
 /**
- * Detects the confinement tools of this host. With `look`, no cgroup is prepared and this process
+ * Detects the confinement tools of this host. With `readOnly`, no cgroup is prepared and this process
  * stays in its own.
  */
-export async function detectConfinement({ look = false } = {}): Promise<ConfinementSupport> {
+export async function detectConfinement({ readOnly = false } = {}): Promise<ConfinementSupport> {
   const [setpriv, prlimit, cgroup, nofileHard] = await Promise.all([
     findProgram('setpriv', systemPath),
     findProgram('prlimit', systemPath),
-    look ? Promise.resolve(null) : findDelegatedCgroup(),
+    readOnly ? Promise.resolve(null) : findDelegatedCgroup(),
     hardOpenFiles()
   ])
   return { setpriv, prlimit, cgroup, nofileHard, isRoot: process.getuid?.() === 0 }

@@ -23,7 +23,7 @@ export async function createHome(home: string): Promise<void> {
  * disk. Throws `CONFIG_INVALID` if the user cannot run an app from this home.
  */
 export async function withHomeAccess(user: AppUser, home: string): Promise<AppUser> {
-  const { uid } = await onDisk('look at', home, async () => await stat(home))
+  const { uid } = await onDisk('stat', home, async () => await stat(home))
   if (uid !== 0) {
     throw new OtaError('CONFIG_INVALID', `[app] user needs a home owned by root, not user ${uid}`, {
       hint: `run: chown -hR root:root ${home}`

@@ -31,7 +31,7 @@ export async function checkPathIsSafe(
 }
 
 async function checkStep(path: string, user: AppUser | null): Promise<void> {
-  const stats = await onDisk('look at', path, async () => await fs.lstat(path))
+  const stats = await onDisk('stat', path, async () => await fs.lstat(path))
   const problem = findProblem(stats, user)
   if (problem !== null) throw refusal(path, problem)
 }
