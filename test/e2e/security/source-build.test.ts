@@ -283,7 +283,7 @@ test(
 test('S52 a source without a signed tree for this platform is not for this machine', (t) => {
   const { artifact, code, text } = selectArtifact([], 'linux-x64')
   t.alike([artifact, code], [null, 'NOT_ELIGIBLE'])
-  t.is(text, 'linux-x64, offered: a source alone, of which no tree is signed')
+  t.is(text, 'linux-x64, offered: source only, without a signed tree')
 })
 
 /** A recipe that lists a missing dependency. */

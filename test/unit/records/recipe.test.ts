@@ -98,7 +98,7 @@ test('an invalid recipe is rejected with the field path', (t) => {
     [dependency({ path: 'vendor/a', hash }, { path: 'vendor/a/b', hash }), 'overlap'],
     [dependency({ path: 'vendor/a/b', hash }, { path: 'vendor/a', hash }), 'overlap'],
     [path({ timeout: 0 }), 'timeout: expected 1 to 21600'],
-    [path({ memory: 1 }), 'memory: need'],
+    [path({ memory: 1 }), 'memory: expected'],
     [path({ network: true }), 'unknown key "network"']
   ]
   for (const [value, says] of cases) {

@@ -211,7 +211,7 @@ test('unsupported fields are rejected with a hint', (t) => {
     [{ era: { threshold: 95 } }, 'era', /published separately/],
     [{ barriers: [{ release: '1.0.0' }] }, '', /without a network/],
     [{ windows: [{ start: '25:00', length: '1h' }] }, 'windows[0].start', /time of day/],
-    [{ windows: [{ start: '02:00', length: '1m' }] }, 'windows[0].length', /10m to 7d/]
+    [{ windows: [{ start: '02:00', length: '1m' }] }, 'windows[0].length', /10m and 7d/]
   ]
   for (const [file, path, hint] of invalid) {
     try {

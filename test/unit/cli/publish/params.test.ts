@@ -29,7 +29,7 @@ test('a parameter release is validated and compared with the previous release', 
   writeVersion(signers, '1.1.0', { rate: 200 })
   const bad = await signers.run('a', 'pack', 'file:build', '-o', 'file:r2.pack')
   t.is(bad.exit, 15)
-  t.is(errorOf(bad), 'params.json: rate: need 1 to 100, have 200')
+  t.is(errorOf(bad), 'params.json: rate: expected 1 to 100, got 200')
 
   writeVersion(signers, '1.1.0', { rate: 50 })
   await signers.must('a', 'pack', 'file:build', '-o', 'file:r2.pack')

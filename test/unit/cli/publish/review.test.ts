@@ -85,7 +85,7 @@ test('review explains why nodes cannot upgrade from the previous release (S50)',
   const from = 'nodes cannot upgrade from the last release'
   const lines = stdout.split('\n').filter((line) => line.startsWith(from))
   t.alike(lines, [
-    `${from}: state schema 1 is not among those it goes on from (none)`,
+    `${from}: state schema 1 is not listed in state.from (none)`,
     `${from}: kind "rows" of the state is neither kept nor retired`
   ])
 })
