@@ -107,13 +107,16 @@ test('--patch-from selects the patch base and rejects unusable ones', async (t) 
   writeVersion(signers, darwin, 1)
   const wrongPlatform = await from(darwin, first)
   t.is(wrongPlatform.exit, 2)
-  t.is(errorOf(wrongPlatform), `--patch-from ${first.slice(0, 8)}: it has nothing for ${darwin}`)
+  t.is(errorOf(wrongPlatform), `--patch-from ${first.slice(0, 8)}: it has no build for ${darwin}`)
   t.is(hintOf(wrongPlatform), `it has ${linux}`, 'the hint lists the platforms')
   const unknown = await from(linux, 'z'.repeat(8))
   t.is(errorOf(unknown), `no release "${'z'.repeat(8)}" is known`)
   writeVersion(signers, linux, 1)
   const same = await from(linux, first)
-  t.is(errorOf(same), `--patch-from ${first.slice(0, 8)}: it has the very tree that is packed`)
+  t.is(
+    errorOf(same),
+    `--patch-from ${first.slice(0, 8)}: its tree is identical to the one being packed`
+  )
 })
 
 test('review shows download sizes and notes that patches are not rebuilt', async (t) => {

@@ -151,7 +151,7 @@ test('trust rotate and trust revoke apply to every role of a signer', async (t) 
   t.ok(revoked.stderr.includes('role release needs all 2 keys'))
   const tooFew = await signers.run('a', 'trust', 'revoke', 'b', 'c')
   t.is(errorOf(tooFew), 'role root needs 2 of 1 keys')
-  t.is(hintOf(tooFew), 'give --need root=K with K from 1 to 1')
+  t.is(hintOf(tooFew), 'use --need root=K with K from 1 to 1')
   const back = ['--add', 'brake=file:a.card', '-o', 'file:back.req']
   const readded = await signers.run('a', 'trust', 'propose', ...back)
   t.is(readded.exit, 0, 'an old signer may come back')
@@ -185,8 +185,8 @@ test('drafts skip numbers already signed, and a higher number can be requested',
   )
   const low = ['--channel', 'stable', '--kind', 'code', '--seq', '7']
   const refused = await signers.run('a', 'propose', 'file:x.pack', ...low)
-  t.is(errorOf(refused), '--seq 7: stable has a release with seq 7 already')
-  t.is(hintOf(refused), 'take 8, or omit --seq')
+  t.is(errorOf(refused), '--seq 7: stable already has a release with seq 7')
+  t.is(hintOf(refused), 'use 8, or omit --seq')
 
   await signers.must('a', 'trust', 'propose', '--expires', '30d', '-o', 'file:t2.req')
   await signers.sign('t2', 'a')
