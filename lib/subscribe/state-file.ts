@@ -48,7 +48,7 @@ const emptyState: SubscriptionState = {
   kept: []
 }
 
-/** `fromName` throws for an invalid id. */
+/** `fromZ32` throws for an invalid id. */
 const release = json.converted(
   json.string,
   (name) => toZ32(fromZ32(name)),
