@@ -96,7 +96,7 @@ test('check fetches and lists new statements', async (t) => {
   t.alike(news, [{ id: toZ32(idOfStatement(release)), type: 'release' }])
   t.is(newest, toZ32(idOfStatement(release)))
   t.alike([count, agree], [2, 2])
-  t.ok(message.startsWith('2 peers asked: 1 statement came, newest release '), message)
+  t.ok(message.startsWith('2 peers asked: 1 statement received, newest release '), message)
   t.alike(asked, [true, false], 'the search is started and stopped')
 })
 
