@@ -5,7 +5,12 @@ import type { MetricMeasurements } from '../rollout/decide/input.ts'
 import { marginBuckets } from '../rollout/gate/quantile-test.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
 import { randomFor, randomStreams } from './random.ts'
-import type { ShadowFaults } from './options.ts'
+
+/** The share of nodes whose shadow (and real start) fails, or that cannot run a shadow. */
+export interface ShadowFaults {
+  readonly sharePpm: number
+  readonly how: 'failed' | 'unable'
+}
 
 /** The effect of the new release on the nodes that run it. */
 export type Effect =

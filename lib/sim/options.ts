@@ -2,7 +2,7 @@
 import type { Tiers } from '../evidence/stage-bands.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import type { Evidence } from '../records/evidence/types.ts'
-import type { Effect } from './failure-model.ts'
+import type { Effect, ShadowFaults } from './failure-model.ts'
 import type { Misreporting } from './false-reports.ts'
 
 export interface SimulationOptions {
@@ -31,12 +31,6 @@ export interface SimulationOptions {
   readonly limitMs?: number
   /** Called for each evidence record that a node publishes. */
   readonly onSaid?: (evidence: Evidence) => void
-}
-
-/** The share of nodes whose shadow (and real start) fails, or that cannot run a shadow. */
-export interface ShadowFaults {
-  readonly sharePpm: number
-  readonly how: 'failed' | 'unable'
 }
 
 /** The share of nodes that are absent, and when they return, in ms after the release. */

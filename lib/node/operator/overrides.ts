@@ -1,10 +1,10 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { CutoverState } from '../../cutover/state.ts'
-import type { OperatorPolicy } from '../../rollout/decide/operator-conditions.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { fromZ32, toZ32, toShortZ32 } from '../../trust/z32.ts'
 import type { NodeOptions } from '../dependencies.ts'
+import type { OperatorPolicy } from '../../rollout/decide/input.ts'
 
 /** The operator's overrides, stored as a journal note so that they survive restarts. */
 export interface OperatorOverrides {

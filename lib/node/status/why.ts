@@ -4,11 +4,7 @@ import { PPM, SECOND } from '../../base/units.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import { reasonCode } from '../../cutover/failure-reasons.ts'
 import type { Op } from '../../cutover/state.ts'
-import {
-  runAuthorityChecks,
-  type AuthorityCheckId,
-  type CheckOutcome
-} from '../../rollout/decide/authority-checks.ts'
+import { runAuthorityChecks, type AuthorityCheckId } from '../../rollout/decide/authority-checks.ts'
 import { releaseAuthorization } from '../../rollout/decide/release-facts.ts'
 import { checkUpgradePath } from '../../rollout/decide/upgrade-path.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -21,6 +17,7 @@ import { drawProof } from '../../trust/queries/draw-proof.ts'
 import { queuedView, queueText } from './queued-release.ts'
 import type { NodeSnapshot } from './snapshot.ts'
 import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
+import type { CheckOutcome } from '../../rollout/decide/check-outcome.ts'
 
 /**
  * Builds the result of `ota-node why`, by default for the next release. For any other release, only

@@ -10,6 +10,7 @@ import { toShortZ32 } from '../../trust/z32.ts'
 import { checkEndorsement } from '../approval/endorsement.ts'
 import { checkVotes } from '../approval/vote-result.ts'
 import type { ReleaseAuthorization } from './release-facts.ts'
+import type { CheckOutcome } from './check-outcome.ts'
 
 /** The inputs of the checks at one point in time. */
 export interface AuthorityCheckInput {
@@ -32,15 +33,6 @@ export interface AuthorityCheckInput {
   readonly platform: string
   /** Minimum number of attesting organisations set by the operator. */
   readonly attest: number
-}
-
-/** The result of one check. A failed check carries an error code. */
-export interface CheckOutcome {
-  readonly ok: boolean
-  readonly text: string
-  readonly have?: number
-  readonly need?: number
-  readonly code?: Code
 }
 
 export type AuthorityCheckId =

@@ -5,7 +5,25 @@ import type { Cause } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { Labels } from '../plan/selector.ts'
 import type { RolloutMemory } from './memory.ts'
-import type { OperatorPolicy } from './operator-conditions.ts'
+import type { Window } from '../../records/authority/policy.ts'
+import type { ZoneOffset } from './maintenance-windows.ts'
+
+/** Operator settings other than level, hold and pin. */
+export interface OperatorPolicy {
+  readonly windows: readonly Window[]
+  readonly zone: ZoneOffset
+  /** Windows also apply to urgent and critical releases. */
+  readonly urgentWaits: boolean
+  /** `apply --skip-window`. */
+  readonly skipWindow: readonly Bytes[]
+  readonly consent: 'none' | 'notify' | 'ask'
+  /** Maximum of the node's own random delay, independent of the plan's jitter. */
+  readonly jitterMs: number
+  /** The hold's end and reason for display, or "". */
+  readonly holdText: string
+  /** Releases whose requirements this host does not meet, with the reason. */
+  readonly unfit: readonly { readonly release: Bytes; readonly text: string }[]
+}
 
 /** The complete input of a decision. Nothing else is read, so decisions are reproducible. */
 export interface DecideInput {

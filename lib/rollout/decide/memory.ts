@@ -1,7 +1,16 @@
 /** The rollout state that a node persists between decisions. */
 import type { Arm } from '../../evidence/stage-bands.ts'
 import type { Cause, Metric } from '../../records/evidence/types.ts'
-import type { AbsenceState } from '../reporting/absence.ts'
+
+/** Census intervals recorded after an absence. */
+export interface AbsenceState {
+  /** The first interval in which the node takes part in census sampling again. */
+  readonly quietUntil?: number
+  /** The first interval in which it may report on a release, after more than a week offline. */
+  readonly reportsFrom?: number
+  /** The latest interval ever seen. Kept while the clock is earlier and unconfirmed by peers. */
+  readonly seen?: number
+}
 
 /** The phase of a rollout as seen by this node. */
 export type Phase =

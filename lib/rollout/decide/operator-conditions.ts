@@ -2,34 +2,16 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { jitterMs } from '../../evidence/draws.ts'
-import type { Window } from '../../records/authority/policy.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { parseSelector } from '../plan/selector.ts'
 import { NextWakeup, nodeLabels, rolloutPosition, type RolloutContext } from '../stages/context.ts'
 import { channelReleases, type ReleaseFacts } from './release-facts.ts'
 import { findLiveRelease } from './release-queue.ts'
 import type { Condition, ConditionId } from './decision.ts'
-import type { DecideInput } from './input.ts'
+import type { DecideInput, OperatorPolicy } from './input.ts'
 import type { Run } from './memory.ts'
-import { windowsAt, type WindowState, type ZoneOffset } from './maintenance-windows.ts'
+import { windowsAt, type WindowState } from './maintenance-windows.ts'
 import { missedBarrier } from './upgrade-path.ts'
-
-/** Operator settings other than level, hold and pin. */
-export interface OperatorPolicy {
-  readonly windows: readonly Window[]
-  readonly zone: ZoneOffset
-  /** Windows also apply to urgent and critical releases. */
-  readonly urgentWaits: boolean
-  /** `apply --skip-window`. */
-  readonly skipWindow: readonly Bytes[]
-  readonly consent: 'none' | 'notify' | 'ask'
-  /** Maximum of the node's own random delay, independent of the plan's jitter. */
-  readonly jitterMs: number
-  /** The hold's end and reason for display, or "". */
-  readonly holdText: string
-  /** Releases whose requirements this host does not meet, with the reason. */
-  readonly unfit: readonly { readonly release: Bytes; readonly text: string }[]
-}
 
 const defaultOperatorPolicy: OperatorPolicy = {
   windows: [],

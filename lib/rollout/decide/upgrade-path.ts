@@ -5,7 +5,7 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import type { CheckOutcome } from './authority-checks.ts'
+import type { CheckOutcome } from './check-outcome.ts'
 
 export interface UpgradeOrigin {
   readonly trustState: TrustState

@@ -3,7 +3,7 @@ import { DAY, HOUR } from '../../base/units.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
 import { isClockOff } from '../decide/authority-checks.ts'
 import type { DecideInput } from '../decide/input.ts'
-import type { RolloutMemory } from '../decide/memory.ts'
+import type { RolloutMemory, AbsenceState } from '../decide/memory.ts'
 
 /** After a longer absence, a node skips the next two sampled censuses. */
 const shortAbsenceHours = 3
@@ -17,16 +17,6 @@ const longAbsenceHours = (7 * DAY) / HOUR
 
 /** The number of censuses a returning node skips. */
 const quietIntervals = 2
-
-/** Census intervals recorded after an absence. */
-export interface AbsenceState {
-  /** The first interval in which the node takes part in census sampling again. */
-  readonly quietUntil?: number
-  /** The first interval in which it may report on a release, after more than a week offline. */
-  readonly reportsFrom?: number
-  /** The latest interval ever seen. Kept while the clock is earlier and unconfirmed by peers. */
-  readonly seen?: number
-}
 
 /**
  * Hours since the last census at which this node was online. Returns 0 on a fresh install or if the

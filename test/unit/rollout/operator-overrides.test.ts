@@ -3,12 +3,10 @@ import test from 'brittle'
 import { equal, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
 import type { Policy, Window } from '../../../lib/records/authority/policy.ts'
-import {
-  findOperatorBlock,
-  type OperatorPolicy
-} from '../../../lib/rollout/decide/operator-conditions.ts'
+import { findOperatorBlock } from '../../../lib/rollout/decide/operator-conditions.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
+import type { OperatorPolicy } from '../../../lib/rollout/decide/input.ts'
 
 function plan(nodes: number, overrides: object = {}): Policy {
   const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
