@@ -5,6 +5,8 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 const peersRequired = 4
 const feedsRequired = 2
 const agreementMs = MINUTE
+/** Time for a peer to deliver the newer trust it reports. Bounded, since the report is unsigned. */
+const disputedMs = 2 * MINUTE
 
 export interface Observation {
   /** Connected peers, with the trust version each reports. */
@@ -15,7 +17,7 @@ export interface Observation {
 /**
  * Decides whether a first install may rely on the newest known trust (S93), since retired root keys
  * could show a new node a false chain. A checkpoint in the join string must be reached. Without
- * one, four peers or two feeds must agree for a minute while no peer reports a newer trust.
+ * one, four peers or two feeds must agree for a minute, or two if a peer reports a newer trust.
  */
 export class FirstInstallCheck {
   #agreed: { readonly trust: string; readonly sinceMs: number } | null = null
@@ -42,12 +44,13 @@ export class FirstInstallCheck {
     const id = toHex(trust.id)
     const hasPeers = peers.filter((peer) => peer.trustVersion === version).length >= peersRequired
     const hasFeeds = (this.#feeds.get(id)?.size ?? 0) >= feedsRequired
-    if (!(hasPeers || hasFeeds) || peers.some((peer) => peer.trustVersion > version)) {
+    if (!hasPeers && !hasFeeds) {
       this.#agreed = null
       return null
     }
     // Each new trust restarts the wait.
     if (this.#agreed?.trust !== id) this.#agreed = { trust: id, sinceMs: steadyMs }
-    return Math.max(0, this.#agreed.sinceMs + agreementMs - steadyMs)
+    const waitMs = peers.some((peer) => peer.trustVersion > version) ? disputedMs : agreementMs
+    return Math.max(0, this.#agreed.sinceMs + waitMs - steadyMs)
   }
 }

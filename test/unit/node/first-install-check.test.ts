@@ -113,13 +113,14 @@ test('an installed node skips the check unless it has no trust', (t) => {
   t.is(new FirstInstallCheck().leftMs(noTrust, { ...peers(9), isInstalled: true }, 0), null)
 })
 
-test('S93 a peer that reports a newer trust restarts the wait, unless a checkpoint is met', (t) => {
+test('S93 a peer that reports a newer trust adds at most a minute to the wait', (t) => {
   const check = new FirstInstallCheck()
   const newer = { ...alone, peers: [...peers(4).peers, { trustVersion: 2 }] }
   for (const feed of [1, 2]) check.fromFeed(idOf(feed), idOfFirst)
   t.is(check.leftMs(bare, peers(4), 0), MINUTE)
-  t.is(check.leftMs(bare, newer, MINUTE), null)
-  t.is(check.leftMs(bare, peers(4), 2 * MINUTE), MINUTE)
+  t.is(check.leftMs(bare, newer, MINUTE), MINUTE)
+  t.is(check.leftMs(bare, peers(4), 90 * SECOND), 0, 'the peer left')
+  t.is(check.leftMs(bare, newer, 2 * MINUTE), 0, 'reconnecting does not restart the wait')
   t.is(check.leftMs(trustStateOf([network.first], { version: 1, id: network.id }), newer, 0), 0)
 })
 
