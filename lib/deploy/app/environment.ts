@@ -1,5 +1,6 @@
 /** Builds the command line and environment of an app process. */
 import { dirname } from 'node:path'
+import { portExpander, portVariables } from '../../host/launcher/ports.ts'
 import type { SpawnOrder } from '../../host/launcher/types.ts'
 import type { RunSpec } from './runspec-format.ts'
 
@@ -56,6 +57,16 @@ export function environment(
     ...(LANG === undefined ? {} : { LANG }),
     ...(TZ === undefined ? {} : { TZ })
   }
+}
+
+/** The app's environment with its ports filled in, as the launcher does for the app itself. */
+export function probeEnvironment(
+  env: SpawnOrder['env'],
+  listen: readonly { readonly name: string }[],
+  ports: Readonly<Record<string, number>>
+): SpawnOrder['env'] {
+  const names = listen.map(({ name }) => name).filter((name) => Object.hasOwn(ports, name))
+  return { ...expandEnv(env, portExpander(names, ports)), ...portVariables(names, ports) }
 }
 
 export function pathExpander(paths: AppPaths): (text: string) => string {

@@ -1,6 +1,7 @@
-import { environment, pathExpander, type AppPaths } from './environment.ts'
+import { portExpander } from '../../host/launcher/ports.ts'
+import { pathExpander, probeEnvironment, spawnOrder, type AppPaths } from './environment.ts'
 import type { ProbeTarget } from './health-probe.ts'
-import type { RunSpec } from './runspec.ts'
+import type { RunSpec } from './runspec-format.ts'
 
 /** The probes of one app process with placeholders expanded, and the environment they run in. */
 export function probeSetup(
@@ -8,19 +9,15 @@ export function probeSetup(
   paths: AppPaths,
   ports: Readonly<Record<string, number>>
 ): Pick<RunSpec, 'probes'> & Pick<ProbeTarget, 'cwd' | 'env'> {
-  const [first] = spec.listen
-  const port = first === undefined ? undefined : ports[first.name]
+  const order = spawnOrder(spec, '', paths)
+  const expandPorts = portExpander(order.ports, ports)
   const expandPaths = pathExpander(paths)
-  const expand = (arg: string): string => expandPaths(arg).replaceAll('${PORT}', String(port))
+  const expand = (arg: string): string => expandPorts(expandPaths(arg))
   return {
     probes: spec.probes.map((probe) =>
       probe.tag === 'command' ? { ...probe, run: probe.run.map(expand) } : probe
     ),
     cwd: paths.tree,
-    env: {
-      ...environment(paths, spec),
-      ...spec.env,
-      ...(port === undefined ? {} : { PORT: String(port) })
-    }
+    env: probeEnvironment(order.env, spec.listen, ports)
   }
 }

@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import type { Socket } from 'node:net'
 import { resolve as resolvePath } from 'node:path'
+import { probeEnvironment } from '../app/environment.ts'
 import { commandFailure, probeFailure, type ProbeTarget } from '../app/health-probe.ts'
 import { runBounded, type ProcessExit } from '../../host/system/run-bounded.ts'
 import { realClock } from '../../host/system/clock.ts'
@@ -280,8 +281,7 @@ export class AppObserver {
       const bound = this.#bound.get(name) ?? address
       return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : bound]
     })
-    const firstPort = this.#ports[listen[0]?.name ?? '']
-    const probeEnv = firstPort === undefined ? env : { ...env, PORT: String(firstPort) }
+    const probeEnv = probeEnvironment(env, listen, this.#ports)
     return { cwd, env: probeEnv, addresses: Object.fromEntries(addresses), startedMs }
   }
 
