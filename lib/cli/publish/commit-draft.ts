@@ -45,7 +45,7 @@ export interface Commit {
   readonly draft: Draft
   readonly entries: readonly Entry[]
   /** How the request is named on the command line. */
-  readonly word: string
+  readonly requestName: string
   /** `alone`, or how many other peers must hold it. */
   readonly wait: 'alone' | number
   /** For a trust: releases to drop and extra release signatures. */

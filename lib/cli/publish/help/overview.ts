@@ -36,8 +36,7 @@ Other
   log, show ID, version    list statements, show one, or print the version
 
 REQ is a signing request and SIG a signature file; neither contains secrets. Every command accepts
---json, --quiet, --verbose, --yes, --dry-run, --timeout and --home DIR. For other flags and
-examples:
+--json, --quiet, --verbose, --yes, --dry-run, --timeout and --home DIR. For details, run:
 ota-publish help COMMAND
 
 Example:
