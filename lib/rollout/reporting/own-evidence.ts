@@ -1,20 +1,14 @@
-/** Builds the evidence this node publishes about a rollout: enrolments, outcomes and verdicts. */
+/** Builds the evidence this node publishes about a rollout: enrolments and outcomes. */
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import { armOf, populationOf, type Arm } from '../../evidence/stage-bands.ts'
-import { reporterRank, verdictCutoff, verdictRank } from '../../evidence/draws.ts'
+import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { restartsControls } from '../stages/control-restart.ts'
-import {
-  checkpointMs,
-  isCovered,
-  isSettled,
-  type RolloutContext,
-  type RolloutPosition
-} from '../stages/context.ts'
+import { checkpointMs, type RolloutContext, type RolloutPosition } from '../stages/context.ts'
 import { runsNewerRelease } from '../decide/release-queue.ts'
 import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
@@ -352,7 +346,7 @@ function draftOutcome(
   return draftEvidence(context, { stage, seq, body })
 }
 
-function draftEvidence(
+export function draftEvidence(
   { facts }: RolloutContext,
   {
     stage,
@@ -362,42 +356,4 @@ function draftEvidence(
 ): EvidenceDraft {
   const { id, resume } = facts.rollout
   return { subject: id.slice(0, 16), stage, interval: resume, seq, ttlS: 0, body }
-}
-
-/** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do (S105). */
-export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
-  const due = dueVerdict(run, context)
-  const unchanged = { run, say: [] }
-  if (due === null || run.away) return unchanged
-  const { input, facts } = context
-  const { nodeKey, member } = input.self
-  const { rollout } = facts
-  const seat = input.pool.seatOf(nodeKey)
-  const isVoter =
-    member &&
-    !input.pool.isOpen &&
-    seat !== null &&
-    seat.issuedMs < rollout.votersBeforeMs &&
-    !rollout.excluded.has(toHex(nodeKey)) &&
-    verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
-  const updated: Run = { ...run, saidStage: due.stage, saidWord: due.word }
-  if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
-    return { run: updated, say: [] }
-  }
-  if (!isSettled(context, run.seenMs) || !isCovered(context, run)) return unchanged
-  const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
-  return { run: updated, say: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })] }
-}
-
-function dueVerdict(
-  run: Run,
-  { facts }: RolloutContext
-): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
-  const last = facts.rollout.bands.list.length
-  // A node publishes at most one final verdict.
-  if (run.saidWord === 'halted' || run.saidWord === 'completed') return null
-  if (run.phase === 'halted') return { word: 'halted', stage: run.haltStage ?? 1 }
-  if (run.phase === 'completed') return { word: 'completed', stage: last }
-  if (run.phase !== 'filling' || run.stage <= run.saidStage) return null
-  return { word: 'widen-to', stage: run.stage }
 }

@@ -1,0 +1,45 @@
+/** Builds the verdicts this node publishes about a rollout. */
+import { toHex } from '../../base/bytes.ts'
+import { verdictCutoff, verdictRank } from '../../evidence/draws.ts'
+import type { EvidenceBody } from '../../records/evidence/types.ts'
+import type { Run } from '../decide/memory.ts'
+import { isCovered, isSettled, type RolloutContext } from '../stages/context.ts'
+import { draftEvidence, type EvidenceUpdate } from './own-evidence.ts'
+
+/** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do (S105). */
+export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
+  const due = dueVerdict(run, context)
+  const unchanged = { run, say: [] }
+  if (due === null || run.away) return unchanged
+  const { input, facts } = context
+  const { nodeKey, member } = input.self
+  const { rollout } = facts
+  const seat = input.pool.seatOf(nodeKey)
+  const isVoter =
+    member &&
+    !input.pool.isOpen &&
+    seat !== null &&
+    seat.issuedMs < rollout.votersBeforeMs &&
+    !rollout.excluded.has(toHex(nodeKey)) &&
+    verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
+  const updated: Run = { ...run, saidStage: due.stage, saidWord: due.word }
+  if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
+    return { run: updated, say: [] }
+  }
+  if (!isSettled(context, run.seenMs) || !isCovered(context, run)) return unchanged
+  const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
+  return { run: updated, say: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })] }
+}
+
+function dueVerdict(
+  run: Run,
+  { facts }: RolloutContext
+): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
+  const last = facts.rollout.bands.list.length
+  // A node publishes at most one final verdict.
+  if (run.saidWord === 'halted' || run.saidWord === 'completed') return null
+  if (run.phase === 'halted') return { word: 'halted', stage: run.haltStage ?? 1 }
+  if (run.phase === 'completed') return { word: 'completed', stage: last }
+  if (run.phase !== 'filling' || run.stage <= run.saidStage) return null
+  return { word: 'widen-to', stage: run.stage }
+}
