@@ -15,12 +15,7 @@ import type { Era } from '../../lib/records/authority/era.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { eraReadiness, type EraReport } from '../../lib/rollout/eras/fleet-support.ts'
 import type { Backing } from '../../lib/rollout/eras/lock-in.ts'
-import {
-  noEras,
-  stepEras,
-  type EraMemory,
-  type EraPhase
-} from '../../lib/rollout/eras/state-machine.ts'
+import { noEras, stepEras, type EraPhase } from '../../lib/rollout/eras/state-machine.ts'
 import { eraPlans, type EraPlan } from '../../lib/rollout/eras/plans.ts'
 import { nodeOf } from '../support/authority.ts'
 import {
@@ -31,6 +26,7 @@ import {
   signEra,
   testNowMs
 } from '../support/statements.ts'
+import type { EraMemory } from '../../lib/rollout/eras/memory-format.ts'
 
 const network = foundNetwork()
 const atMs = testNowMs + 8 * DAY

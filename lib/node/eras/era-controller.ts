@@ -5,7 +5,7 @@ import { isClockOff } from '../../rollout/decide/authority-checks.ts'
 import type { EraFacts } from '../../rollout/decide/input.ts'
 import { collectEraReports, eraShare } from '../../rollout/eras/fleet-support.ts'
 import { noBacking } from '../../rollout/eras/lock-in.ts'
-import { stepEras, type EraMemory, type EraState } from '../../rollout/eras/state-machine.ts'
+import { stepEras, type EraState } from '../../rollout/eras/state-machine.ts'
 import { dateText, eraPlans, type EraPlan } from '../../rollout/eras/plans.ts'
 import { eraBacking, eraBitsOf } from '../../rollout/eras/census-bits.ts'
 import type { GuardResult } from '../release-guards.ts'
@@ -16,6 +16,7 @@ import type { EventPublisher } from '../event-publisher.ts'
 import type { EraView } from '../status/views.ts'
 import { erasNote } from '../journal-notes.ts'
 import type { IneligibleRelease } from '../operator/overrides.ts'
+import type { EraMemory } from '../../rollout/eras/memory-format.ts'
 
 export interface EraControllerDeps {
   readonly clock: Clock

@@ -4,24 +4,11 @@ import {
   needsLockIn,
   lockInDeadlineMs,
   updateLockIn,
-  type Backing,
-  type LockInState
+  type Backing
 } from './lock-in.ts'
 import { compareEraStart, type EraDate, type EraPlan } from './plans.ts'
 import { stringify } from '../../records/json-format.ts'
-import { eraPlanFormat } from './memory-format.ts'
-
-/** Persisted so that an era never begins twice and never ends. */
-export interface StoredEra extends LockInState {
-  readonly plan: EraPlan
-  /** When the era began on this node, in unix ms, or null. */
-  readonly begunMs: number | null
-}
-
-export interface EraMemory {
-  readonly v: 1
-  readonly eras: readonly StoredEra[]
-}
+import { eraPlanFormat, type EraMemory, type StoredEra } from './memory-format.ts'
 
 export const noEras: EraMemory = { v: 1, eras: [] }
 
