@@ -20,7 +20,7 @@ export interface AuthoritySource {
   /** The statements to offer a peer at trust version `peerTrust` (0 if unknown). */
   list(peerTrust: number): readonly AuthId[]
   read(id: Bytes): Bytes | null
-  /** Ids of those offered that this node lacks, or holds with fewer signatures than it needs. */
+  /** Offered ids that this node lacks or has too few signatures for. */
   wants(ids: readonly AuthId[]): readonly Bytes[]
   /** Whether this is the current or a recent authority digest of this node. */
   hadDigest(digest: Bytes): boolean

@@ -39,17 +39,17 @@ test('pairs are named by their id, or as two versions from a registry', (t) => {
 function row(id: string, patchBytes: number): Row {
   const pair = knownPairs.find((entry) => entry.id === id)
   if (pair === undefined) throw new Error(id)
-  const yard = { tar: 2e6, zstd: 8e5, zstdLevel: 19, dedupe: 8e5, xdelta: null }
+  const baselines = { tar: 2e6, zstd: 8e5, zstdLevel: 19, dedupe: 8e5, xdelta: null }
   const others = { patchFrom: 331_974, bsdiff: 336_501 }
-  const making = { changedBytes: 1e7, changedFiles: 2, sourceBytes: 1e7, files: 3 }
+  const makeStats = { changedBytes: 1e7, changedFiles: 2, sourceBytes: 1e7, files: 3 }
   const costs = { windowBytes: 1e7, cpuS: 8, rssBytes: 2e8 }
   const chunks = { ours: 24, yardstick: 25 }
   const speeds = { scan: 150, chunks, stream: { ours: 0.5, yardstick: 0.6 } }
   const applying = { madeBytes: 2e7, applyS: 0.1, wholeS: 1, wholeCpuS: 1, rssBytes: 3e7 }
   return {
     pair,
-    yard: { ...yard, ...others },
-    making: { ...making, ...costs, speeds, patchBytes },
+    yard: { ...baselines, ...others },
+    making: { ...makeStats, ...costs, speeds, patchBytes },
     applying: { ...applying, writtenBytes: 2e7 },
     published: null,
     identities: [
@@ -66,7 +66,7 @@ test('a target is met, not met, or not measured', (t) => {
   t.is(bestOther(row('P5', 1))?.name, 'HDiffPatch')
   t.is(verdict([row('P5', 270_000)], 'T1'), true)
   t.is(verdict([row('P5', 290_000)], 'T1'), false)
-  t.is(verdict([row('P5', 270_000)], 'T2'), null, 'one pair is not the mean of seven')
+  t.is(verdict([row('P5', 270_000)], 'T2'), null, 'one pair is too few to report the mean')
   const seven = ['P1', 'P3', 'P4', 'P5', 'P11', 'D1', 'D2']
   t.is(
     verdict(

@@ -59,7 +59,7 @@ function initialTrustState(): TrustState {
 }
 
 function admitBatched(before: TrustState, cases: readonly Case[]): TrustState {
-  let believed = before
+  let trustState = before
   for (let at = 0; at < cases.length; at += roundMax) {
     const parts = {
       inUse: [],
@@ -67,25 +67,25 @@ function admitBatched(before: TrustState, cases: readonly Case[]): TrustState {
       wants: new StatementRequests(),
       nowMs: testNowMs
     }
-    const round = new IntakeBatch({ start: believed, ...parts })
+    const round = new IntakeBatch({ start: trustState, ...parts })
     for (const { bytes } of cases.slice(at, at + roundMax)) {
       const { tag } = round.take({ bytes, from: 'bench' })
       assert(tag === 'admitted', 'every release has a quorum')
     }
-    believed = round.finish()
+    trustState = round.finish()
   }
-  return believed
+  return trustState
 }
 
 /** Admits statements one by one, creating a new trust state each time. */
 function admitSingly(before: TrustState, cases: readonly Case[]): TrustState {
-  let believed = before
+  let trustState = before
   for (const { bytes } of cases) {
-    const verdict = admit(believed, decodeStatement(bytes), testNowMs)
+    const verdict = admit(trustState, decodeStatement(bytes), testNowMs)
     assert(verdict.tag === 'admitted', 'every release has a quorum')
-    believed = verdict.trustState
+    trustState = verdict.trustState
   }
-  return believed
+  return trustState
 }
 
 function verifySignatures(cases: readonly Case[]): void {
@@ -115,11 +115,11 @@ interface Times {
 
 function runRound(cases: readonly Case[]): Times {
   let [rawMs, admitMs] = [0, 0]
-  let believed = initialTrustState()
+  let trustState = initialTrustState()
   for (let at = 0; at < cases.length; at += turn) {
     const subset = cases.slice(at, at + turn)
     const admitting = (): void => {
-      believed = admitBatched(believed, subset)
+      trustState = admitBatched(trustState, subset)
     }
     // Alternate which side runs first.
     if ((at / turn) % 2 === 0) admitMs += timed(admitting)

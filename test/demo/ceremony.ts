@@ -36,7 +36,7 @@ export class Ceremony {
       home: join(root, `signer-${name}`),
       passphrase: `demo pass phrase of signer-${name}`
     }))
-    for (const person of signers) await mkdir(person.home)
+    for (const signer of signers) await mkdir(signer.home)
     const network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
     const ceremony = new Ceremony(sharedFolder, signers, network, run)
     await ceremony.#makeNetwork()
@@ -193,9 +193,9 @@ export class Ceremony {
 
   /** Signers a, b and c by index. */
   person(index: number): DemoSigner {
-    const person = this.#signers[index]
-    if (person === undefined) throw new Error(`there is no signer ${index}`)
-    return person
+    const signer = this.#signers[index]
+    if (signer === undefined) throw new Error(`there is no signer ${index}`)
+    return signer
   }
 }
 

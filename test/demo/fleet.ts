@@ -47,7 +47,7 @@ export interface Member {
   readonly index: number
   readonly home: string
   readonly port: number
-  /** Null while it is stopped. */
+  /** Null while the node is stopped. */
   launcher: ChildProcess | null
   status: NodeStatus | null
 }
@@ -72,7 +72,7 @@ export class Fleet {
     return fleet
   }
 
-  /** Writes the homes and starts nothing yet. */
+  /** Writes the homes without starting the nodes. */
   static async prepare(options: FleetOptions): Promise<Fleet> {
     const fleet = new Fleet()
     const ports = await Promise.all(Array.from({ length: options.nodes }, reservePort))

@@ -149,7 +149,7 @@ function attempts(fleet: Fleet, release: string): number {
   return fleet.members.reduce((sum, member) => sum + attemptsOf(member, release), 0)
 }
 
-/** How many nodes ever started it. */
+/** Number of nodes that ever started the release. */
 function started(fleet: Fleet, release: string): number {
   return fleet.members.filter((member) => attemptsOf(member, release) > 0).length
 }

@@ -84,7 +84,7 @@ const readOnly: Disk = {
   clone: async () => await Promise.reject(new Error('written'))
 }
 
-test('S31 a tree core whose blocks are not those of the signed tree is refused', async (t) => {
+test('S31 a tree core whose blocks do not match the signed tree is rejected', async (t) => {
   const dir = await t.tmp()
   const spec = { a: noise(200 * KIB, 1), b: noise(40 * KIB, 2), c: prose(90 * KIB, 3) }
   const packed = await packFolder(await writeTree(`${dir}/from`, spec))
@@ -99,7 +99,7 @@ test('S31 a tree core whose blocks are not those of the signed tree is refused',
   )
   const mixed = { ...packed, readBlock: other.readBlock }
   t.is(await unpackError(mixed, dir, {}, readOnly), 'HASH_MISMATCH', 'all blocks of another core')
-  t.is(await unpackError(packed, dir), null, 'the true ones are taken afterwards')
+  t.is(await unpackError(packed, dir), null, 'the valid blocks are accepted afterwards')
 })
 
 test('S32 rejects a core longer than declared without reading past its end', async (t) => {
@@ -170,7 +170,7 @@ test('S33 rejects unsafe paths, links and duplicates before writing', async (t) 
   t.is(await unpackError(await forge([[0, 'a', 'x'], [2, 'b', 'a']]), dir), null) // prettier-ignore
 })
 
-test('S33 more entries or bytes than signed, and a million of them, are refused', async (t) => {
+test('S33 trees with more entries or bytes than signed, or a million entries, are rejected', async (t) => {
   const dir = await t.tmp()
   const packed = await forge([[0, 'a', 'x'], [0, 'b', 'y']]) // prettier-ignore
   t.is(await unpackError(packed, dir, { entries: 1 }, readOnly), 'BAD_TREE')
@@ -188,7 +188,7 @@ test('S33 more entries or bytes than signed, and a million of them, are refused'
   )
 })
 
-test('S33 a staged folder with an extra, missing or other file is refused', async (t) => {
+test('S33 a staged folder with an extra, missing or modified file is rejected', async (t) => {
   const dir = await t.tmp()
   const packed = await packFolder(await writeTree(`${dir}/from`, { a: 'one', 'd/b': 'two' }))
   const extra: Disk = {
@@ -232,7 +232,11 @@ test('S33 packing rejects FIFOs, setuid files and case collisions by path', asyn
   await refuses(await writeTree(await make('twins'), { 'bin/RUN': 'y' }), 'bin/run')
   await refuses(await writeTree(await make('link'), { out: { link: '/etc/passwd' } }), 'out')
   await mkdir(`${dir}/none`)
-  t.is(await codeOf(packTree(disk, `${dir}/none`)), 'BAD_TREE', 'an empty folder is no tree')
+  t.is(
+    await codeOf(packTree(disk, `${dir}/none`)),
+    'BAD_TREE',
+    'an empty folder is not a valid tree'
+  )
 })
 
 test('S43 rejects the tree core of another release', async (t) => {

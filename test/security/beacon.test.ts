@@ -25,14 +25,14 @@ const network = foundNetwork({ roles: { beacon: beacons } })
 const single = foundNetwork({ name: 'single', roles: { beacon: { members: [21] } } })
 const released = signRelease(network.id, makeRelease(network.id))
 const older = trustStateWith(network)
-const believed = applyStatement(older, released)
+const trustState = applyStatement(older, released)
 const singleState = trustStateWith(single)
 const nowMs = testNowMs + HOUR
 
 const beaconBy = (n: number, overrides: Partial<Parameters<typeof beacon>[0]> = {}): Evidence =>
   beacon({
     network: network.id,
-    trustState: believed,
+    trustState,
     by: n,
     atMs: nowMs,
     ttlMs: DAY,
@@ -77,7 +77,11 @@ test('S37 a node with no beacon starts stale and freezes after a day', (t) => {
   t.alike(states(pool, DAY - 1, DAY), ['stale', 'frozen'])
   const restarted = new Pool(singleState)
   restarted.restore(pool.kept(), nowMs + 23 * HOUR)
-  t.is(restarted.freshness(nowMs + DAY).state, 'frozen', 'a restart begins no new day')
+  t.is(
+    restarted.freshness(nowMs + DAY).state,
+    'frozen',
+    'a restart does not reset the one-day timer'
+  )
 })
 
 test('S37 the wait for beacons starts when a trust adds the role', (t) => {
@@ -127,7 +131,7 @@ test('S37 with a threshold of two, the second newest beacon sets the age', (t) =
   t.is(ageOf(pool, nowMs), 10 * MINUTE)
 })
 
-test('S38 a replayed beacon moves nothing, the age keeps growing', (t) => {
+test('S38 a replayed beacon does not reset the age', (t) => {
   const pool = new Pool(singleState)
   const old = soleBeacon({ seq: 4, atMs: nowMs - HOUR })
   const newest = soleBeacon({ seq: 5, atMs: nowMs - 30 * MINUTE })
@@ -141,19 +145,23 @@ test('S38 a replayed beacon moves nothing, the age keeps growing', (t) => {
   t.is(pool.sets()[0]!.count, 1, 'only the newest is advertised')
 })
 
-test('S38 numbers never fall over a restart', (t) => {
+test('S38 sequence numbers never decrease across a restart', (t) => {
   const pool = new Pool(singleState)
   pool.offer(soleBeacon({ seq: 7 }).wire, nowMs)
   const restarted = new Pool(singleState)
   restarted.restore(pool.kept(), nowMs + 40 * HOUR)
-  t.is(restarted.freshness(nowMs + 40 * HOUR).state, 'frozen', 'the old one is known, and its age')
+  t.is(
+    restarted.freshness(nowMs + 40 * HOUR).state,
+    'frozen',
+    'the old beacon and its age are restored'
+  )
   const replayed = soleBeacon({ seq: 6, atMs: nowMs + 39 * HOUR })
   t.is(restarted.offer(replayed.wire, nowMs + 40 * HOUR).answer, 'ignored')
   t.is(ageOf(restarted, nowMs + 40 * HOUR), 40 * HOUR)
   t.is(restarted.sets().length, 0, 'too old to advertise')
 })
 
-test('S38 a beacon of more than a day, or older than its term, is ignored', (t) => {
+test('S38 a beacon that is valid for more than a day or has expired is ignored', (t) => {
   const pool = new Pool(singleState)
   t.is(pool.offer(soleBeacon({ ttlMs: 2 * DAY }).wire, nowMs).answer, 'ignored')
   t.is(pool.offer(soleBeacon({ atMs: nowMs - 2 * DAY }).wire, nowMs).answer, 'ignored')
@@ -167,26 +175,34 @@ test('S38 a beacon of more than a day, or older than its term, is ignored', (t) 
 test('S48 a future-dated beacon is ignored and reported once', (t) => {
   const pool = new Pool(singleState)
   const ahead = soleBeacon({ seq: 900, atMs: nowMs + 3_650 * DAY })
-  t.is(pool.offer(forged(ahead), nowMs).answer, 'rejected', 'only a signed one is worth an event')
+  t.is(
+    pool.offer(forged(ahead), nowMs).answer,
+    'rejected',
+    'only a validly signed beacon is logged'
+  )
   const answer = pool.offer(ahead.wire, nowMs)
   t.alike([answer.answer, answer.spread, answer.code], ['ignored', 'none', 'CLOCK_SKEW'])
   t.is(pool.offer(ahead.wire, nowMs).code, undefined)
   t.is(ageOf(pool, nowMs), null)
   t.is(pool.claim(nowMs), null)
-  t.is(pool.offer(soleBeacon({ seq: 1 }).wire, nowMs).answer, 'accepted', 'its number is not taken')
+  t.is(
+    pool.offer(soleBeacon({ seq: 1 }).wire, nowMs).answer,
+    'accepted',
+    'its sequence number is not recorded'
+  )
   t.is(pool.offer(soleBeacon({ seq: 2, atMs: nowMs + 4 * MINUTE }).wire, nowMs).answer, 'accepted')
-  t.is(ageOf(pool, nowMs), 0, 'within five minutes it is of now')
+  t.is(ageOf(pool, nowMs), 0, 'a timestamp within five minutes counts as current')
   const stranger = soleBeacon({ by: 66, atMs: nowMs + DAY })
   t.is(pool.offer(stranger.wire, nowMs).code, undefined)
 })
 
 test('S48 removing a key drops its beacons', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   pool.offer(beaconBy(21, { digest: idOf(1) }).wire, nowMs)
   t.is(pool.claim(nowMs)?.by[0], 'p21')
   const roles = { beacon: { members: [22] } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
-  pool.setContext({ trustState: applyStatement(believed, second) })
+  pool.setContext({ trustState: applyStatement(trustState, second) })
   t.is(pool.claim(nowMs), null)
   t.is(ageOf(pool, nowMs), null)
   t.is(pool.offer(beaconBy(21, { seq: 2 }).wire, nowMs).answer, 'ignored')
@@ -207,15 +223,15 @@ test('S38 conflicting beacons are ignored but kept as proof', (t) => {
   ]) {
     const pool = new Pool(singleState)
     for (const record of order) pool.offer(record.wire, nowMs)
-    t.is(ageOf(pool, nowMs), 20 * MINUTE, 'the one before counts')
+    t.is(ageOf(pool, nowMs), 20 * MINUTE, 'the previous beacon applies')
     t.is(pool.sets()[0]!.count, 2)
     pool.offer(soleBeacon({ seq: 7 }).wire, nowMs)
-    t.is(ageOf(pool, nowMs), 0, 'a higher number ends it')
+    t.is(ageOf(pool, nowMs), 0, 'cleared by a higher sequence number')
   }
 })
 
 test('S39 a withheld trust claim records whether a majority makes it', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   const missing = { trustVersion: 2, trustId: idOf(2), digest: idOf(3) }
   pool.offer(beaconBy(21, missing).wire, nowMs)
   const minority = pool.claim(nowMs)
@@ -231,16 +247,16 @@ test('S39 a withheld trust claim records whether a majority makes it', (t) => {
     makeTrust({ version: 2, roles: { beacon: beacons } }),
     [1, 2]
   )
-  const next = applyStatement(believed, second)
+  const next = applyStatement(trustState, second)
   const named = { trustId: idOfStatement(second), digest: authorityDigest(next) }
   pool.offer(beaconBy(21, { seq: 2, trustVersion: 2, ...named }).wire, nowMs)
   pool.offer(beaconBy(22, { seq: 2, trustVersion: 2, ...named }).wire, nowMs)
   t.ok(pool.claim(nowMs)?.majority)
   pool.setContext({ trustState: next })
-  t.is(pool.claim(nowMs), null, 'here it is')
+  t.is(pool.claim(nowMs), null, 'the statement has arrived')
 })
 
-test('S39 one listed key alone is the majority, and twice in a row is an alarm', (t) => {
+test('S39 a single listed key is a majority, and two mismatches in a row raise an alarm', (t) => {
   const pool = new Pool(singleState)
   pool.offer(soleBeacon({ seq: 1, digest: idOf(3) }).wire, nowMs)
   t.alike([pool.claim(nowMs)?.majority, pool.claim(nowMs)?.alarm], [true, false])
@@ -250,27 +266,31 @@ test('S39 one listed key alone is the majority, and twice in a row is an alarm',
   t.is(pool.claim(nowMs), null, 'the newest beacon counts')
 })
 
-test('S39 an older trust that was skipped on the way is not missing', (t) => {
+test('S39 a skipped older trust is not reported as missing', (t) => {
   const third = signTrust(network.id, makeTrust({ version: 3, roles: { beacon: beacons } }), [1, 2])
-  const pool = new Pool(applyStatement(believed, third))
-  pool.setContext({ trustState: applyStatement(believed, third), hadDigest: () => true })
+  const pool = new Pool(applyStatement(trustState, third))
+  pool.setContext({ trustState: applyStatement(trustState, third), hadDigest: () => true })
   pool.offer(beaconBy(21, { trustVersion: 2, trustId: idOf(2) }).wire, nowMs)
-  t.is(pool.claim(nowMs), null, 'it is behind')
+  t.is(pool.claim(nowMs), null, 'the beacon is behind')
   pool.offer(beaconBy(21, { seq: 2, trustVersion: 3, trustId: idOf(2) }).wire, nowMs)
-  t.is(pool.claim(nowMs)?.code, 'TRUST_WITHHELD', 'another of our own version is a fork unseen')
+  t.is(
+    pool.claim(nowMs)?.code,
+    'TRUST_WITHHELD',
+    'a different trust with the same version indicates a fork'
+  )
 })
 
 test('S40 S44 an unknown digest means withholding; a past digest does not', (t) => {
   const pool = new Pool(older)
-  pool.setContext({ trustState: believed })
+  pool.setContext({ trustState })
   pool.offer(beaconBy(21, { trustState: older }).wire, nowMs)
-  t.is(pool.claim(nowMs), null, 'this node was there')
+  t.is(pool.claim(nowMs), null, 'this node had that state earlier')
   const id = idOfStatement(released)
-  const ahead = applyStatement(believed, signControl(network.id, makeControl(network.id, id)))
+  const ahead = applyStatement(trustState, signControl(network.id, makeControl(network.id, id)))
   pool.offer(beaconBy(21, { seq: 2, trustState: ahead }).wire, nowMs)
   pool.offer(beaconBy(22, { seq: 2, trustState: ahead }).wire, nowMs)
   const claim = pool.claim(nowMs)
-  t.is(claim?.code, 'WITHHELD', 'a pause that peers hide shows')
+  t.is(claim?.code, 'WITHHELD', 'a withheld pause is detected')
   t.ok(claim?.majority)
   t.is(toHex(claim!.digest), toHex(authorityDigest(ahead)))
   pool.setContext({ trustState: ahead })
@@ -278,18 +298,18 @@ test('S40 S44 an unknown digest means withholding; a past digest does not', (t) 
 })
 
 test('S40 digests from before a restart are looked up with hadDigest', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   const had = toHex(authorityDigest(older))
   pool.offer(beaconBy(21, { trustState: older }).wire, nowMs)
   t.is(pool.claim(nowMs)?.code, 'WITHHELD')
-  pool.setContext({ trustState: believed, hadDigest: (digest) => toHex(digest) === had })
+  pool.setContext({ trustState, hadDigest: (digest) => toHex(digest) === had })
   t.is(pool.claim(nowMs), null)
-  pool.setContext({ trustState: applyStatement(believed, released) })
-  t.is(pool.claim(nowMs), null, 'and it stays known how to ask')
+  pool.setContext({ trustState: applyStatement(trustState, released) })
+  t.is(pool.claim(nowMs), null, 'the details needed to request it are kept')
 })
 
-test('S40 of several claims the one that most beacons make is shown', (t) => {
-  const pool = new Pool(believed)
+test('S40 the claim made by the most beacons is reported', (t) => {
+  const pool = new Pool(trustState)
   pool.offer(beaconBy(21, { trustVersion: 9, trustId: idOf(2), digest: idOf(3) }).wire, nowMs)
   pool.offer(beaconBy(22, { digest: idOf(4) }).wire, nowMs)
   pool.offer(beaconBy(23, { digest: idOf(4) }).wire, nowMs)

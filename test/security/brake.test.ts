@@ -28,14 +28,14 @@ const releases = [1, 2, 3, 4].map((seq) =>
 const ids = releases.map(idOfStatement)
 const release = ids[0]!
 const hex = toHex(release)
-const believed = trustStateWith(network, ...releases)
+const trustState = trustStateWith(network, ...releases)
 const nowMs = testNowMs + HOUR
 
 const brakeBy = (n: number, overrides: Partial<Parameters<typeof brake>[0]> = {}): Evidence =>
   brake({ network: network.id, release, by: n, atMs: nowMs, ...overrides })
 
 test('S104 an authorized brake stops its release for a day from receipt', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   const answer = pool.offer(brakeBy(1, { reason: 'security', note: 'hole' }).wire, nowMs + HOUR)
   t.is(answer.answer, 'accepted')
   t.is(answer.spread, 'eager')
@@ -48,23 +48,27 @@ test('S104 an authorized brake stops its release for a day from receipt', (t) =>
   t.is(toHex(live!.key), toHex(keyOf(1)))
   t.is(`${live!.label} ${live!.reason} ${live!.note}`, 'p1 security hole')
   t.is(live!.receivedMs, nowMs + HOUR)
-  t.is(pool.brakes(toHex(ids[1]!), nowMs + 2 * HOUR).live.length, 0, 'no other release')
+  t.is(
+    pool.brakes(toHex(ids[1]!), nowMs + 2 * HOUR).live.length,
+    0,
+    'other releases are unaffected'
+  )
   const after = pool.brakes(hex, nowMs + HOUR + DAY)
   t.absent(after.acts)
-  t.is(after.lastEndMs, nowMs + HOUR + DAY, 'the stage bakes again from there')
+  t.is(after.lastEndMs, nowMs + HOUR + DAY, 'the bake restarts from that point')
 })
 
 test('S104 the duration of a brake is capped at one day', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   pool.offer(brakeBy(1, { ttlMs: HOUR }).wire, nowMs)
   t.is(pool.brakes(hex, nowMs).untilMs, nowMs + HOUR)
-  const longer = new Pool(believed)
+  const longer = new Pool(trustState)
   longer.offer(brakeBy(1, { ttlMs: 10 * DAY }).wire, nowMs)
   t.is(longer.brakes(hex, nowMs).untilMs, nowMs + DAY)
 })
 
 test('S104 brakes with the wrong key, release or network have no effect', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   t.is(pool.offer(brakeBy(4).wire, nowMs).answer, 'ignored', 'the enroller')
   t.is(pool.offer(brakeBy(77).wire, nowMs).answer, 'ignored', 'an unknown key')
   t.is(pool.offer(brakeBy(1, { release: idOf(3) }).wire, nowMs).answer, 'ignored')
@@ -79,8 +83,8 @@ test('S104 brakes with the wrong key, release or network have no effect', (t) =>
   )
 })
 
-test('S104 a brake that is dated ahead or too old is ignored', (t) => {
-  const pool = new Pool(believed)
+test('S104 a future-dated or stale brake is ignored', (t) => {
+  const pool = new Pool(trustState)
   t.is(pool.offer(brakeBy(1, { atMs: nowMs + 6 * MINUTE }).wire, nowMs).answer, 'ignored')
   t.is(pool.offer(brakeBy(1, { atMs: nowMs - DAY - 6 * MINUTE }).wire, nowMs).answer, 'ignored')
   t.absent(pool.brakes(hex, nowMs).acts)
@@ -88,32 +92,36 @@ test('S104 a brake that is dated ahead or too old is ignored', (t) => {
 })
 
 test('S104 replaying an expired brake has no effect, even after a restart', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   const first = brakeBy(1, { ttlMs: HOUR })
   pool.offer(first.wire, nowMs)
   const lapsedMs = nowMs + HOUR + MINUTE
   t.is(pool.offer(first.wire, lapsedMs).answer, 'duplicate')
   t.absent(pool.brakes(hex, lapsedMs).acts)
-  const restarted = new Pool(believed)
+  const restarted = new Pool(trustState)
   restarted.restore(pool.kept(), lapsedMs)
   t.is(restarted.offer(first.wire, lapsedMs).answer, 'duplicate')
   t.absent(restarted.brakes(hex, lapsedMs).acts)
-  t.is(restarted.brakes(hex, lapsedMs).lastEndMs, nowMs + HOUR, 'and its end is remembered')
+  t.is(restarted.brakes(hex, lapsedMs).lastEndMs, nowMs + HOUR, 'its end time is retained')
 })
 
-test('S104 a restart neither prolongs nor forgets a brake', (t) => {
-  const pool = new Pool(believed)
+test('S104 a restart neither extends nor clears a brake', (t) => {
+  const pool = new Pool(trustState)
   pool.offer(brakeBy(1).wire, nowMs)
-  const restarted = new Pool(believed)
+  const restarted = new Pool(trustState)
   restarted.restore(pool.kept(), nowMs + 5 * HOUR)
   t.alike(restarted.brakes(hex, nowMs + 5 * HOUR), pool.brakes(hex, nowMs + 5 * HOUR))
-  const back = new Pool(believed)
+  const back = new Pool(trustState)
   back.restore(pool.kept(), nowMs - 5 * HOUR)
-  t.is(back.brakes(hex, nowMs).untilMs, nowMs - 5 * HOUR + DAY, 'a clock set back gains nothing')
+  t.is(
+    back.brakes(hex, nowMs).untilMs,
+    nowMs - 5 * HOUR + DAY,
+    'setting the clock back has no effect'
+  )
 })
 
 test('S104 a key brakes three times in an epoch, a fourth is ignored', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   for (const [index, id] of ids.entries()) {
     const answer = pool.offer(brakeBy(1, { release: id, seq: index + 1 }).wire, nowMs + index)
     t.is(answer.answer, index < 3 ? 'accepted' : 'ignored')
@@ -122,12 +130,12 @@ test('S104 a key brakes three times in an epoch, a fourth is ignored', (t) => {
   t.is(
     pool.offer(brakeBy(2, { release: ids[3]! }).wire, nowMs).answer,
     'accepted',
-    'another key may'
+    'another key can still brake'
   )
 })
 
 test('S104 a brake renewed daily ends after three days', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   const days = [0, 1, 2, 3, 4].map((day) => {
     const atMs = nowMs + day * DAY
     pool.offer(brakeBy(1, { seq: day + 1, atMs }).wire, atMs)
@@ -138,16 +146,20 @@ test('S104 a brake renewed daily ends after three days', (t) => {
 })
 
 test('S104 late brakes with lower sequence numbers do not evict stored ones', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   for (const seq of [10, 9, 8, 7, 6])
     pool.offer(brakeBy(1, { seq }).wire, nowMs + (10 - seq) * MINUTE)
   const [view] = pool.sets()
   t.is(view!.count, 3)
-  t.is(pool.brakes(hex, nowMs + HOUR).untilMs, nowMs + DAY, 'an older number moves no end')
+  t.is(
+    pool.brakes(hex, nowMs + HOUR).untilMs,
+    nowMs + DAY,
+    'an older sequence number does not change the expiry'
+  )
 })
 
-test('S104 one live brake per key: a newer one takes its place', (t) => {
-  const pool = new Pool(believed)
+test('S104 a newer brake replaces the active brake of the same key', (t) => {
+  const pool = new Pool(trustState)
   pool.offer(brakeBy(1, { seq: 1 }).wire, nowMs)
   pool.offer(brakeBy(1, { seq: 2, ttlMs: HOUR }).wire, nowMs + HOUR)
   const brakes = pool.brakes(hex, nowMs + 90 * MINUTE)
@@ -157,25 +169,29 @@ test('S104 one live brake per key: a newer one takes its place', (t) => {
 })
 
 test('S104 conflicting versions of a brake count once and are kept as proof', (t) => {
-  const pool = new Pool(believed)
+  const pool = new Pool(trustState)
   pool.offer(brakeBy(1, { note: 'one' }).wire, nowMs)
   t.is(pool.offer(brakeBy(1, { note: 'two' }).wire, nowMs + 20 * HOUR).answer, 'accepted')
   const brakes = pool.brakes(hex, nowMs + 21 * HOUR)
   t.is(brakes.live.length, 1)
-  t.is(brakes.untilMs, nowMs + DAY, 'it runs from the first')
+  t.is(brakes.untilMs, nowMs + DAY, 'the duration counts from the first brake')
   t.is(pool.sets()[0]!.count, 2)
   for (const seq of [2, 3]) pool.offer(brakeBy(1, { seq }).wire, nowMs)
-  t.is(pool.offer(brakeBy(1, { seq: 4 }).wire, nowMs).answer, 'ignored', 'it counted once of three')
+  t.is(
+    pool.offer(brakeBy(1, { seq: 4 }).wire, nowMs).answer,
+    'ignored',
+    'it uses one of the three allowed brakes'
+  )
 })
 
-test('S104 a quorum resume ends the brake that it names by id, for good', (t) => {
-  const pool = new Pool(believed)
+test('S104 a quorum resume permanently lifts the brake it names by id', (t) => {
+  const pool = new Pool(trustState)
   const first = brakeBy(1)
   pool.offer(first.wire, nowMs)
   pool.offer(brakeBy(2).wire, nowMs)
   const [own] = pool.brakes(hex, nowMs).live
   const resume = signResume([own!.id])
-  const resumed = applyStatement(believed, resume)
+  const resumed = applyStatement(trustState, resume)
   pool.setContext({ trustState: resumed })
   const brakes = pool.brakes(hex, nowMs + HOUR)
   t.alike(
@@ -191,13 +207,13 @@ test('S104 a quorum resume ends the brake that it names by id, for good', (t) =>
   t.is(late.brakes(hex, nowMs + HOUR).live.length, 0)
 })
 
-test('S104 a trust without the key ends its brake; other keys keep theirs', (t) => {
-  const pool = new Pool(believed)
+test('S104 removing a key from the trust ends only the brake of that key', (t) => {
+  const pool = new Pool(trustState)
   pool.offer(brakeBy(1).wire, nowMs)
   pool.offer(brakeBy(2).wire, nowMs)
   const roles = { brake: { members: [2, 3] } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
-  pool.setContext({ trustState: applyStatement(believed, second) })
+  pool.setContext({ trustState: applyStatement(trustState, second) })
   t.alike(
     pool.brakes(hex, nowMs).live.map(({ label }) => label),
     ['p2']
@@ -205,7 +221,7 @@ test('S104 a trust without the key ends its brake; other keys keep theirs', (t) 
   t.is(pool.offer(brakeBy(1).wire, nowMs).answer, 'ignored')
 })
 
-test('S104 where the role asks for two keys, two must brake', (t) => {
+test('S104 a brake threshold of two requires two keys', (t) => {
   const two = foundNetwork({ roles: { brake: { members: [1, 2, 3], threshold: 2 } } })
   const statement = signRelease(two.id, makeRelease(two.id))
   const id = idOfStatement(statement)
@@ -213,7 +229,7 @@ test('S104 where the role asks for two keys, two must brake', (t) => {
   const offer = (n: number, atMs: number) =>
     pool.offer(brake({ network: two.id, release: id, by: n, atMs: nowMs }).wire, atMs)
   offer(1, nowMs)
-  t.is(pool.brakes(toHex(id), nowMs).live.length, 1, 'it is shown')
+  t.is(pool.brakes(toHex(id), nowMs).live.length, 1, 'the brake is reported')
   t.absent(pool.brakes(toHex(id), nowMs).acts)
   offer(2, nowMs + 2 * HOUR)
   const brakes = pool.brakes(toHex(id), nowMs + 3 * HOUR)

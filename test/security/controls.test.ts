@@ -89,13 +89,13 @@ test('S19 the quorum is rechecked before unpacking and can be restored', async (
   }
   await ctx.deliver(second)
   await ctx.run(HOUR)
-  t.ok(isDelivered, 'it was wanted while it had its quorum')
-  t.is(ctx.store.fetched, 0, 'and nothing of it was unpacked')
+  t.ok(isDelivered, 'the release was the target while it had a quorum')
+  t.is(ctx.store.fetched, 0, 'the release was not unpacked')
   t.is(ctx.machine.state.op, null)
-  t.alike((await ctx.node.status()).quarantine, [], 'it is no fault of the release')
+  t.alike((await ctx.node.status()).quarantine, [], 'the failure is not attributed to the release')
   await ctx.deliver(signed(second, [3]))
   await ctx.run(2 * HOUR)
-  t.is(ctx.node.runs(), nameOf(second), 'two of the current signers: it goes on')
+  t.is(ctx.node.runs(), nameOf(second), 'the rollout continues with two current signers')
 })
 
 test('S19 the quorum is rechecked after the fetch', async (t) => {
@@ -116,9 +116,9 @@ test('S19 the quorum is rechecked before cutover; the committed release stays', 
   }
   await ctx.deliver(second)
   await ctx.run(HOUR)
-  t.ok(ctx.actions.includes('do confirm'), 'its turn had come')
+  t.ok(ctx.actions.includes('do confirm'), 'the node was due to upgrade')
   t.absent(ctx.actions.includes('do start'))
-  t.is(ctx.node.runs(), nameOf(first), 'which has lost its quorum as well')
+  t.is(ctx.node.runs(), nameOf(first), 'that release has also lost its quorum')
   const why = await ctx.node.why(nameOf(first))
   t.is(why.state, 'running')
   t.ok(why.sentence.startsWith('running: 1.0.0, which stays; '), why.sentence)
@@ -187,14 +187,14 @@ function stages(nodes: number, overrides: object = {}): Policy {
 }
 
 function fleet(overrides: object = {}): { world: TestFleet; next: Bytes } {
-  const world = new TestFleet({ nodes: 100, latencyMs: 5_000 })
-  world.installed(world.release(1, stages(100)))
-  world.run(MINUTE)
-  const next = world.release(2, stages(100, overrides))
-  const isBaking = () => world.nodes.every(({ decision }) => decision?.view.phase === 'baking')
+  const testFleet = new TestFleet({ nodes: 100, latencyMs: 5_000 })
+  testFleet.installed(testFleet.release(1, stages(100)))
+  testFleet.run(MINUTE)
+  const next = testFleet.release(2, stages(100, overrides))
+  const isBaking = () => testFleet.nodes.every(({ decision }) => decision?.view.phase === 'baking')
   // Baking starts once the quota is met; the rest of the stage upgrades shortly after.
-  world.run(2 * HOUR, () => isBaking() && world.running(next) >= 6)
-  return { world, next }
+  testFleet.run(2 * HOUR, () => isBaking() && testFleet.running(next) >= 6)
+  return { world: testFleet, next }
 }
 
 test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
@@ -218,7 +218,7 @@ test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
   }
 })
 
-const stageOf = (world: TestFleet) => world.nodes[0]?.decision?.view.stage
+const stageOf = (testFleet: TestFleet) => testFleet.nodes[0]?.decision?.view.stage
 
 test('S66 a widen skips waiting, never the first bake', (t) => {
   const { world, next } = fleet()
@@ -227,7 +227,7 @@ test('S66 a widen skips waiting, never the first bake', (t) => {
   world.run(run.bakeMs! + 10 * MINUTE - 1 - world.nowMs)
   t.is(stageOf(world), 1)
   world.run(MINUTE)
-  t.is(stageOf(world), 3, 'stage 2 is skipped, bake and all')
+  t.is(stageOf(world), 3, 'stage 2 is skipped, including its bake')
 })
 
 test('S66 a widen does not override a brake, after which the bake restarts', (t) => {

@@ -32,32 +32,32 @@ function remount(folder: string, options: string): void {
 test('S75 insufficient space is detected before the app is stopped', async (t) => {
   const path = await mountTmpfs(t, 'size=100m')
   if (path === null) return
-  const lab = await StateFixture.open(t, path)
-  const from = await lab.installFirst({ ada: 'Ada' })
-  await lab.place(release2, 'stateful-2')
+  const fixture = await StateFixture.open(t, path)
+  const from = await fixture.installFirst({ ada: 'Ada' })
+  await fixture.place(release2, 'stateful-2')
   remount(path, 'size=200m')
-  t.is((await lab.prepare(2, release2, from)).tag, 'prepared')
-  const large = join(lab.home.gens.path(from.gen), 'large')
+  t.is((await fixture.prepare(2, release2, from)).tag, 'prepared')
+  const large = join(fixture.home.gens.path(from.gen), 'large')
   writeFileSync(large, new Uint8Array(64 * MIB))
   remount(path, 'size=100m')
   const failed = { tag: 'failed', op: 2, reason: 'disk' }
-  t.alike(await lab.perform({ tag: 'preflight', op: 2, release: release2 }), failed)
-  t.alike(await lab.prepare(2, release2, from), failed, 'and again before a transition')
-  t.alike(await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from }), failed)
+  t.alike(await fixture.perform({ tag: 'preflight', op: 2, release: release2 }), failed)
+  t.alike(await fixture.prepare(2, release2, from), failed, 'checked again before a transition')
+  t.alike(await fixture.state.perform({ tag: 'migrate', op: 2, release: release2, from }), failed)
   t.is(statSync(large).size, 64 * MIB)
   remount(path, 'size=400m')
-  t.is((await lab.perform({ tag: 'preflight', op: 2, release: release2 })).tag, 'preflighted')
-  t.is((await lab.prepare(2, release2, from)).tag, 'prepared')
+  t.is((await fixture.perform({ tag: 'preflight', op: 2, release: release2 })).tag, 'preflighted')
+  t.is((await fixture.prepare(2, release2, from)).tag, 'prepared')
 })
 
 test('S75 insufficient inodes fail the preflight', async (t) => {
   const path = await mountTmpfs(t, 'size=400m,nr_inodes=90')
   if (path === null) return
-  const lab = await StateFixture.open(t, path)
-  const from = await lab.installFirst({ ada: 'Ada' })
+  const fixture = await StateFixture.open(t, path)
+  const from = await fixture.installFirst({ ada: 'Ada' })
   t.is(from.release, release1)
-  await lab.place(release2, 'stateful-2')
-  t.alike(await lab.perform({ tag: 'preflight', op: 2, release: release2 }), {
+  await fixture.place(release2, 'stateful-2')
+  t.alike(await fixture.perform({ tag: 'preflight', op: 2, release: release2 }), {
     tag: 'failed',
     op: 2,
     reason: 'disk'
@@ -67,13 +67,13 @@ test('S75 insufficient inodes fail the preflight', async (t) => {
 test('S75 a rollback on a full disk uses the reserve', async (t) => {
   const path = await mountTmpfs(t, 'size=100m')
   if (path === null) return
-  const lab = await StateFixture.open(t, path)
-  const from = await lab.installFirst({ ada: 'Ada' })
+  const fixture = await StateFixture.open(t, path)
+  const from = await fixture.installFirst({ ada: 'Ada' })
   const journal = await JournalFile.open(realDisk(), path, () => 5)
-  const gen = await lab.home.gens.make({ schema: 2, class: 'snapshot', from: from.gen, op: 2 })
-  await lab.home.gens.seal(gen)
+  const gen = await fixture.home.gens.make({ schema: 2, class: 'snapshot', from: from.gen, op: 2 })
+  await fixture.home.gens.seal(gen)
   const prev = { ...from, back: 'snapshot' as const }
-  await lab.flip({ op: 2, release: release2, gen, phase: 'trial', prev })
+  await fixture.flip({ op: 2, release: release2, gen, phase: 'trial', prev })
   fill(path)
   await journal.append([{ tag: 'hold', on: true }])
   t.absent(existsSync(join(path, 'reserve')))
@@ -81,15 +81,15 @@ test('S75 a rollback on a full disk uses the reserve', async (t) => {
   fill(path)
   const back = { op: 2, ...from, phase: 'committed' as const, prev: null }
   // With the reserve used up, the flip may fail but must leave the old pointer intact.
-  const result = await lab.flip(back)
+  const result = await fixture.flip(back)
   t.ok(result.tag === 'flipped' || (result.tag === 'flip-failed' && result.reason === 'disk'))
   remount(path, 'size=200m')
-  t.is((await lab.flip(back)).tag, 'flipped')
-  t.ok((await lab.home.gens.metaOf(gen))?.rejected)
+  t.is((await fixture.flip(back)).tag, 'flipped')
+  t.ok((await fixture.home.gens.metaOf(gen))?.rejected)
   remount(path, 'ro')
-  const readOnly = await lab.flip({ ...back, phase: 'committed' })
+  const readOnly = await fixture.flip({ ...back, phase: 'committed' })
   t.ok(readOnly.tag === 'flip-failed' && readOnly.reason === 'denied')
-  t.is((await lab.home.pointer())?.gen, from.gen)
+  t.is((await fixture.home.pointer())?.gen, from.gen)
   remount(path, 'rw')
 })
 
@@ -103,17 +103,17 @@ function fill(path: string): void {
 }
 
 test(
-  'S75 a migration on a disk that others fill is no fault of the release',
+  'S75 a disk filled by other programs during migration does not count against the release',
   { skip },
   async (t) => {
     const path = await mountTmpfs(t, 'size=300m')
     if (path === null) return
-    const lab = await StateFixture.open(t, path)
-    const from = await lab.installFirst({ ada: 'Ada' })
-    await lab.place(release2, 'stateful-2', { hook: 'hangs' })
-    await lab.prepare(2, release2, from)
-    const migration = lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
-    await lab.until(() => existsSync(lab.home.gens.path('2-2')))
+    const fixture = await StateFixture.open(t, path)
+    const from = await fixture.installFirst({ ada: 'Ada' })
+    await fixture.place(release2, 'stateful-2', { hook: 'hangs' })
+    await fixture.prepare(2, release2, from)
+    const migration = fixture.state.perform({ tag: 'migrate', op: 2, release: release2, from })
+    await fixture.until(() => existsSync(fixture.home.gens.path('2-2')))
     fill(path)
     t.alike(await migration, { tag: 'failed', op: 2, reason: 'disk' })
   }

@@ -35,7 +35,7 @@ test('S99 storage stays bounded under 100,000 invalid or partial drafts', async 
   const stranger = { alg: 1, bytes: concat([keyOf(66), alloc(64).fill(1)]) }
   const forged = { alg: 1, bytes: concat([keyOf(1), alloc(64).fill(1)]) }
   const outcomes = new Map<string, number>()
-  let believed = before
+  let trustState = before
   let peak = 0
   for (let i = 1; i <= 100_000; i++) {
     const canonical = patched(bare, seqAt, i)
@@ -44,10 +44,10 @@ test('S99 storage stays bounded under 100,000 invalid or partial drafts', async 
     // One in fifty has one valid signature; one in ten has a forged one.
     const half = i % 50 === 0 ? entryOf(statement, 1 + ((i / 50) % 3)) : null
     const entries = [half ?? (i % 10 === 1 ? forged : stranger)]
-    const verdict = admit(believed, { ...statement, entries }, testNowMs)
+    const verdict = admit(trustState, { ...statement, entries }, testNowMs)
     outcomes.set(verdictText(verdict), (outcomes.get(verdictText(verdict)) ?? 0) + 1)
-    if ('trustState' in verdict && verdict.trustState !== null) believed = verdict.trustState
-    peak = Math.max(peak, believed.held.size)
+    if ('trustState' in verdict && verdict.trustState !== null) trustState = verdict.trustState
+    peak = Math.max(peak, trustState.held.size)
   }
   t.alike([...outcomes.keys()].toSorted(), [
     'pending THRESHOLD_NOT_MET',
@@ -59,7 +59,7 @@ test('S99 storage stays bounded under 100,000 invalid or partial drafts', async 
   t.is(outcomes.get('refused BAD_SIGNATURE'), 10_000)
   t.ok((outcomes.get('refused THRESHOLD_NOT_MET') ?? 0) >= 88_000, 'unknown signers are refused')
   t.ok(peak <= before.held.size + 3 * 16, `${peak} held at most, 16 of each signer`)
-  t.is(believed.releases.length, 0)
+  t.is(trustState.releases.length, 0)
   t.is(node.authority.list().length, 1)
 })
 

@@ -82,8 +82,8 @@ test('S81: the era list is independent of statement order and repetition', async
   const other = eraStatement({ name: 'wire-3', bit: 1 })
   const sooner = eraStatement({ ...date, name: 'wire-3', bit: 1, seq: 2, at: atMs - HOUR })
   const moved = eraStatement({ ...date, seq: 3, at: atMs + DAY })
-  const words = [announced, dated, moved, other, sooner]
-  const expected = await plansOf(...words)
+  const statements = [announced, dated, moved, other, sooner]
+  const expected = await plansOf(...statements)
   t.alike(
     expected.map(({ name, seq }) => [name, seq]),
     [
@@ -93,7 +93,7 @@ test('S81: the era list is independent of statement order and repetition', async
     'sorted by date, using the newest statement'
   )
   const anyOrder = asyncProperty(
-    shuffledSubarray([...words, ...words], { minLength: words.length * 2 }),
+    shuffledSubarray([...statements, ...statements], { minLength: statements.length * 2 }),
     async (shuffled) => {
       const plans = await plansOf(...shuffled)
       return JSON.stringify(plans) === JSON.stringify(expected)
@@ -142,7 +142,11 @@ test('S82: dates too soon, too late to be moved, or beyond the trust', async (t)
   await node.take(announced)
   t.is(await codeOf(draft(testNowMs - 1)), 'ERA_TOO_SOON', 'in the past')
   t.is(await codeOf(draft(testNowMs + 7 * DAY - 1)), 'ERA_TOO_SOON', 'within the notice')
-  t.is(await codeOf(draft(network.trust.expiresMs)), 'ERA_TOO_SOON', 'the trust is over by then')
+  t.is(
+    await codeOf(draft(network.trust.expiresMs)),
+    'ERA_TOO_SOON',
+    'the trust has expired by then'
+  )
   t.is(await codeOf(draft(atMs)), 'accepted')
   await node.take(dated)
   const late = atMs - 47 * HOUR
@@ -170,10 +174,10 @@ test('an active era stays active if moved, cancelled or unsigned', async (t) => 
     null
   ]
   for (const plans of later) t.is(phaseOf(step(plans, { memory, nowMs: atMs + 1 })), 'active')
-  t.is(step(null, { memory, nowMs: 0 }).memory, memory, 'nor by a clock that falls back')
+  t.is(step(null, { memory, nowMs: 0 }).memory, memory, 'setting the clock back has no effect')
 })
 
-test('a trust that would leave an era without its quorum names it', async (t) => {
+test('an era that would lose its quorum under a new trust is reported', async (t) => {
   const node = await nodeOf(network)
   await node.take(announced, dated)
   const namesAfter = (members: readonly number[]): readonly string[] => {
@@ -187,11 +191,11 @@ test('a trust that would leave an era without its quorum names it', async (t) =>
   t.alike(namesAfter([2, 5, 6]), ['mesh-2 2'], 'only the newest statement counts')
 })
 
-test('S84: a list that cannot be read any more stays as it was', async (t) => {
+test('S84: an unreadable list keeps its previous value', async (t) => {
   const { memory } = step(await plansOf(announced, dated))
   t.is(phaseOf(step(null, { memory, nowMs: atMs - 1 })), 'dated')
   t.is(phaseOf(step(null, { memory, nowMs: atMs })), 'active')
-  t.alike(step(null).eras, [], 'and nothing is made up')
+  t.alike(step(null).eras, [], 'no entries are added')
 })
 
 test('a partition across the date: both sides switch at the same moment', async (t) => {
@@ -206,7 +210,7 @@ test('a partition across the date: both sides switch at the same moment', async 
   ])
 })
 
-test('a clock that is ten days off waits, and ends up where the others are', async (t) => {
+test('a node whose clock is ten days off waits, then converges with the others', async (t) => {
   const plans = await plansOf(announced, dated)
   const wrong = step(plans, { nowMs: testNowMs + 10 * DAY, isClockOff: true })
   t.alike([phaseOf(wrong), wrong.eras[0]?.waitsForClock], ['dated', true])
@@ -214,7 +218,7 @@ test('a clock that is ten days off waits, and ends up where the others are', asy
   t.alike([phaseOf(late), late.eras[0]?.begunMs], ['active', atMs])
 })
 
-test('S83: too small a share gives no date, unless a quorum forces it', async (t) => {
+test('S83: no date is set below the required share unless a quorum forces it', async (t) => {
   const node = await nodeOf(network)
   const { authority } = node
   await node.take(announced)
@@ -234,7 +238,7 @@ test('S83: too small a share gives no date, unless a quorum forces it', async (t
     { bit: 0, thresholdPpm: 960_000, censuses: 1 },
     { now: signals(970, 1_000), hours: [], nodes: 1_000_000 }
   )
-  t.absent(half.ready, 'a sample must leave room for chance')
+  t.absent(half.ready, 'sampling error is accounted for')
   const weighed = [
     { bits: 1, weight: 9 },
     { bits: 0, weight: 1 }
@@ -243,7 +247,7 @@ test('S83: too small a share gives no date, unless a quorum forces it', async (t
   t.is(heavy.share.ppm, 900_000, 'by weight')
 })
 
-test('S83: a date left to the fleet: locked in, postponed or given up', async (t) => {
+test('S83: a fleet-decided date is locked in, postponed or abandoned', async (t) => {
   const before = atMs - 2 * DAY
   for (const [onShort, end] of [
     ['postpone', 'postponed'],
@@ -255,7 +259,7 @@ test('S83: a date left to the fleet: locked in, postponed or given up', async (t
     t.is(phaseOf(step(plans, { memory: started.memory, nowMs: atMs })), end)
 
     const ready = step(plans, { nowMs: before, backing: { ready: true, backedPpm: 0, nodes: 100 } })
-    t.is(phaseOf(ready), 'signalling', 'one node alone locks nothing in')
+    t.is(phaseOf(ready), 'signalling', 'a single node cannot lock in a date')
     t.ok(ready.memory.eras[0]?.backs, 'it signals support')
     const backing = { ready: false, backedPpm: PPM / 2 + 1, nodes: 100 }
     const locked = step(plans, { memory: ready.memory, nowMs: before, backing })

@@ -45,44 +45,44 @@ import {
 
 const network = foundNetwork()
 
-test('S46 a newcomer takes the newest completed release, or else the first of all', (t) => {
+test('S46 a new node installs the newest completed release, or else the first release', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 3 })
-  const world = new TestFleet({ nodes: 3 })
-  const first = world.release(1, policy)
+  const fleet = new TestFleet({ nodes: 3 })
+  const first = fleet.release(1, policy)
   const taken = (): Bytes | null | undefined => {
-    const fresh = world.addNode()
-    const { act } = world.step(fresh)
+    const fresh = fleet.addNode()
+    const { act } = fleet.step(fresh)
     fresh.off = true
     return act.tag === 'fetch' ? act.release : null
   }
   t.alike(taken(), first, 'the first release of a network has no rollout to wait for')
-  world.installed(first)
-  for (const node of world.nodes) node.off = node.index > 2
-  world.run(5 * SECOND)
-  const second = world.release(2, policy)
-  world.run(5 * SECOND)
-  t.alike(taken(), first, 'one in the middle of its rollout is not for newcomers')
-  world.run(5 * DAY)
-  t.is(world.running(second), 3)
-  t.alike(taken(), second, 'afterwards it is')
+  fleet.installed(first)
+  for (const node of fleet.nodes) node.off = node.index > 2
+  fleet.run(5 * SECOND)
+  const second = fleet.release(2, policy)
+  fleet.run(5 * SECOND)
+  t.alike(taken(), first, 'a new node skips a release that is still rolling out')
+  fleet.run(5 * DAY)
+  t.is(fleet.running(second), 3)
+  t.alike(taken(), second, 'the release is eligible after completion')
 })
 
 test('S46 without verdicts a release completes a week after its minimum duration', (t) => {
   const { policy } = readPolicyFile({ plan: 'short' }, { nodes: 400 })
-  const world = new TestFleet({ nodes: 1, open: true })
-  const first = world.release(1, policy)
-  world.nowMs += 30 * DAY
-  const second = world.release(2, policy)
-  const issuedMs = world.nowMs
+  const fleet = new TestFleet({ nodes: 1, open: true })
+  const first = fleet.release(1, policy)
+  fleet.nowMs += 30 * DAY
+  const second = fleet.release(2, policy)
+  const issuedMs = fleet.nowMs
   const takenAt = (nowMs: number): Bytes | null => {
-    world.nowMs = nowMs
-    const { act } = world.step(world.addNode())
+    fleet.nowMs = nowMs
+    const { act } = fleet.step(fleet.addNode())
     return act.tag === 'fetch' ? act.release : null
   }
   const oldMs = issuedMs + minPlanDurationMs(policy) + 7 * DAY
   t.alike(takenAt(oldMs - 1), first)
   t.alike(takenAt(oldMs), second)
-  world.control(second, { action: 'abort' })
+  fleet.control(second, { action: 'abort' })
   t.alike(takenAt(oldMs + DAY), first, 'an abort overrides age')
 })
 
@@ -174,12 +174,12 @@ const trust = (version: number): Body => ({ tag: 'trust', trust: makeTrust({ ver
 
 test('S98 a signer never reuses a release number, trust version or draw number', async (t) => {
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
-  const dice = { next: () => 0, fill: (bytes: Bytes) => bytes }
+  const random = { next: () => 0, fill: (bytes: Bytes) => bytes }
   const disk = new MemoryDisk()
-  const desk: PublisherContext = { disk, clock, random: dice, places: pathsInHome('/desk') }
+  const context: PublisherContext = { disk, clock, random, places: pathsInHome('/desk') }
   const ask = async (n: number, body: Body): Promise<string> => {
     try {
-      await journalSignature(desk, 'a', { id: idOf(n), places: signingSlots(network.id, body) })
+      await journalSignature(context, 'a', { id: idOf(n), places: signingSlots(network.id, body) })
       return 'signed'
     } catch (error) {
       return (error as { readonly code: string }).code
@@ -188,11 +188,11 @@ test('S98 a signer never reuses a release number, trust version or draw number',
   t.is(await ask(1, release({})), 'signed')
   t.is(await ask(1, release({})), 'signed', 'the same again')
   t.is(await ask(2, release({ notes: 'other' })), 'EQUIVOCATION', 'one (channel, epoch, seq)')
-  t.is(await ask(3, release({ channel: 'beta' })), 'signed', 'of another channel')
-  t.is(await ask(4, release({ epoch: 2 })), 'signed', 'of another epoch')
+  t.is(await ask(3, release({ channel: 'beta' })), 'signed', 'a different channel')
+  t.is(await ask(4, release({ epoch: 2 })), 'signed', 'a different epoch')
   t.is(await ask(5, trust(2)), 'signed')
   t.is(await ask(6, trust(2)), 'EQUIVOCATION', 'a corrected draft of one version')
-  t.is(await ask(6, trust(3)), 'signed', 'takes the next')
+  t.is(await ask(6, trust(3)), 'signed', 'uses the next number')
   t.is(await ask(7, release({ seq: 2, drawers, drawNumber: 7 })), 'signed')
   t.is(await ask(8, release({ seq: 3, drawers, drawNumber: 7 })), 'EQUIVOCATION', 'one draw number')
   t.is(await ask(8, release({ seq: 3, drawers, drawNumber: 8 })), 'signed')
@@ -206,7 +206,7 @@ test('S100 the seed does not depend on the set of signers', async (t) => {
     t.is(verdictText(await node.take(signed(withValues(drawnRelease(7), 7), signers))), 'admitted')
     seeds.add(toHex(releaseSeed(node.authority.trustState.releases[0]!)))
   }
-  t.is(seeds.size, 1, 'no choice of signers moves it')
+  t.is(seeds.size, 1, 'independent of the choice of signers')
   const node = await nodeOf(drawn)
   const second = drawnRelease(8, { seq: 2 })
   await node.take(
@@ -214,7 +214,7 @@ test('S100 the seed does not depend on the set of signers', async (t) => {
     signed(withValues(second, 8), [1, 2])
   )
   const [b, a] = node.authority.trustState.releases.map((known) => toHex(releaseSeed(known)))
-  t.unlike(a, b, 'two releases in flight are drawn apart')
+  t.unlike(a, b, 'concurrent releases have independent draws')
 })
 
 test('S100 draw values are invalid after the anchor rotates', async (t) => {
@@ -227,7 +227,7 @@ test('S100 draw values are invalid after the anchor rotates', async (t) => {
   t.is(
     verdictText(await node.take(signed(withValues(bare, 7), [1, 2]))),
     'pending DRAW_INVALID',
-    'a path that does not meet the root'
+    'a path that does not hash to the root'
   )
   const values = [5, 6].map((n, i) => drawEntry(bare, n, fresh[i]!, 7))
   t.is(verdictText(await node.take({ ...bare, entries: values })), 'admitted')
@@ -284,7 +284,7 @@ test('S103 flooding the slots of a stolen invite affects only that invite', asyn
   t.alike(
     slots.seats().map(({ certificate }) => toHex(certificate.node)),
     [toHex(nodePair(9_000).key)],
-    'another invite’s node sits where it sat'
+    'a node from another invite keeps its position'
   )
   t.is(slots.clashes().length, 20)
   t.ok(
@@ -312,7 +312,7 @@ test('S103 rejects an out-of-range slot, expired invite or wrong enroller', asyn
   t.is(read({}, { slot: 3 }), 'NOT_CANONICAL', 'slots count from 0')
   const issuedMs = testNowMs - DAY
   t.is(read({ notAfterMs: issuedMs }, { issuedMs }), 'seat')
-  t.is(read({ notAfterMs: issuedMs - 1 }, { issuedMs }), 'NOT_CANONICAL', 'the invite had ended')
-  t.is(read({}, { issuedMs: testNowMs + 6 * 60_000 }), 'CLOCK_SKEW', 'dated ahead of the clock')
+  t.is(read({ notAfterMs: issuedMs - 1 }, { issuedMs }), 'NOT_CANONICAL', 'the invite had expired')
+  t.is(read({}, { issuedMs: testNowMs + 6 * 60_000 }), 'CLOCK_SKEW', 'dated in the future')
   t.is(read({ enrol: keyOf(5) }, {}), 'NOT_ELIGIBLE', 'not an enrol key')
 })

@@ -34,15 +34,15 @@ function fleet(nodes: number, operatorOf: (hex: string) => string = () => 'one')
   const policy = compilePlan(preset, { nodes })
   const release = makeRelease(network.id, { head: headUnder(1, network.id, testNowMs), policy })
   const statement = signRelease(network.id, release)
-  let believed = emptyTrustState(network.id)
+  let trustState = emptyTrustState(network.id)
   for (const item of [network.first, statement]) {
-    const verdict = admit(believed, item, nowMs)
-    if (verdict.tag === 'admitted') believed = verdict.trustState
+    const verdict = admit(trustState, item, nowMs)
+    if (verdict.tag === 'admitted') trustState = verdict.trustState
   }
   const id = idOfStatement(statement)
   const seatOf = (hex: string): PoolSeat => ({ issuedMs: 0, operator: operatorOf(hex), lag: 0 })
-  const pool = new Pool(believed, { verify: () => true, seatOf })
-  const rollout = rolloutsOf(believed).get(toHex(id))!
+  const pool = new Pool(trustState, { verify: () => true, seatOf })
+  const rollout = rolloutsOf(trustState).get(toHex(id))!
   const submit = (key: Bytes, body: EvidenceBody, place: { stage: number; seq: number }) => {
     const draft = { subject: id.slice(0, 16), interval: 0, ttlS: 0, body, ...place }
     const bare = encodeEvidence(network.id, key, Math.floor(nowMs / 1_000), draft)
@@ -85,7 +85,7 @@ test('S105 a minority that signs "completed" for a halted release changes nothin
   t.alike(ctx.pool.verdicts(ctx.hex), { tag: 'halted', stage: 2, voters: 30 })
 })
 
-test('S105 two verdicts of one slot cancel it', (t) => {
+test('S105 two verdicts from one slot invalidate the slot', (t) => {
   const ctx = fleet(5_000)
   const drawn = voters(ctx, 16)
   drawn.forEach((key) => vote(ctx, key, 'completed', 18))
@@ -103,11 +103,11 @@ test('S105 the verdict is the highest stage that a majority has reached', (t) =>
   t.alike(
     ctx.pool.verdicts(ctx.hex),
     { tag: 'stage', stage: 7, voters: 20 },
-    'a later stage replaces'
+    'a later stage replaces the earlier one'
   )
 })
 
-test('S105 below sixteen nodes absent slots count against', (t) => {
+test('S105 below sixteen nodes, absent slots count against the majority', (t) => {
   const ctx = fleet(10)
   const keys = Array.from({ length: 6 }, (_, i) => keyOf(i))
   keys.slice(0, 5).forEach((key) => vote(ctx, key, 'completed'))
@@ -158,7 +158,7 @@ test('S102 false failure reports from one operator do not halt a release', (t) =
   const ctx = fleet(5_000, tenth)
   reportStage(ctx, (hex) => tenth(hex) === 'operator-3')
   const fold = ctx.pool.fold(ctx.hex)
-  t.ok(fold.failed > 3, `${fold.failed} of ${fold.n} treated nodes say they failed`)
+  t.ok(fold.failed > 3, `${fold.failed} of ${fold.n} treated nodes report failure`)
   t.is(fold.x, 1, 'one per cent of the arm counts, and at least one node')
   t.ok(evaluateGate(fold, ctx.rollout).haltLg < thresholds(ctx.rollout).halt)
   const unlabelled = fleet(5_000)
@@ -174,6 +174,6 @@ test('S102 a crash reported by every operator halts the release', (t) => {
   const ctx = fleet(5_000, tenth)
   reportStage(ctx, () => true)
   const fold = ctx.pool.fold(ctx.hex)
-  t.is(fold.x, fold.failed, 'the typical operator sees it: nothing is capped')
+  t.is(fold.x, fold.failed, 'failures seen by the typical operator are not capped')
   t.ok(evaluateGate(fold, ctx.rollout).haltLg >= thresholds(ctx.rollout).halt)
 })

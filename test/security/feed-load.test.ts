@@ -61,7 +61,7 @@ test('S27 junk leaves memory flat, and a dropped feed costs no more bytes', asyn
   }
   await until(() => node.alarms.length === 1)
   t.ok(peak < 8 * MIB, `${Math.round(peak / KIB)} KiB more for 16 MiB of junk`)
-  t.is(node.read.blocks, feedJunkBlocksMax, 'not one more is looked at')
+  t.is(node.read.blocks, feedJunkBlocksMax, 'no further blocks are read')
   await until(() => owner.core.peers.length === 0)
   const bytes = wire.bytes.value
   await owner.core.append(batch(256))
@@ -104,7 +104,7 @@ test('S28 a maximum-size block is not retained in memory', async (t) => {
   t.is(node.read.blocks, 0)
   await until(() => owner.core.peers.length === 0)
   await until(() => inUse() - before < 8 * MIB)
-  t.pass('nothing of it stays in memory')
+  t.pass('no junk is retained in memory')
 })
 
 test('S30 withheld blocks delay neither other feeds nor shutdown', async (t) => {
@@ -120,9 +120,9 @@ test('S30 withheld blocks delay neither other feeds nor shutdown', async (t) => 
   link(t, asStore(owner), node)
   link(t, other, node)
   await until(() => node.read.blocks === 1)
-  t.is(node.store.feeds()[1]?.length, 1, 'the other feed is through')
+  t.is(node.store.feeds()[1]?.length, 1, 'the other feed is fully read')
   await until(() => node.read.blocks === 2)
-  t.alike(node.alarms, [], 'two holes passed over, the third block read')
+  t.alike(node.alarms, [], 'two gaps are skipped and the third block is read')
   await node.store.close()
   t.pass('close does not wait for blocks')
 })

@@ -65,7 +65,7 @@ const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
 
 const asStore = (owner: { readonly store: object }): TestStore => owner as TestStore
 
-test('S29 a fresh node that meets both branches still gets every statement', async (t) => {
+test('S29 a new node that sees both branches still receives every statement', async (t) => {
   const dir = await t.tmp()
   const network = actNetwork([5], { feeds: [forkedFeed] })
   const { first, release, pause } = network.statements
@@ -96,7 +96,7 @@ test('S29 a fresh node that meets both branches still gets every statement', asy
   )
   await until('the fork is seen where both branches meet', () => fresh.alarms.length > 0)
   t.is(fresh.alarms[0]?.code, 'FEED_FORK')
-  t.ok(fresh.alarms[0]!.text.includes(toZ32(forkedFeed)), 'and the feed is named')
+  t.ok(fresh.alarms[0]!.text.includes(toZ32(forkedFeed)), 'the feed is reported')
   t.is(fresh.store.feeds()[0]?.state, 'forked')
 })
 

@@ -69,8 +69,8 @@ async function assertBlocked(
   await again.store.openFeeds([feed])
   await again.store.openFeeds([feed])
   const shut = { key: feed, state, isDead: false, length: 0, peers: 0 }
-  t.alike(again.store.feeds(), [shut], 'it is still named')
-  t.is(alarms.length, 1, 'once after a start')
+  t.alike(again.store.feeds(), [shut], 'the feed is still reported')
+  t.is(alarms.length, 1, 'reported once after each start')
   t.ok(alarms[0]!.text.startsWith(`feed ${toZ32(feed)}: `), 'the alarm names the feed')
   t.ok(
     again.log.some(({ event, facts }) => event === 'feed-shut' && facts?.['feed'] === toHex(feed))
@@ -112,7 +112,7 @@ test('S29 a fork blocks only that feed and prints nothing to stdout', async (t) 
   t.alike(printed, [])
   t.ok(
     node.log.some(({ event }) => event === 'hypercore'),
-    'it is a log event'
+    'an event is logged'
   )
   const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
@@ -137,7 +137,7 @@ test('S27 a feed of junk is ignored after 4,096 blocks without a useful one', as
   await assertBlocked(t, node, 'junk')
 })
 
-test('S28 a block above 64 KiB is not handed on, and the feed is ignored', async (t) => {
+test('S28 a block above 64 KiB is dropped and its feed is ignored', async (t) => {
   const dir = await t.tmp()
   const owner = await rogue(t, `${dir}/owner`)
   await owner.core.append([fromText('one'), new Uint8Array(15 * MIB), fromText('after')])

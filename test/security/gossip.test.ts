@@ -33,7 +33,7 @@ test('S79 a version mismatch closes gossip but keeps replication', async (t) => 
   const [seen] = old.wire.peers()
   t.alike([seen?.protoLow, seen?.protoHigh, seen?.ready], [3, 4, false], 'both ranges are shown')
   t.is(streams.length, 1, 'the stream still replicates')
-  t.is(newer.authority.trustState.held.size, 0, 'nothing passed on the channel')
+  t.is(newer.authority.trustState.held.size, 0, 'nothing was exchanged on the channel')
 })
 
 test('S79 an invalid HELLO closes the connection', async (t) => {
@@ -63,7 +63,7 @@ test('S86 peers over the inbound limit are redirected and disconnected', async (
   t.alike(byes(rogue), [BYE.full])
   t.ok(
     rogue.frames.some(({ number }) => number === FRAME.exchange),
-    'others are named'
+    'other peers are suggested'
   )
   t.is(node.wire.peers().filter(({ outbound }) => !outbound).length, 2)
   const other = await makeNode(t, network)
@@ -80,18 +80,14 @@ test('S114 three rejects ban a peer but not the statements it sent', async (t) =
   rogue.channel.send(FRAME.auth, network.second)
   rogue.channel.send(FRAME.push, encodePush([Uint8Array.of(0xff, 1)]))
   await until('two rejects', () => rejects(node.events) === 2)
-  t.is(
-    node.authority.trustState.trust?.body.version,
-    1,
-    'unasked AUTH is a reject, not a statement'
-  )
+  t.is(node.authority.trustState.trust?.body.version, 1, 'an unsolicited AUTH is rejected')
   rogue.channel.send(FRAME.want, alloc(1_000).fill(0xfd))
   await until('banned', () => rogue.gone)
   t.alike(byes(rogue), [BYE.banned])
   const honest = await makeNode(t, network, { knows: [network.first, network.second] })
   const both = await makeNode(t, network, { peers: [address, honest.wire.address()!] })
   await until('second trust', () => sameTrustState(node, honest) && sameTrustState(both, honest))
-  t.pass('the ban reaches the connection only')
+  t.pass('the ban applies only to the connection')
 })
 
 test('S114 a flood is rate-limited while honest peers are served', async (t) => {
@@ -105,7 +101,7 @@ test('S114 a flood is rate-limited while honest peers are served', async (t) => 
   }
   const honest = await makeNode(t, network, { peers: [node.wire.address()!] })
   await until('an honest peer is served meanwhile', () => sameTrustState(node, honest))
-  t.ok(node.pool.items.size <= 300, `${node.pool.items.size} of 6000 looked at`)
+  t.ok(node.pool.items.size <= 300, `${node.pool.items.size} of 6000 examined`)
   t.is(rejects(node.events), 0)
   t.is(rogue.gone, false)
 })
@@ -141,7 +137,7 @@ test('malformed frames never make a handler throw', async (t) => {
     for (const byte of [0, 1, 0x7f, 0xfd, 0xff]) rogue.channel.send(number, alloc(99).fill(byte))
     await until('judged', () => rogue.gone)
   }
-  t.is(node.wire.peers().length, 0, 'each was sent away after three')
+  t.is(node.wire.peers().length, 0, 'each was disconnected after three rejects')
   const honest = await makeNode(t, network, { peers: [node.wire.address()!] })
   await until('the node lives', () => sameTrustState(node, honest))
   t.is(handlerFaults(node.events), 0)
@@ -160,7 +156,7 @@ test('S113 a members-only network sends non-members only HELLO and BYE', async (
   const address = node.wire.address()!
   const rogue = await dialAsRogue(t, network, { address })
   const member = await makeNode(t, network, { knows, peers: [address], ...certified('n1', 1) })
-  // A newcomer with an invite has no trust yet and shows its certificate all the same.
+  // A new node with an invite presents its certificate even though it has no trust yet.
   const newcomer = await makeNode(t, network, { peers: [address], ...certified('n2', 2) })
   await until('members are in', () => node.wire.peers().filter(({ ready }) => ready).length === 2)
   await until('trust', () => sameTrustState(newcomer, node))

@@ -57,7 +57,7 @@ function codeOf(read: () => unknown): string {
 }
 
 const initialState = startStates.find(({ name }) => name === 'trust 1')!.trustState
-const sampleOf = (name: string) => samples.find((one) => one.name === name)!
+const sampleOf = (name: string) => samples.find((sample) => sample.name === name)!
 
 test('S4 an invalid number in a policy is rejected with its path', (t) => {
   const fields: readonly (readonly [string, (value: unknown) => object])[] = [
@@ -70,7 +70,7 @@ test('S4 an invalid number in a policy is rejected with its path', (t) => {
     for (const value of [-1, 1.5, '2', null]) {
       try {
         readPolicyFile({ plan: 'short', ...file(value) }, { nodes: 400 })
-        t.fail(`${path} takes ${String(value)}`)
+        t.fail(`${path} accepts ${String(value)}`)
       } catch (error) {
         if (!isOtaError(error)) throw error
         t.alike([error.code, error.facts['path']], ['POLICY_INVALID', path], String(value))
@@ -89,14 +89,14 @@ interface Signable {
 
 function ofAuthority(name: string): Signable {
   const { statement, signers } = sampleOf(name)
-  const hands = signers.map(person)
+  const keyPairs = signers.map(person)
   return {
     name,
     canonical: statement.canonical,
-    keyPairs: hands,
+    keyPairs,
     takes: (signatures) => {
       const entries = signatures.map((signature, i): Entry => {
-        return { alg: 1, bytes: concat([hands[i]!.key, signature]) }
+        return { alg: 1, bytes: concat([keyPairs[i]!.key, signature]) }
       })
       return admit(initialState, { ...statement, entries }, testNowMs).tag === 'admitted'
     }
@@ -153,8 +153,8 @@ const card: Signable = {
   canonical: cardCanonical(cardFields),
   keyPairs: [person(7)],
   takes: async ([signature]) => {
-    const desk = await contextWith(encodeCard(cardFields, () => signature!))
-    return await readCard(desk, path).then(
+    const context = await contextWith(encodeCard(cardFields, () => signature!))
+    return await readCard(context, path).then(
       () => true,
       () => false
     )
@@ -196,10 +196,10 @@ test('S7 every file reader rejects other file types', async (t) => {
     card: encodeCard(cardFields, (canonical) => sign(canonical, person(7))),
     invite: encodeInviteFile({ invite, seed: alloc(32), join: { version: 1, trustId: network.id } })
   }
-  const readers: Readonly<Record<string, (desk: PublisherContext) => Promise<unknown>>> = {
+  const readers: Readonly<Record<string, (context: PublisherContext) => Promise<unknown>>> = {
     request: ({ disk }) => readRequest(disk, path),
-    answer: (desk) => readAnswers(desk, [path], draft, []),
-    card: (desk) => readCard(desk, path),
+    answer: (context) => readAnswers(context, [path], draft, []),
+    card: (context) => readCard(context, path),
     invite: ({ disk }) => readInvite(disk, path)
   }
   for (const [want, read] of Object.entries(readers)) {
@@ -208,14 +208,14 @@ test('S7 every file reader rejects other file types', async (t) => {
         () => 'taken',
         (error: unknown) => (isOtaError(error) ? error.code : String(error))
       )
-      t.is(result, want === kind ? 'taken' : 'WRONG_TYPE', `${kind} where ${want} is asked for`)
+      t.is(result, want === kind ? 'taken' : 'WRONG_TYPE', `${kind} where ${want} is expected`)
     }
   }
 })
 
-function evaluate(believed: TrustState, bytes: Bytes): AdmissionVerdict | string {
+function evaluate(trustState: TrustState, bytes: Bytes): AdmissionVerdict | string {
   try {
-    return admit(believed, decodeStatement(bytes), testNowMs)
+    return admit(trustState, decodeStatement(bytes), testNowMs)
   } catch (error) {
     if (isOtaError(error)) return error.code
     throw error
@@ -229,16 +229,16 @@ test('S9 rejects every truncation of every statement type', (t) => {
   let prefixes = 0
   for (const { name, statement } of samples) {
     const bytes = wire(statement)
-    const believed = name === 'trust 1' ? emptyTrustState(network.id) : initialState
+    const trustState = name === 'trust 1' ? emptyTrustState(network.id) : initialState
     for (let size = 0; size < bytes.byteLength; size++) {
-      if (isAccepted(evaluate(believed, bytes.subarray(0, size))))
+      if (isAccepted(evaluate(trustState, bytes.subarray(0, size))))
         t.fail(`${size} bytes of ${name}`)
       prefixes++
     }
     t.is(
-      evaluate(believed, concat([bytes, Uint8Array.of(0)])),
+      evaluate(trustState, concat([bytes, Uint8Array.of(0)])),
       'NOT_CANONICAL',
-      `${name} and a byte`
+      `${name} with a trailing byte`
     )
   }
   t.ok(prefixes > 10_000, `${prefixes} prefixes`)
@@ -249,7 +249,7 @@ test('S9 any flipped bit invalidates the quorum', (t) => {
   let flips = 0
   for (const name of ['trust 2', 'release 1', 'abort', 'era', 'revoke', 'type 200']) {
     const bytes = wire(sampleOf(name).statement)
-    t.ok(isAccepted(evaluate(initialState, bytes)), `${name} as it is`)
+    t.ok(isAccepted(evaluate(initialState, bytes)), `${name} unmodified`)
     for (let bit = 0; bit < bytes.byteLength * 8; bit++) {
       const flipped = copy(bytes)
       flipped[bit >> 3]! ^= 1 << (bit & 7)
@@ -265,7 +265,7 @@ test('S9 any flipped bit invalidates the quorum', (t) => {
   for (const code of ['NOT_CANONICAL', 'BAD_SIGNATURE', 'THRESHOLD_NOT_MET']) t.ok(codes.has(code))
 })
 
-test('S9 long integers, bad text, unsorted and doubled lists: each has its code', (t) => {
+test('S9 overlong integers, bad text, unsorted lists and duplicates each have an error code', (t) => {
   const vectors = refusals().filter(({ record }) => record === 'statement')
   for (const { name, hex, code } of vectors) {
     t.is(
@@ -362,14 +362,14 @@ test('S13 the number of signature verifications is bounded', (t) => {
   t.is(
     evaluate(initialState, withEntries(canonical, 100_000, empty)),
     'OVER_LIMIT',
-    'by their size'
+    'rejected by size'
   )
   const claimed = concat([canonical, fromHex('fea0860100'), alloc(50_000)])
-  t.is(evaluate(initialState, claimed), 'OVER_LIMIT', 'by their number, before the first is read')
+  t.is(evaluate(initialState, claimed), 'OVER_LIMIT', 'rejected by count, before any is read')
   t.is(
     evaluate(initialState, withEntries(canonical, 161, empty)),
     'OVER_LIMIT',
-    'none may have so many'
+    'the count exceeds the limit'
   )
   // Five release keys allow ten entries. Eleven are rejected before verification.
   const bad = [1, 2, 3, 4, 5].flatMap((n) => [1, 2].map((salt) => garbageBy(n, salt)))

@@ -50,7 +50,11 @@ test('S20 follows a chain of 1,025 trusts across a restart', async (t) => {
   t.is(node.authority.trustState.trust?.body.version, 513)
   const again = await node.restart()
   t.is(again.authority.trustState.trust?.body.version, 513, 'progress is persisted')
-  t.is(verdictText(await again.take(chain.at(-1)!)), 'refused TRUST_GAP', 'no jump over the rest')
+  t.is(
+    verdictText(await again.take(chain.at(-1)!)),
+    'refused TRUST_GAP',
+    'the remaining versions are not skipped'
+  )
   await again.take(...chain.slice(512, -1))
   t.is(again.authority.trustState.trust?.body.version, 1_025, 'the last one was waiting for it')
 
@@ -81,7 +85,7 @@ test('S20 follows a chain that is requested newest first', async (t) => {
   t.alike(
     versions,
     versions.toSorted((a, b) => a - b),
-    'it never falls, not over a restart either'
+    'the version never decreases, even across a restart'
   )
 })
 
@@ -177,7 +181,11 @@ test('S41 never installs a release older than the installed one', async (t) => {
   t.is(ctx.node.runs(), nameOf(newest), 'offered late and replayed')
   t.is(ctx.store.fetched, fetched, 'nor fetched')
   t.is(await codeOf(ctx.node.apply(nameOf(oldest))), 'ROLLBACK_REFUSED', 'asked for')
-  t.is(await codeOf(ctx.node.apply(nameOf(middle))), 'ROLLBACK_REFUSED', 'it ran here before')
+  t.is(
+    await codeOf(ctx.node.apply(nameOf(middle))),
+    'ROLLBACK_REFUSED',
+    'the release previously ran on this node'
+  )
   const { conditions } = await ctx.node.why(nameOf(oldest))
   t.is(conditions.find(({ id }) => id === 'order')?.ok, false)
 })
@@ -194,7 +202,11 @@ test('S41 aborting the installed release allows a rollback down to its floor', a
   await ctx.deliver(control(newest, { action: 'abort' }))
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(middle))
-  t.is(await codeOf(ctx.node.apply(nameOf(newest))), 'QUARANTINED', 'and not forward again')
+  t.is(
+    await codeOf(ctx.node.apply(nameOf(newest))),
+    'QUARANTINED',
+    'the node does not upgrade again'
+  )
 
   const floored = await startNode(t, oldest)
   await floored.deliver(middle)
@@ -212,7 +224,7 @@ test('S91 a release that lost its quorum keeps running but is not installed', as
   await ctx.deliver(second)
   await ctx.run(HOUR)
   t.is(ctx.authority.trustState.releases.length, 0)
-  t.is(ctx.node.runs(), nameOf(oldest), 'it runs on')
+  t.is(ctx.node.runs(), nameOf(oldest), 'the release keeps running')
   const fresh = await startNode(t, oldest, second)
   await fresh.run(HOUR)
   t.is(fresh.node.runs(), null, 'no fresh install')
@@ -251,7 +263,7 @@ test('S97 a rollback does not require a quorum for the previous release', async 
   t.alike(
     ctx.authority.trustState.releases.map(({ body }) => body.seq),
     [2],
-    'the one before is permitted no more'
+    'the previous release is no longer permitted'
   )
   ctx.machine.tell({ tag: 'unhealthy', slot: slotOf(ctx) })
   await ctx.run(MINUTE)
@@ -267,7 +279,7 @@ test('S97 only a local failure allows a rollback below the floor', async (t) => 
   t.is(ctx.node.runs(), nameOf(fix))
   await ctx.deliver(control(fix, { action: 'abort' }))
   await ctx.run(HOUR)
-  t.is(ctx.node.runs(), nameOf(fix), 'an abort undoes no floor')
+  t.is(ctx.node.runs(), nameOf(fix), 'an abort does not override the floor')
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'), 'an alarm is raised')
   await undo(ctx, fix)
   t.is(ctx.node.runs(), nameOf(fix), 'an explicit undo is refused too')
@@ -277,7 +289,7 @@ test('S97 only a local failure allows a rollback below the floor', async (t) => 
   crashing.machine.broken.add(nameOf(fix))
   await crashing.deliver(fix)
   await crashing.run(HOUR)
-  t.is(crashing.node.runs(), nameOf(oldest), 'its own crash loop does')
+  t.is(crashing.node.runs(), nameOf(oldest), 'a local crash loop overrides the floor')
 })
 
 test('S97 an aborted release with no predecessor keeps running', async (t) => {
@@ -293,7 +305,7 @@ test('S97 an aborted release with no predecessor keeps running', async (t) => {
 
 test('S23 S96 a release under a trust that raised the epoch needs no reset anywhere', async (t) => {
   const ctx = await startNode(t, release(2 ** 32 - 1))
-  t.ok(ctx.node.runs()?.length === 52, 'the highest number there is runs')
+  t.ok(ctx.node.runs()?.length === 52, 'the release with the maximum sequence number runs')
   const second = signTrust(open.id, makeTrust({ version: 2, epoch: 2, membership: 'open' }), [1, 2])
   const head: Release['head'] = headUnder(2, idOfStatement(second), testNowMs)
   const next = release(5, { head, epoch: 2 })

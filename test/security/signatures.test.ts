@@ -47,7 +47,7 @@ test('S1 a statement one signature short is pending until any peer supplies it',
   t.is(verdictText(first), 'pending THRESHOLD_NOT_MET')
   if (first.tag === 'pending') t.alike([first.have, first.need], [1, 2])
   t.is(node.authority.trustState.releases.length, 0)
-  t.is(node.authority.read(idOfStatement(bare)), null, 'never offered to others')
+  t.is(node.authority.read(idOfStatement(bare)), null, 'not offered to peers')
   const second = await node.authority.intake(wire(signed(bare, [3])), 'another carrier')
   t.is(verdictText(second), 'admitted')
   t.is(node.authority.trustState.releases.length, 1)
@@ -59,8 +59,8 @@ test('S2 a repeated signer counts once', async (t) => {
   const twice = { ...bare, entries: [once, once] }
   t.is(verdictText(await node.take(twice)), 'pending THRESHOLD_NOT_MET')
   const { trustState } = node.authority
-  const held = [...trustState.held.values()].find(({ parsed }) => parsed.tag === 'release')
-  t.is(held?.parsed.known.signers.length, 1)
+  const stored = [...trustState.held.values()].find(({ parsed }) => parsed.tag === 'release')
+  t.is(stored?.parsed.known.signers.length, 1)
   // A signer can produce many valid signatures over the same bytes by varying the nonce.
   const other = otherSignature(bare, 1)
   t.ok(verify(bare.canonical, decodeEntry(other)!.signature, keyOf(1)))
@@ -124,11 +124,11 @@ test('S6 a signer removed from the trust no longer counts', async (t) => {
   const roles = { release: { members: [2, 3], threshold: 2 } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
   t.is(verdictText(await node.take(second)), 'admitted')
-  t.is(node.authority.trustState.releases.length, 0, 'also where it was admitted before')
-  const held = node.authority.trustState.held.get(hexOf(idOfStatement(bare)))
-  t.is(held?.status.tag, 'pending')
-  if (held?.parsed.tag === 'release') {
-    t.alike(permission(node.authority.trustState, held.parsed.known), {
+  t.is(node.authority.trustState.releases.length, 0, 'even if previously admitted')
+  const stored = node.authority.trustState.held.get(hexOf(idOfStatement(bare)))
+  t.is(stored?.status.tag, 'pending')
+  if (stored?.parsed.tag === 'release') {
+    t.alike(permission(node.authority.trustState, stored.parsed.known), {
       have: 1,
       need: 2,
       signers: ['p2']
@@ -214,10 +214,10 @@ test('S10 stores and forwards unsupported statements without acting on them', as
     network.id,
     makeRelease(network.id, { seq: 2, ext: [{ tag: 5, bytes: alloc(3) }] })
   )
-  t.is(verdictText(await node.take(hard)), 'kept UNSUPPORTED', 'a critical one')
-  t.is(node.authority.trustState.releases.length, 1, 'is not acted on')
+  t.is(verdictText(await node.take(hard)), 'kept UNSUPPORTED', 'an unknown critical field')
+  t.is(node.authority.trustState.releases.length, 1, 'the statement is not acted on')
   t.ok(node.authority.read(idOfStatement(hard)), 'but spread')
-  t.is(verdictText(await node.take(ofType(200, [1, 2]))), 'admitted', 'a type to be ignored')
+  t.is(verdictText(await node.take(ofType(200, [1, 2]))), 'admitted', 'an ignorable type')
   t.is(verdictText(await node.take(ofType(60, [1, 2]))), 'kept UNSUPPORTED', 'a critical type')
   t.is(verdictText(await node.take(ofType(61, [1]))), 'pending THRESHOLD_NOT_MET', 'needs a quorum')
   t.is(verdictText(await node.take(ofType(201, [66]))), 'refused THRESHOLD_NOT_MET', 'strangers')
@@ -265,7 +265,7 @@ test('S13 rejects too many signatures before verifying any', async (t) => {
   t.is(verdictText(await node.take({ ...bare, entries: six })), 'admitted', '2 x 3 keys still fit')
   const flood = Array.from({ length: 1_000 }, () => entryOf(bare, 1))
   const error = await caught(() => encodeStatement({ ...bare, entries: flood }))
-  t.is(error?.code, 'OVER_LIMIT', 'a writer refuses it')
+  t.is(error?.code, 'OVER_LIMIT', 'the encoder rejects it')
   const longer = alloc(statementBytesMax + 1)
   t.is(verdictText(await node.authority.intake(longer, 'test')), 'refused OVER_LIMIT')
 })

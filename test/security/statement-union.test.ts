@@ -101,9 +101,13 @@ test('S42 two releases with the same number conflict until a higher one arrives'
     const { releases } = node.authority.trustState
     t.is(releases.length, 2)
     for (const known of releases) {
-      t.is(conflictingReleases(node.authority.trustState, known).length, 1, 'each has a rival')
+      t.is(
+        conflictingReleases(node.authority.trustState, known).length,
+        1,
+        'each has a conflicting statement'
+      )
     }
-    t.ok(node.authority.read(idOfStatement(order[0]!)), 'both are spread as proof')
+    t.ok(node.authority.read(idOfStatement(order[0]!)), 'both are gossiped as proof')
     t.ok(node.authority.read(idOfStatement(order[1]!)))
     nodes.push(node)
   }
@@ -141,27 +145,31 @@ test('S65 lifted controls stay lifted when replayed', async (t) => {
 
   const late = await nodeOf(network)
   await late.take(release, resume, abort, pause)
-  t.alike(refusals(late.authority.trustState, releaseId), noRefusals, 'also where it came first')
+  t.alike(refusals(late.authority.trustState, releaseId), noRefusals, 'even if it arrived first')
   t.ok(isLifted(late.authority.trustState, idOfStatement(abort)))
 
   const older = control({ action: 'resume', resume: 1, exclude: [idOf(6)] }, [2, 3])
   await node.take(older)
-  t.is(excludedKeys(node.authority.trustState, releaseId).length, 2, 'equal numbers unite')
+  t.is(
+    excludedKeys(node.authority.trustState, releaseId).length,
+    2,
+    'statements with equal numbers are merged'
+  )
   await node.take(control({ action: 'resume', resume: 3 }))
-  t.is(resumeNumber(node.authority.trustState, releaseId), 3, 'the number only rises')
+  t.is(resumeNumber(node.authority.trustState, releaseId), 3, 'the number only increases')
   t.is(excludedKeys(node.authority.trustState, releaseId).length, 0)
   await node.take(control({ action: 'pause', resume: 0, reason: 'again' }))
-  t.is(refusals(node.authority.trustState, releaseId).paused.length, 1, 'a pause names no number')
+  t.is(refusals(node.authority.trustState, releaseId).paused.length, 1, 'a pause has no number')
 
   // The rotation costs the resume its quorum, but controls already lifted stay lifted.
   const roles = { release: { members: [2, 31, 32], threshold: 2 } }
   await node.take(signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2]))
   t.ok(isLifted(node.authority.trustState, idOfStatement(abort)))
   const again = await node.restart()
-  t.ok(isLifted(again.authority.trustState, idOfStatement(abort)), 'also after a restart')
+  t.ok(isLifted(again.authority.trustState, idOfStatement(abort)), 'unchanged after a restart')
 })
 
-test('S66 a widen outside the signed list is refused, one of an old number is void', async (t) => {
+test('S66 a widen outside the signed list is rejected; one with an old number is ignored', async (t) => {
   const node = await nodeOf(network)
   await node.take(release)
   t.is(
@@ -202,8 +210,8 @@ test('S92 an abort survives rotation but cannot affect releases of a newer trust
   )
   t.is(verdictText(await node.take(forged)), 'admitted', 'k keys of the trust it names')
   const untouched = refusals(node.authority.trustState, idOfStatement(newer))
-  t.alike(untouched.aborted, [], 'but a release of a newer trust is out of its reach')
-  t.ok(signedDateMs(node.authority.trustState) <= testNowMs, 'nor does it move the time')
+  t.alike(untouched.aborted, [], 'a release under a newer trust is unaffected')
+  t.ok(signedDateMs(node.authority.trustState) <= testNowMs, 'the time is unchanged')
   const lift = { action: 'resume' as const, resume: 1, lifts: [idOfStatement(abort)] }
   t.is(verdictText(await node.take(control(lift, [1, 2]))), 'pending THRESHOLD_NOT_MET')
   t.is(refusals(node.authority.trustState, releaseId).aborted.length, 1)
@@ -231,7 +239,7 @@ test('S99 stores at most sixteen drafts per signer and none from unknown keys', 
   t.is(verdictText(await node.take(draft(50, [66]))), 'refused THRESHOLD_NOT_MET')
   for (let seq = 101; seq <= 110; seq++) await node.take(draft(seq, [2]))
   t.is(pending(), 26, 'one signer cannot crowd out another')
-  t.is(node.authority.list().length, 1, 'and none of them is offered to others')
+  t.is(node.authority.list().length, 1, 'not offered to peers')
   const outcomes = node.events.filter(({ event }) => event === 'authority.refused').length
   await node.take(draft(3, [1]))
   t.is(node.events.filter(({ event }) => event === 'authority.refused').length, outcomes, 'once')
@@ -256,7 +264,7 @@ test('S100 a draw value is bound to its release, and the seed never changes', as
   const bare = drawnRelease(7)
   t.is(verdictText(await node.take(signed(bare, [1, 2]))), 'pending DRAW_INCOMPLETE')
   const wrong = { ...bare, entries: [drawEntry(bare, 5, anchors[0]!, 6)] }
-  t.is(verdictText(await node.take(wrong)), 'pending DRAW_INVALID', 'a path of another number')
+  t.is(verdictText(await node.take(wrong)), 'pending DRAW_INVALID', 'a path for a different number')
   const pasted = drawEntry(drawnRelease(7, { notes: 'ground' }), 5, anchors[0]!, 7)
   await node.take({ ...bare, entries: [pasted] })
   t.is(node.authority.trustState.releases.length, 0, 'a value pasted from another release')
@@ -290,9 +298,9 @@ test('S101 one draw number under two releases: the higher order is refused', asy
     await node.take(...order)
     t.is(node.authority.trustState.releases.length, 1)
     t.ok(equal(node.authority.trustState.releases[0]!.id, idOfStatement(low)))
-    const held = node.authority.trustState.held.get(toHex(idOfStatement(high)))
-    t.is(held?.status.tag === 'kept' && held.status.code, 'DRAW_REUSED')
-    t.ok(node.authority.read(idOfStatement(high)), 'both are the proof')
+    const stored = node.authority.trustState.held.get(toHex(idOfStatement(high)))
+    t.is(stored?.status.tag === 'kept' && stored.status.code, 'DRAW_REUSED')
+    t.ok(node.authority.read(idOfStatement(high)), 'both are kept as proof')
   }
   const node = await nodeOf(drawn)
   await node.take(low)
@@ -320,7 +328,7 @@ test('S103 two nodes in one slot are both absent, and a revoked slot is refused'
     makeMembership({ network: foundNetwork({ name: 'elsewhere' }).id, slot: 0, node: 4 })
   ]
   t.alike(
-    bad.map((one) => verdictText(verifyMembership(trustState, one, testNowMs) as never)),
+    bad.map((item) => verdictText(verifyMembership(trustState, item, testNowMs) as never)),
     ['refused NOT_ELIGIBLE', 'refused WRONG_NETWORK']
   )
   const forged = at(2, 7)
@@ -341,6 +349,6 @@ test('S103 two nodes in one slot are both absent, and a revoked slot is refused'
   const roles = { enrol: { members: [14] } }
   await node.take(signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2]))
   slots.setTrustState(node.authority.trustState)
-  t.is(slots.seats().length, 0, 'a trust without the enroller ends all it invited')
+  t.is(slots.seats().length, 0, 'removing an enroller from the trust invalidates all its invites')
   t.is(node.authority.trustState.revokes.length, 0)
 })

@@ -83,7 +83,11 @@ test('S16 versions can be skipped only if the old roots signed', async (t) => {
   t.is(verdictText(await node.take(jump)), 'admitted', 'from 1 to 7 at once')
   t.is(versionOf(node), 7)
   const gap = signTrust(network.id, trustOf(9, [14, 15, 16]), [14, 15])
-  t.is(verdictText(await node.take(gap)), 'pending TRUST_GAP', 'kept: 14 is a root today')
+  t.is(
+    verdictText(await node.take(gap)),
+    'pending TRUST_GAP',
+    'kept because 14 is a current root key'
+  )
   t.is(versionOf(node), 7)
   const asked = node.authority.wants([
     { type: 1, id: idOfStatement(gap), a: 9, b: 0, sigs: 2 },
@@ -96,7 +100,7 @@ test('S16 versions can be skipped only if the old roots signed', async (t) => {
       sigs: 3
     }
   ])
-  t.is(asked.length, 1, 'the missing one is asked for, the others are here')
+  t.is(asked.length, 1, 'only the missing trust is requested')
   await node.take(signTrust(network.id, trustOf(8, [2, 14, 15]), [2, 14]))
   t.is(versionOf(node), 9)
 })
@@ -108,11 +112,17 @@ test('S17 a trust fork lasts until a later trust satisfies both branches', async
   await node.take(left)
   t.is(verdictText(await node.take(right)), 'kept TRUST_FORK')
   t.alike(idsOf(node.authority.trustState.fork), idsOf([left, right]), 'both are known')
-  t.ok(equal(node.authority.trustState.trust!.id, idOfStatement(left)), 'the adopted one stays')
-  t.ok(node.authority.read(idOfStatement(right)), 'both are spread as proof')
+  t.ok(
+    equal(node.authority.trustState.trust!.id, idOfStatement(left)),
+    'the adopted trust is retained'
+  )
+  t.ok(node.authority.read(idOfStatement(right)), 'both are gossiped as proof')
   t.ok(node.events.some(({ facts }) => facts['code'] === 'TRUST_FORK'))
   const restarted = await node.restart()
-  t.ok(equal(restarted.authority.trustState.trust!.id, idOfStatement(left)), 'also after a restart')
+  t.ok(
+    equal(restarted.authority.trustState.trust!.id, idOfStatement(left)),
+    'unchanged after a restart'
+  )
   t.is(restarted.authority.trustState.fork.length, 2)
 
   const mirrored = await nodeOf(network)
@@ -129,7 +139,7 @@ test('S17 a trust fork lasts until a later trust satisfies both branches', async
   await late.take(left, right)
   t.is(versionOf(late), 0)
   await late.take(network.first)
-  t.is(late.authority.trustState.fork.length, 2, 'a newcomer sees both')
+  t.is(late.authority.trustState.fork.length, 2, 'a new node sees both')
   await late.take(healing)
   t.is(versionOf(late), 3)
   t.is(late.authority.trustState.fork.length, 0)
@@ -142,7 +152,7 @@ test('S17 retired keys cannot fork a node that has a later trust', async (t) => 
     signTrust(network.id, trustOf(3, [11, 12, 13]), [11, 12])
   )
   t.is(versionOf(node), 3)
-  // All roots of trust 1 are stolen, long after.
+  // All root keys of trust 1 are stolen long after it was replaced.
   for (const version of [2, 3]) {
     const forged = signTrust(network.id, trustOf(version, [1, 2, 3]), [1, 2, 3])
     t.is(verdictText(await node.take(forged)), 'refused THRESHOLD_NOT_MET')
@@ -197,7 +207,7 @@ test('S21 S22 only the expiry of the latest trust matters', async (t) => {
   t.absent(isTrustExpired(node.authority.trustState, testNowMs))
 })
 
-test('S23 a raised epoch beats any number that stolen keys could sign', async (t) => {
+test('S23 a higher epoch outranks any sequence number signed with stolen keys', async (t) => {
   const stolen = signRelease(network.id, makeRelease(network.id, { seq: 2 ** 32 - 1 }))
   const node = await nodeOf(network)
   await node.take(stolen)
@@ -345,7 +355,7 @@ test('S96 a release waits for its trust, and earlier epochs are rejected', async
   t.is(verdictText(await node.take(signRelease(network.id, lying))), 'refused BAD_TRUST')
 })
 
-test('S96 numbering goes on across a routine rotation', async (t) => {
+test('S96 numbering continues across a routine rotation', async (t) => {
   const node = await nodeOf(network)
   const before = signRelease(network.id, makeRelease(network.id, { seq: 58 }))
   const second = signTrust(network.id, trustOf(2, [1, 2, 11]), [1, 2])

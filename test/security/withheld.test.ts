@@ -38,7 +38,7 @@ const listOnly = (authority: Authority): GossipAuthority => ({
   read: () => null
 })
 
-/** Counts how often its list is asked for. */
+/** Counts requests for its statement list. */
 function counting(lists: { count: number }): (authority: Authority) => GossipAuthority {
   return (authority) => ({
     ...withholding(authority),
@@ -70,7 +70,7 @@ async function surrounded(t: TestContext, network: ActNetwork) {
   for (const list of lists) hiders.push(await actNode(t, network, { knows, shows: counting(list) }))
   const node = await actNode(t, network, { knows, peers: hiders.map(addressOf) })
   await waitForPeers(node, 2)
-  /** Waits until each has been asked for its list once more than at the last call. */
+  /** Waits until each peer has received another list request since the last call. */
   let before = lists.map(({ count }) => count)
   const asked = async (label: string): Promise<void> => {
     await until(label, () => lists.every(({ count }, index) => count > before[index]!))
@@ -89,7 +89,7 @@ async function beaconOf(network: ActNetwork, ...more: readonly Uint8Array[]) {
 test('S44 a withheld control is fetched from an honest peer', async (t) => {
   const network = actNetwork()
   const { node, knows, hiders } = await surrounded(t, network)
-  t.absent(paused(node, network), 'all peers agree, and nothing is missing to be seen')
+  t.absent(paused(node, network), 'all peers agree, so nothing appears to be missing')
   const honest = await actNode(t, network, {
     knows: [...knows, network.statements.pause],
     peers: [addressOf(node)]

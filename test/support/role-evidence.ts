@@ -19,9 +19,9 @@ export function trustStateWith(
   return [network.first, ...statements].reduce(applyStatement, emptyTrustState(network.id))
 }
 
-export function applyStatement(believed: TrustState, statement: Statement): TrustState {
-  const verdict = admit(believed, statement, testNowMs)
-  return ('trustState' in verdict ? verdict.trustState : null) ?? believed
+export function applyStatement(trustState: TrustState, statement: Statement): TrustState {
+  const verdict = admit(trustState, statement, testNowMs)
+  return ('trustState' in verdict ? verdict.trustState : null) ?? trustState
 }
 
 interface RecordSpec {

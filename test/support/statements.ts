@@ -118,7 +118,7 @@ function makeRoles(
 
 function makeMember(n: number, role: RoleName, anchors: readonly DrawAnchor[]): Member {
   const key = keyOf(n)
-  const anchor = anchors.find((one) => equal(one.key, key))
+  const anchor = anchors.find((item) => equal(item.key, key))
   return {
     key,
     label: `p${n}`,
@@ -158,7 +158,9 @@ export function foundNetwork(spec: TrustSpec = {}): TestNetwork {
   const trust = makeTrust(spec)
   const { bytes } = encodeBody({ tag: 'trust', trust })
   const canonical = encodeCanonical(zeroNetworkId, 1, bytes)
-  const listed = new Set(trust.roles.flatMap(({ members }) => members.map((one) => one.label)))
+  const listed = new Set(
+    trust.roles.flatMap(({ members }) => members.map((member) => member.label))
+  )
   const signers = [...listed].map((label) => Number(label.slice(1)))
   const bare = { network: zeroNetworkId, type: 1, body: bytes, canonical, entries: [] }
   return { id: statementId(canonical), trust, first: signed(bare, signers) }

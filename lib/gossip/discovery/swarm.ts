@@ -128,7 +128,7 @@ export class OwnedSwarm implements SwarmAdapter {
     await this.#open(this.#instance, onError)
   }
 
-  /** Looks the topic up again. */
+  /** Repeats the topic lookup. */
   refresh(onError: (error: unknown) => void): void {
     this.#instance.topics.refresh(onError)
   }

@@ -12,7 +12,7 @@ export interface BaselineSizes {
   readonly tar: number
   /** The whole new release. */
   readonly zstd: number | null
-  /** 19, or 9 for what is too large to wait for. */
+  /** Level 19, or 9 for inputs that would take too long. */
   readonly zstdLevel: number
   /** Only files that the old release does not have, in a tar. */
   readonly dedupe: number | null

@@ -57,9 +57,9 @@ export async function measure(
   const patch = join(scratch, 'patch')
   const { old, now } = trees
   try {
-    const yard = await measureBaselines(pair, trees)
-    const making = (await runWorker('make', [old, now, patch])) as MakeCost
-    const isLarge = yard.tar >= largeFrom
+    const baselines = await measureBaselines(pair, trees)
+    const makeStats = (await runWorker('make', [old, now, patch])) as MakeCost
+    const isLarge = baselines.tar >= largeFrom
     const into = join(scratch, 'applied')
     const base = await copyReadOnly(old, join(scratch, 'base'))
     const applying = (await runWorker('apply', [base, now, patch, into])) as ApplyCost
@@ -73,7 +73,7 @@ export async function measure(
         ])) as Published)
     const isSmall = !isPatchOnly && !isLarge
     const identities = isSmall ? await identitiesOf(now, join(scratch, 'copy')) : []
-    return { pair, yard, making, applying, published, identities }
+    return { pair, yard: baselines, making: makeStats, applying, published, identities }
   } catch (error) {
     return error instanceof CommandFailed ? error.message : String(error)
   } finally {

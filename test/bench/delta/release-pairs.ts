@@ -17,7 +17,7 @@ export interface ReferenceSizes {
   readonly ours: number
   /** HDiffPatch 4.12.0, the smaller of whole-tar and per-file. */
   readonly hdiff: number
-  /** FastCDC at 64 KiB, each chunk zstd -19: target T5. */
+  /** Target size: FastCDC at 64 KiB, each chunk compressed with zstd -19. */
   readonly cdc?: number
 }
 

@@ -51,21 +51,21 @@ const smallSampleNodes = 2_000
 export function simulateRollout(
   policy: Policy,
   rates: Rates,
-  judge: CanaryAnalysis,
-  dice: SeededRandom
+  analysis: CanaryAnalysis,
+  random: SeededRandom
 ): RolloutResult {
   const { list, nodes } = computeBands(policy)
   let failed = 0
   const counting: CanaryAnalysis = {
-    begin: (band, again) => judge.begin(band, again),
+    begin: (band, again) => analysis.begin(band, again),
     hear: (batch) => {
       failed += batch.x
-      return judge.hear(batch)
+      return analysis.hear(batch)
     },
-    isSafe: (stepPpm) => judge.isSafe(stepPpm)
+    isSafe: (stepPpm) => analysis.isSafe(stepPpm)
   }
   for (const band of list) {
-    const context = { nodes, rates, judge: counting, random: dice, next: list[band.stage] }
+    const context = { nodes, rates, judge: counting, random, next: list[band.stage] }
     const verdict = runStage(band, context)
     const isQuiet = failed === 0 && nodes < smallSampleNodes
     const ended = verdict === 'stalled' && isQuiet ? 'go' : verdict
@@ -112,12 +112,12 @@ function drawBatch({ rates, random }: StageContext, nT: number, nC: number): Rep
 }
 
 /** Samples a binomial from geometric gaps, using one random number per failure. */
-export function failures(n: number, rate: number, dice: SeededRandom): number {
+export function failures(n: number, rate: number, random: SeededRandom): number {
   if (rate <= 0) return 0
   if (rate >= 1) return n
   const well = Math.log1p(-rate)
   let out = 0
-  let at = Math.floor(Math.log1p(-dice.next()) / well)
-  for (; at < n; at += 1 + Math.floor(Math.log1p(-dice.next()) / well)) out++
+  let at = Math.floor(Math.log1p(-random.next()) / well)
+  for (; at < n; at += 1 + Math.floor(Math.log1p(-random.next()) / well)) out++
   return out
 }

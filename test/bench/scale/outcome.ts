@@ -1,7 +1,7 @@
 /** Propagation results for one statement. */
 export interface Outcome {
   readonly nodes: number
-  /** Milliseconds from its publication until each node had it; infinite where it never came. */
+  /** Milliseconds from publication to delivery per node; Infinity if never delivered. */
   readonly arrivedMs: Float64Array
   /** The largest hop count from the author. */
   readonly hops: number

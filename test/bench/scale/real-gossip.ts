@@ -73,7 +73,7 @@ export interface GossipRunOptions {
  * Propagates one statement through the real `Broadcast` and `AntiEntropy`, in memory and in
  * simulated time. Every frame is encoded, counted and decoded.
  */
-export function runRealGossip(graph: Graph, dice: Random, options: GossipRunOptions): Outcome {
+export function runRealGossip(graph: Graph, random: Random, options: GossipRunOptions): Outcome {
   const queue = new EventQueue<() => void>()
   const clock = clockOf(queue)
   const arrivedMs = new Float64Array(graph.nodes).fill(Infinity)
@@ -85,7 +85,7 @@ export function runRealGossip(graph: Graph, dice: Random, options: GossipRunOpti
       arrivedMs[node] = queue.nowMs
       hops[node] = sender < 0 ? 0 : (hops[sender] ?? 0) + 1
     })
-    const hub = hubOf(clock, dice, pool)
+    const hub = hubOf(clock, random, pool)
     const spread = new Broadcast(hub, (_peer, reason) => {
       throw new Error(reason)
     })
@@ -98,7 +98,7 @@ export function runRealGossip(graph: Graph, dice: Random, options: GossipRunOpti
   const deliver = (from: number, to: number, frame: Frame): void => {
     bytes += frame.bytes.byteLength
     if (options.loses?.(from, to, queue.nowMs) === true) return
-    queue.at(queue.nowMs + hopMs(dice.next()), () => {
+    queue.at(queue.nowMs + hopMs(random.next()), () => {
       sender = from
       const peer = ends[to]?.get(from)
       const parts = nodes[to]?.parts
@@ -153,10 +153,10 @@ export function clockOf(queue: EventQueue<() => void>): Clock {
 }
 
 /** A minimal gossip context for evidence. */
-export function hubOf(clock: Clock, dice: Random, pool: EvidencePool): GossipContext {
+export function hubOf(clock: Clock, random: Random, pool: EvidencePool): GossipContext {
   const hub = {
     clock,
-    random: dice,
+    random,
     pool,
     log: () => undefined,
     scaled: (ms: number) => ms,

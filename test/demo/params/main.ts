@@ -28,7 +28,9 @@ process.exitCode = await runDemo(reporter, options, async ({ root, bootstrap }) 
   const ceremony = await Ceremony.create(root, bootstrap)
   await ceremony.invite(nodes)
   const fleet = await Fleet.prepare({ root, nodes, inviteFile: ceremony.inviteFile, bootstrap })
-  const world = { root, bootstrap, ceremony, fleet }
-  const outcome = await new ParamsScenario(world, (text, facts) => reporter.step(text, facts)).run()
+  const testbed = { root, bootstrap, ceremony, fleet }
+  const outcome = await new ParamsScenario(testbed, (text, facts) =>
+    reporter.step(text, facts)
+  ).run()
   return { outcome, rows: (seconds) => paramsRows(outcome, seconds) }
 })

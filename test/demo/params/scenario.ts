@@ -52,8 +52,8 @@ export class ParamsScenario {
   #label = ''
   #greeting = ''
 
-  constructor(world: TestFleet, report: ReportStep) {
-    this.#world = world
+  constructor(testbed: TestFleet, report: ReportStep) {
+    this.#world = testbed
     this.#report = report
   }
 

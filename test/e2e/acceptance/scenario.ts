@@ -107,7 +107,7 @@ export class Scenario {
     const { cluster, appUid, log } = this.#options
     const loads = this.#loads
     await this.#untilRunning(version)
-    await this.#until(`writes to ${version}`, () => loads.every((one) => one.version === version))
+    await this.#until(`writes to ${version}`, () => loads.every((load) => load.version === version))
     for (const load of loads) await load.verify()
     for (const { status } of cluster.nodes) {
       const app = await readFile(`/proc/${status?.app?.pid}/status`, 'utf8')

@@ -175,64 +175,72 @@ process.on('exit', (code) => { process.exitCode = 9 })
 
 const bad = { skip }
 
-test('a build that fails, hangs, forks, floods or leaves no tree cannot build', bad, async (t) => {
-  const folder = await t.tmp()
-  const cases: readonly (readonly [string, Files, RegExp])[] = [
-    ['fails', { 'build.js': 'console.log("why it is so"); process.exit(3)' }, /ended with 3$/],
-    [
-      'hangs',
-      { 'build.js': 'setInterval(() => 1, 1e6)', [recipeFile]: recipe({ timeout: 1 }) },
-      /took longer than 1 s$/
-    ],
-    [
-      'forks for ever',
-      {
-        'build.sh': 'f() { f | f & }; f; sleep 1000\n',
-        [recipeFile]: recipe({ timeout: 1, steps: [['sh', 'build.sh']] })
-      },
-      /step 1 of 1/
-    ],
-    [
-      'prints a gigabyte',
-      {
-        'build.sh': 'head -c 1000000000 /dev/zero\n',
-        [recipeFile]: recipe({ steps: [['sh', 'build.sh']] })
-      },
-      /printed more than 4194304 bytes$/
-    ],
-    [
-      'takes all memory',
-      {
-        'build.js': 'const all = []; for (;;) all.push(Buffer.alloc(1e7, 1))',
-        [recipeFile]: recipe({ memory: 300_000_000 })
-      },
-      /ended with/
-    ],
-    ['leaves nothing', { 'build.js': '' }, /output "dist" must be a folder: it is not there$/],
-    [
-      'leaves a link to elsewhere',
-      { 'build.js': 'require("fs").symlinkSync("/usr", "dist")' },
-      /it is link$/
-    ],
-    ['asks for a shell', { [recipeFile]: recipe({ steps: [['no-such-tool']] }) }, /ended with 127$/]
-  ]
-  for (const [name, files, pattern] of cases) {
-    const result = await tryBuild(folder, files)
-    t.is(result instanceof OtaError && result.code, 'CANNOT_BUILD', name)
-    t.ok(pattern.test((result as OtaError).message), (result as OtaError).message)
-  }
-  const fifo = await tryBuild(folder, {
-    [recipeFile]: recipe({
-      steps: [
-        ['mkdir', 'dist'],
-        ['mkfifo', 'dist/pipe']
+test(
+  'a build that fails, hangs, forks, floods or produces no tree is reported as failed',
+  bad,
+  async (t) => {
+    const folder = await t.tmp()
+    const cases: readonly (readonly [string, Files, RegExp])[] = [
+      ['fails', { 'build.js': 'console.log("why it is so"); process.exit(3)' }, /ended with 3$/],
+      [
+        'hangs',
+        { 'build.js': 'setInterval(() => 1, 1e6)', [recipeFile]: recipe({ timeout: 1 }) },
+        /took longer than 1 s$/
+      ],
+      [
+        'forks for ever',
+        {
+          'build.sh': 'f() { f | f & }; f; sleep 1000\n',
+          [recipeFile]: recipe({ timeout: 1, steps: [['sh', 'build.sh']] })
+        },
+        /step 1 of 1/
+      ],
+      [
+        'prints a gigabyte',
+        {
+          'build.sh': 'head -c 1000000000 /dev/zero\n',
+          [recipeFile]: recipe({ steps: [['sh', 'build.sh']] })
+        },
+        /printed more than 4194304 bytes$/
+      ],
+      [
+        'takes all memory',
+        {
+          'build.js': 'const all = []; for (;;) all.push(Buffer.alloc(1e7, 1))',
+          [recipeFile]: recipe({ memory: 300_000_000 })
+        },
+        /ended with/
+      ],
+      ['leaves nothing', { 'build.js': '' }, /output "dist" must be a folder: it is not there$/],
+      [
+        'leaves a link to elsewhere',
+        { 'build.js': 'require("fs").symlinkSync("/usr", "dist")' },
+        /it is link$/
+      ],
+      [
+        'asks for a shell',
+        { [recipeFile]: recipe({ steps: [['no-such-tool']] }) },
+        /ended with 127$/
       ]
+    ]
+    for (const [name, files, pattern] of cases) {
+      const result = await tryBuild(folder, files)
+      t.is(result instanceof OtaError && result.code, 'CANNOT_BUILD', name)
+      t.ok(pattern.test((result as OtaError).message), (result as OtaError).message)
+    }
+    const fifo = await tryBuild(folder, {
+      [recipeFile]: recipe({
+        steps: [
+          ['mkdir', 'dist'],
+          ['mkfifo', 'dist/pipe']
+        ]
+      })
     })
-  })
-  const error = await catchError(() => packBuilt(disk, String(fifo), 'linux-x64'))
-  t.is(error.code, 'CANNOT_BUILD')
-  t.ok(error.message.includes('"pipe" is a device, fifo or socket'))
-})
+    const error = await catchError(() => packBuilt(disk, String(fifo), 'linux-x64'))
+    t.is(error.code, 'CANNOT_BUILD')
+    t.ok(error.message.includes('"pipe" is a device, fifo or socket'))
+  }
+)
 
 test('a toolchain mismatch is CANNOT_BUILD and runs no step', { skip }, async (t) => {
   const folder = await t.tmp()

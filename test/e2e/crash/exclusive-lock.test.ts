@@ -40,13 +40,13 @@ async function installed(t: TestContext, warm: number): Promise<Upgraded> {
   const env = { MODULES: join(here, 'node_modules') }
   const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off', env } as const
   process.chdir(join(folder, 'root'))
-  const conductor = await TestDaemon.open(path, { local }).finally(() => process.chdir(here))
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  await conductor.upgrade('good')
-  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const { listens, slots, routed } = await conductor.deployer.view()
+  const daemon = await TestDaemon.open(path, { local }).finally(() => process.chdir(here))
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  await daemon.upgrade('good')
+  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const { listens, slots, routed } = await daemon.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
-  return { conductor, port, before: slots[routed ?? 'a']?.pid }
+  return { conductor: daemon, port, before: slots[routed ?? 'a']?.pid }
 }
 
 function isUpgraded({ op, pointer }: CutoverState): boolean {
@@ -64,7 +64,11 @@ test('the new version loads, then takes the lock, with no connection refused', a
   t.is(await httpGet(port), 'new')
   t.ok((load.answers.get('old') ?? 0) > 0 && (load.answers.get('new') ?? 0) > 0)
   const { slots } = await conductor.deployer.view()
-  t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old one is gone')
+  t.is(
+    [slots.a, slots.b].filter((slot) => slot?.status === 'up').length,
+    1,
+    'the old process has exited'
+  )
 })
 
 test('S74 a crash on trial returns the lock to the old process', async (t) => {

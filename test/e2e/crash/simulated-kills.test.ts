@@ -10,7 +10,7 @@ test('every scenario reaches its expected end without kills', (t) => {
   }
 })
 
-test('a kill at any point, and again in recovery, ends old or new (S67)', (t) => {
+test('a kill at any point, repeated in recovery, leaves the old or new version (S67)', (t) => {
   const tally: CrashTally = { runs: 0, half: 0, faults: [] }
   for (const scenario of upgradeScenarios) {
     killEverywhere(scenario, { alive: [true, false], again: [Infinity, 2] }, tally)

@@ -30,8 +30,8 @@ setInterval(() => undefined, 60_000)
 
 test('an app running as its own user can write only its state', { timeout: 180_000 }, async (t) => {
   if (process.getuid?.() !== 0) return skipTest(t, 'needs root')
-  const world = await OfflinePublisher.create(await t.tmp())
-  const folder = world.signers.file('curious')
+  const publisher = await OfflinePublisher.create(await t.tmp())
+  const folder = publisher.signers.file('curious')
   mkdirSync(folder)
   writeFileSync(join(folder, 'main.cjs'), probeApp)
   const otaJson = {
@@ -46,11 +46,11 @@ test('an app running as its own user can write only its state', { timeout: 180_0
     state: { class: 'none' }
   }
   writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJson))
-  await world.commit('r1', folder)
+  await publisher.commit('r1', folder)
   const app = [`user = "${user.uid}:${user.gid}"`]
-  const machine = await OfflineNode.create(t, world.joinString, { app })
-  await world.signers.must('a', 'export', '-o', world.signers.file('r1.bundle'))
-  const imported = await machine.command('import', world.signers.file('r1.bundle'))
+  const machine = await OfflineNode.create(t, publisher.joinString, { app })
+  await publisher.signers.must('a', 'export', '-o', publisher.signers.file('r1.bundle'))
+  const imported = await machine.command('import', publisher.signers.file('r1.bundle'))
   t.is(imported.exit, 0, imported.stderr)
   machine.run(t)
   const status = await machine.until(({ running, state }) => running !== null && state === 'idle')

@@ -13,19 +13,19 @@ interface OnTrial {
 
 /** Puts the second version on trial, with new data in its migrated state. */
 async function onTrial(t: TestContext, state: object, down = 'tools/down.js'): Promise<OnTrial> {
-  const lab = await StateFixture.open(t)
-  const from = await lab.installFirst({ ada: 'Ada', bob: 'Bob' })
+  const fixture = await StateFixture.open(t)
+  const from = await fixture.installFirst({ ada: 'Ada', bob: 'Bob' })
   const migrate = { run: ['node', 'tools/migrate.js'], down: ['node', down], timeout: 20 }
   const kinds = { users: { is: 'durable' }, profiles: { is: 'durable' } }
   const all = { class: 'snapshot', schema: 2, from: [1], kinds, ...state }
-  await lab.place(release2, 'stateful-2', { change: { state: all, migrate } })
-  t.is((await lab.prepare(2, release2, from)).tag, 'prepared')
-  const sealed = await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
+  await fixture.place(release2, 'stateful-2', { change: { state: all, migrate } })
+  t.is((await fixture.prepare(2, release2, from)).tag, 'prepared')
+  const sealed = await fixture.state.perform({ tag: 'migrate', op: 2, release: release2, from })
   if (sealed.tag !== 'sealed') throw new Error(JSON.stringify(sealed))
   const prev = { ...from, back: 'snapshot' as const }
-  await lab.flip({ op: 2, release: release2, gen: sealed.gen, phase: 'trial', prev })
-  lab.store(release2, sealed.gen).add('eve', 'Eve')
-  return { lab, from, to: { release: release2, gen: sealed.gen } }
+  await fixture.flip({ op: 2, release: release2, gen: sealed.gen, phase: 'trial', prev })
+  fixture.store(release2, sealed.gen).add('eve', 'Eve')
+  return { lab: fixture, from, to: { release: release2, gen: sealed.gen } }
 }
 
 async function migrateDown({ lab, from, to }: OnTrial): Promise<Event> {
@@ -72,12 +72,12 @@ test('a failed down migration is cleaned up and counts as missing', { skip }, as
 })
 
 test('with an unchanged generation only the code is rolled back', async (t) => {
-  const lab = await StateFixture.open(t)
-  const from = await lab.installFirst({ ada: 'Ada' })
-  await lab.place(release2, 'stateful-1')
-  await lab.prepare(2, release2, from)
+  const fixture = await StateFixture.open(t)
+  const from = await fixture.installFirst({ ada: 'Ada' })
+  await fixture.place(release2, 'stateful-1')
+  await fixture.prepare(2, release2, from)
   const to = { release: release2, gen: from.gen }
-  const event = await lab.state.perform({
+  const event = await fixture.state.perform({
     tag: 'down',
     op: 2,
     release: release2,
@@ -86,7 +86,7 @@ test('with an unchanged generation only the code is rolled back', async (t) => {
   })
   t.alike(event, { tag: 'sealed', op: 2, gen: from.gen })
   const prev = { ...from, back: 'code' as const }
-  await lab.flip({ op: 2, ...to, phase: 'trial', prev })
-  await lab.flip({ op: 2, ...from, phase: 'committed', prev: null })
-  t.alike(await lab.home.gens.rejected(), [], 'nothing is left behind')
+  await fixture.flip({ op: 2, ...to, phase: 'trial', prev })
+  await fixture.flip({ op: 2, ...from, phase: 'committed', prev: null })
+  t.alike(await fixture.home.gens.rejected(), [], 'nothing is left behind')
 })

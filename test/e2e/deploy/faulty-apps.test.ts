@@ -48,20 +48,19 @@ const jailed: readonly FaultyApp[] = [
 async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> {
   const { app, reason, after = 'good', local = {} } = faulty
   const path = await home(t)
-  const conductor = await TestDaemon.open(path, { local: { ...noShadow, ...local } })
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  t.is(await tryUpgrade(conductor, after), after)
+  const daemon = await TestDaemon.open(path, { local: { ...noShadow, ...local } })
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  t.is(await tryUpgrade(daemon, after), after)
   // Add data that the migration can lose.
-  if (after === 'stateful1')
-    for (const id of ['ada', 'bob']) await requestApp(conductor, `/${id}`, id)
-  const before = await requestApp(conductor, '/healthz')
-  t.is(await tryUpgrade(conductor, app), after, 'the previous version is active')
-  t.is(await requestApp(conductor, '/healthz'), before, 'and serves')
-  const report = conductor.reports.at(-1)
+  if (after === 'stateful1') for (const id of ['ada', 'bob']) await requestApp(daemon, `/${id}`, id)
+  const before = await requestApp(daemon, '/healthz')
+  t.is(await tryUpgrade(daemon, app), after, 'the previous version is active')
+  t.is(await requestApp(daemon, '/healthz'), before, 'and serves')
+  const report = daemon.reports.at(-1)
   t.is(report?.release, releases[app])
   t.is(report?.reason, reason)
-  t.is(report?.why, 'own', 'it counts against the release')
-  const { quarantine } = await conductor.until(() => true)
+  t.is(report?.why, 'own', 'the failure is attributed to the release')
+  const { quarantine } = await daemon.until(() => true)
   t.ok(
     quarantine.some(
       (entry) => entry.active && entry.release === releases[app] && entry.code === reason
@@ -88,13 +87,13 @@ for (const faulty of jailed) {
 }
 
 test('a version that refuses to stop is killed and replaced', { timeout: 240_000 }, async (t) => {
-  const conductor = await TestDaemon.open(await home(t), { local: noShadow })
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  t.is(await tryUpgrade(conductor, 'stubborn'), 'stubborn')
-  t.is(await requestApp(conductor, '/'), 'stubborn')
-  t.is(await tryUpgrade(conductor, 'good'), 'good')
-  t.is(await requestApp(conductor, '/'), 'good')
-  const { slots } = await conductor.deployer.view()
+  const daemon = await TestDaemon.open(await home(t), { local: noShadow })
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  t.is(await tryUpgrade(daemon, 'stubborn'), 'stubborn')
+  t.is(await requestApp(daemon, '/'), 'stubborn')
+  t.is(await tryUpgrade(daemon, 'good'), 'good')
+  t.is(await requestApp(daemon, '/'), 'good')
+  const { slots } = await daemon.deployer.view()
   const left = [slots.a, slots.b].filter((slot) => slot?.release === releases.stubborn)
-  t.is(left.length, 0, 'nothing of it is left')
+  t.is(left.length, 0, 'no files remain')
 })

@@ -100,6 +100,6 @@ test('S75 a full disk ends neither launcher nor app', { timeout: 180_000 }, asyn
   t.is(
     await httpGet(Number(after.listens['http']?.split(':').at(-1))),
     'good',
-    'after a restart too'
+    'unchanged after a restart'
   )
 })

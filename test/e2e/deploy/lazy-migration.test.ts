@@ -18,7 +18,7 @@ test('a new version serves while its state migrates lazily', options, async (t) 
     ['2', '4'],
     'nothing is moved'
   )
-  t.is(await requestApp(first, '/ids'), 'ada bob eve joe', 'and all is served')
+  t.is(await requestApp(first, '/ids'), 'ada bob eve joe', 'all data is served')
   t.is(await requestApp(first, '/eve'), 'Eve')
   await requestApp(first, '/max', 'Max')
   t.is(await requestApp(first, '/left'), '3', 'a record migrates on access')
@@ -27,16 +27,17 @@ test('a new version serves while its state migrates lazily', options, async (t) 
   const pid = [slots.a, slots.b].find((slot) => slot?.pid)?.pid ?? 0
   process.kill(pid, 'SIGKILL')
   await first.close()
-  const conductor = await daemon(t, path)
-  const answered = async (): Promise<string> => await requestApp(conductor, '/left').catch(() => '')
+  const testDaemon = await daemon(t, path)
+  const answered = async (): Promise<string> =>
+    await requestApp(testDaemon, '/left').catch(() => '')
   for (let left = ''; left !== '3'; left = await answered()) {
     await new Promise((resolve) => setTimeout(resolve, 20))
   }
   t.pass('a crash in between changes nothing')
-  for (let left = 3; left > 0; left--) await requestApp(conductor, '/move', '')
-  t.is(await requestApp(conductor, '/left'), '0')
-  t.is(await requestApp(conductor, '/ids'), 'ada bob eve joe max')
-  t.is(await requestApp(conductor, '/joe'), 'Joe')
+  for (let left = 3; left > 0; left--) await requestApp(testDaemon, '/move', '')
+  t.is(await requestApp(testDaemon, '/left'), '0')
+  t.is(await requestApp(testDaemon, '/ids'), 'ada bob eve joe max')
+  t.is(await requestApp(testDaemon, '/joe'), 'Joe')
 })
 
 test('equal state has one digest on all nodes after a migration', options, async (t) => {

@@ -18,18 +18,18 @@ test(
     const handover = { class: 'exclusive', maxPause: 0.01 }
     await makeTree(folder, 'good', { handover, shadow: { policy: 'require' } })
     const release = 'z'.repeat(52)
-    const laid = new Map<string, CustomRelease>([[release, { folder, kind: 'code' }]])
+    const customReleases = new Map<string, CustomRelease>([[release, { folder, kind: 'code' }]])
     const local = { ...noLocalApp, phoneHome: 'off' } as const
-    const conductor = await TestDaemon.open(await home(t), { laid, local })
-    t.teardown(async () => await conductor.close(), { order: 1 })
-    await conductor.upgrade('good')
-    const { live } = await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-    const pid = (await conductor.deployer.view()).slots[live]?.pid
-    await conductor.upgradeTo(release)
-    const { op, pointer } = await conductor.until((state) => state.op?.reason === 'pause')
+    const daemon = await TestDaemon.open(await home(t), { laid: customReleases, local })
+    t.teardown(async () => await daemon.close(), { order: 1 })
+    await daemon.upgrade('good')
+    const { live } = await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+    const pid = (await daemon.deployer.view()).slots[live]?.pid
+    await daemon.upgradeTo(release)
+    const { op, pointer } = await daemon.until((state) => state.op?.reason === 'pause')
     t.ok((op?.pauseMs ?? 0) > 10, `${op?.pauseMs} ms in its rehearsal`)
     t.is(pointer?.release, releases.good)
-    t.is(await requestApp(conductor, '/'), 'good')
-    t.is((await conductor.deployer.view()).slots[live]?.pid, pid, 'never interrupted')
+    t.is(await requestApp(daemon, '/'), 'good')
+    t.is((await daemon.deployer.view()).slots[live]?.pid, pid, 'never interrupted')
   }
 )

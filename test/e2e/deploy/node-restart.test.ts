@@ -35,23 +35,23 @@ async function launch(
 }
 
 async function openDaemon(t: TestContext, home: string, local = plain): Promise<TestDaemon> {
-  const conductor = await TestDaemon.open(home, { local })
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  return conductor
+  const daemon = await TestDaemon.open(home, { local })
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  return daemon
 }
 
-async function install(conductor: TestDaemon): Promise<void> {
-  await conductor.upgrade('good')
-  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
+async function install(daemon: TestDaemon): Promise<void> {
+  await daemon.upgrade('good')
+  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
 }
 
 /** The app's response once it is healthy. */
-async function answer(conductor: TestDaemon): Promise<string> {
-  await conductor.until(({ slots, live, routed }) => {
+async function answer(daemon: TestDaemon): Promise<string> {
+  await daemon.until(({ slots, live, routed }) => {
     return routed === live && slots[live]?.status === 'healthy'
   })
-  await conductor.deployer.idle()
-  const { listens } = await conductor.deployer.view()
+  await daemon.deployer.idle()
+  const { listens } = await daemon.deployer.view()
   return await httpGet(Number(listens['http']?.split(':').at(-1)))
 }
 
@@ -127,12 +127,12 @@ test('an app with open connections is signalled before the stop timeout', slow, 
   await writeFile(join(folder, 'server.js'), endlessResponseApp)
   const release = 'y'.repeat(52)
   const launcher = await launch(t, home, { stopMs: 10_000 })
-  const laid = new Map([[release, { folder, kind: 'code' } as const]])
-  const conductor = await TestDaemon.open(home, { laid })
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  await conductor.upgradeTo(release)
-  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const { listens } = await conductor.deployer.view()
+  const customReleases = new Map([[release, { folder, kind: 'code' } as const]])
+  const daemon = await TestDaemon.open(home, { laid: customReleases })
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  await daemon.upgradeTo(release)
+  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const { listens } = await daemon.deployer.view()
   await new Promise<void>((resolve) => {
     const port = Number(listens['http']?.split(':').at(-1))
     const request = get({ port, host: '127.0.0.1' }, (response) => {
@@ -141,7 +141,7 @@ test('an app with open connections is signalled before the stop timeout', slow, 
     })
     request.on('error', () => undefined)
   })
-  await conductor.close()
+  await daemon.close()
   await launcher.stop()
   const output = await readFile(join(home, 'log', 'app.log'), 'utf8')
   t.ok(output.includes('asked to end'), 'stopped gracefully')

@@ -29,19 +29,19 @@ class Fixture {
 
   private constructor(
     path: string,
-    laid: ReadonlyMap<string, CustomRelease>,
-    conductor: TestDaemon
+    customReleases: ReadonlyMap<string, CustomRelease>,
+    daemon: TestDaemon
   ) {
     this.#path = path
-    this.#laid = laid
-    this.conductor = conductor
+    this.#laid = customReleases
+    this.conductor = daemon
   }
 
   static async open(t: TestContext, plan: Plan, change: object = {}): Promise<Fixture> {
     const root = await t.tmp()
     const path = join(root, 'home')
     await mkdir(path, { mode: 0o700 })
-    const laid = new Map<string, CustomRelease>()
+    const customReleases = new Map<string, CustomRelease>()
     for (const [letter, params] of Object.entries(plan)) {
       const folder = join(root, letter)
       await makeTree(folder, 'tunable', { version: letter, ...change })
@@ -51,12 +51,16 @@ class Fixture {
       if (isCode) await rm(file)
       else await writeFile(file, JSON.stringify(params))
       const trialMs = 'failing' in Object(params) ? 120_000 : 0
-      laid.set(letter.repeat(52), { folder, kind: isCode ? 'code' : 'params', trialMs })
+      customReleases.set(letter.repeat(52), { folder, kind: isCode ? 'code' : 'params', trialMs })
     }
     const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
     await launcher.start()
     t.teardown(async () => await launcher.stop(), { order: 10 })
-    const fixture = new Fixture(path, laid, await TestDaemon.open(path, { laid }))
+    const fixture = new Fixture(
+      path,
+      customReleases,
+      await TestDaemon.open(path, { laid: customReleases })
+    )
     t.teardown(async () => await fixture.conductor.close(), { order: 1 })
     return fixture
   }

@@ -42,7 +42,7 @@ test('the shadow runs on the result of the rehearsed migration', slow, async (t)
   const moved = await fixture.shadow('app', { from, phoneHome: 'off' }, { state })
   t.is(moved.report?.output, 'migrated\n')
   t.alike(calls, ['app', 'alice'])
-  t.alike(moved.report?.written, [], 'the live state was left alone')
+  t.alike(moved.report?.written, [], 'the live state is unchanged')
 })
 
 test(
@@ -96,7 +96,7 @@ test('a cancelled snapshot is removed once it completes', async (t) => {
   t.alike(
     readdirSync(join(fixture.home.path, 'snapshots')),
     ['2'],
-    'each op has a folder of its own'
+    'each operation has its own folder'
   )
   t.is(fixture.logged.filter(({ event }) => event === 'snapshot').length, 2)
   const late = { tag: 'shadow', op: 1, ...request, shadow: 'require', phoneHome: 'off' } as const

@@ -70,7 +70,7 @@ test('a command probe gets the port in the shadow, as it does live', slow, async
   t.is(outcome, 'shadowed pass', why)
 })
 
-test('a version finds its parameters in its shadow', slow, async (t) => {
+test('a shadow run receives its parameters', slow, async (t) => {
   const code = `const { readFileSync } = require('fs')
     const [, , path] = process.argv
     const same = readFileSync(path, 'utf8') === readFileSync(process.env.OTA_PARAMS_FILE, 'utf8')
@@ -258,11 +258,11 @@ test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => 
   t.ok(isRunning(mark), 'it runs')
   t.is(await rehearsal.perform({ tag: 'end-shadow', op: 7 }), null)
   t.is(await answer, null)
-  t.absent(isRunning(mark), 'and is gone')
+  t.absent(isRunning(mark), 'the shadow is cleaned up')
   t.absent(existsSync(join(fixture.home.path, 'snapshots', '7')))
 })
 
-test('in its shadow a version sees no live state, socket, key or process', slow, async (t) => {
+test('a shadow run cannot access live state, sockets, keys or processes', slow, async (t) => {
   const fixture = await ShadowFixture.open(await t.tmp())
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))

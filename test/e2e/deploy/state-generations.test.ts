@@ -24,9 +24,13 @@ test('state migrates from schema 1 to 2 to 3 without loss', { skip }, async (t) 
   t.alike([transition, back, handover, gen], [true, 'snapshot', 'exclusive', '1-1'])
   const sealed = await fixture.state.perform({ tag: 'migrate', op: 2, release: release2, from })
   t.alike(sealed, { tag: 'sealed', op: 2, gen: '2-2' })
-  t.is(await fixture.digest(fixture.home.gens.path(from.gen)), before, 'the old one is untouched')
+  t.is(
+    await fixture.digest(fixture.home.gens.path(from.gen)),
+    before,
+    'the old generation is unchanged'
+  )
   const { digest, ...meta } = (await fixture.home.gens.metaOf('2-2')) ?? {}
-  t.ok(digest, 'its check gives a hash')
+  t.ok(digest, 'the check returns a hash')
   t.alike(meta, {
     schema: 2,
     class: 'snapshot',
@@ -47,7 +51,7 @@ test('state migrates from schema 1 to 2 to 3 without loss', { skip }, async (t) 
   t.is(
     (await fixture.prepare(3, release3, second)).tag,
     'prepared',
-    'profiles are named as retired'
+    'profiles are listed as retired'
   )
   t.alike(await fixture.state.perform({ tag: 'migrate', op: 3, release: release3, from: second }), {
     tag: 'sealed',
@@ -159,7 +163,7 @@ test('state behind a link, or in a folder that others may write, is not touched'
   await t.exception(fixture.home.prepare(), /is a link/)
 })
 
-test('without a jail nothing is migrated, and a rehearsal says so', async (t) => {
+test('without a jail no migration runs, and the rehearsal reports it', async (t) => {
   const fixture = await StateFixture.open(t)
   const from = await fixture.installFirst({ ada: 'Ada' })
   fixture.jail = { tag: 'none', why: 'nothing here' }

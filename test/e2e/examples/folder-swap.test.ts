@@ -9,24 +9,24 @@ test(
   'the folder switches to a release and rolls back when it is aborted',
   { timeout: 240_000 },
   async (t) => {
-    const world = await LoopbackPublisher.create(t)
-    const folder = world.folder('app')
+    const publisher = await LoopbackPublisher.create(t)
+    const folder = publisher.folder('app')
     installExample(folder, 'folder-swap')
-    await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
-    const env = { PEERS: world.address, BOOTSTRAP: '' }
-    const { prints } = startExample(t, folder, { args: [world.join, 'home'], env })
+    await publisher.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
+    const env = { PEERS: publisher.address, BOOTSTRAP: '' }
+    const { prints } = startExample(t, folder, { args: [publisher.join, 'home'], env })
     const page = (): string => readFileSync(join(folder, 'home/current/index.html'), 'utf8')
     await prints('runs 1.0.1')
     t.is(page(), 'one')
-    const second = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+    const second = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
     await prints('runs 1.0.2')
     t.is(page(), 'two')
-    await world.abort(second.id)
+    await publisher.abort(second.id)
     await prints('back from 1.0.2')
     t.is(page(), 'one')
 
-    await world.release(3, { 'other.html': 'three' }, { policy: immediatePolicy })
+    await publisher.release(3, { 'other.html': 'three' }, { policy: immediatePolicy })
     await prints('1.0.3 is not well')
-    t.is(page(), 'one', 'a release without its page never takes over')
+    t.is(page(), 'one', 'a release without its page is never activated')
   }
 )

@@ -14,23 +14,23 @@ test(
   async (t) => {
     const testnet = await createTestnet(4)
     t.teardown(() => testnet.destroy(), { order: 9 })
-    const world = await LoopbackPublisher.create(t, testnet.bootstrap)
-    const folder = world.folder('app')
+    const publisher = await LoopbackPublisher.create(t, testnet.bootstrap)
+    const folder = publisher.folder('app')
     installExample(folder, 'peer', ['corestore', 'hyperswarm'])
-    await world.release(1, { 'rules.mjs': rules('one') }, { policy: immediatePolicy })
+    await publisher.release(1, { 'rules.mjs': rules('one') }, { policy: immediatePolicy })
     const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
     const { prints } = startExample(t, folder, {
-      args: [world.join],
+      args: [publisher.join],
       env: { BOOTSTRAP: bootstrap }
     })
     await prints('entry 1 by one')
-    await world.release(
+    await publisher.release(
       2,
       { 'rules.mjs': 'throw new Error("no rules")' },
       { policy: immediatePolicy }
     )
     await prints('stays with one: no rules')
-    await world.release(3, { 'rules.mjs': rules('three') }, { policy: immediatePolicy })
+    await publisher.release(3, { 'rules.mjs': rules('three') }, { policy: immediatePolicy })
     await prints('entry 2 by three')
     t.pass('it appended to the same log')
   }

@@ -31,13 +31,13 @@ test(
   'an upgrade completes without lost requests when the daemon is killed at every transition',
   { timeout: 300_000 },
   async (t) => {
-    const world = await createTestFleet(t, 3)
-    const { ceremony, fleet } = world
+    const testbed = await createTestFleet(t, 3)
+    const { ceremony, fleet } = testbed
     const [first, second] = [
-      await writeAppRelease(world, '1.0.0'),
-      await writeAppRelease(world, '2.0.0')
+      await writeAppRelease(testbed, '1.0.0'),
+      await writeAppRelease(testbed, '2.0.0')
     ]
-    await installFirst(world, first)
+    await installFirst(testbed, first)
     const victim = fleet.members[0]!
     await fleet.stopOne(victim)
     startCrashingNode(victim)

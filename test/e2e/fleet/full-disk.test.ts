@@ -58,22 +58,22 @@ test(
   'S75 a node with a full disk reports it, keeps serving, and upgrades once space is freed',
   { timeout: 240_000 },
   async (t) => {
-    const world = await createTestFleet(t, 3)
-    const { ceremony, fleet } = world
+    const testbed = await createTestFleet(t, 3)
+    const { ceremony, fleet } = testbed
     const [first, second] = [
-      await writeAppRelease(world, '1.0.0'),
-      await writeAppRelease(world, '2.0.0')
+      await writeAppRelease(testbed, '1.0.0'),
+      await writeAppRelease(testbed, '2.0.0')
     ]
     const fullNode = fleet.members[0]!
     const rest = fleet.members.slice(1)
-    if (!(await mountTmpfs(t, world, fullNode))) {
+    if (!(await mountTmpfs(t, testbed, fullNode))) {
       skipTest(t, 'cannot mount a tmpfs')
       return
     }
-    const offsetFile = join(world.root, 'ahead')
+    const offsetFile = join(testbed.root, 'ahead')
     const preload = new URL('./clock-offset.js', import.meta.url).href
     const env = { NODE_OPTIONS: `--import ${preload}`, OTA_TEST_AHEAD: offsetFile }
-    await installFirst(world, first, rest)
+    await installFirst(testbed, first, rest)
     fleet.start(fullNode, env)
     await until(fleet, 'first install', () => isSettled(first)(fullNode))
     const { daemon } = fullNode.status!.pids
@@ -81,7 +81,7 @@ test(
 
     const filler = await fill(fullNode, 20 * MIB)
     await ceremony.release(second, { plan, seeds: 2 })
-    seed(world)
+    seed(testbed)
     const isQuarantined = (): boolean =>
       fullNode.status?.quarantine.some(({ why }) => why === 'host') === true
     await until(fleet, 'the full-disk report', isQuarantined, 120_000)

@@ -33,13 +33,13 @@ async function setUp(t: TestContext, app: string, change: OtaOverrides): Promise
   t.teardown(async () => await launcher.stop(), { order: 10 })
   const cwd = process.cwd()
   process.chdir(join(folder, 'root'))
-  const conductor = await TestDaemon.open(path).finally(() => process.chdir(cwd))
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  await conductor.upgrade('good')
-  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const { listens, slots, routed } = await conductor.deployer.view()
+  const daemon = await TestDaemon.open(path).finally(() => process.chdir(cwd))
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  await daemon.upgrade('good')
+  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const { listens, slots, routed } = await daemon.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
-  return { conductor, port, before: slots[routed ?? 'a']?.pid }
+  return { conductor: daemon, port, before: slots[routed ?? 'a']?.pid }
 }
 
 test('an upgrade hands over the socket without losing requests', async (t) => {

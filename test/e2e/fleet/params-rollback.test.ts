@@ -7,10 +7,10 @@ test(
   'a bad parameter is halted and rolled back without restarting any app',
   { timeout: 300_000 },
   async (t) => {
-    const story = new ParamsScenario(await createTestFleet(t, 2), (text) => t.comment(text))
-    await story.install()
-    const { inForce, restarted, exposed, halted } = await story.bad()
-    t.alike([inForce, restarted], [2, 0], 'the old values came back to the same processes')
+    const scenario = new ParamsScenario(await createTestFleet(t, 2), (text) => t.comment(text))
+    await scenario.install()
+    const { inForce, restarted, exposed, halted } = await scenario.bad()
+    t.alike([inForce, restarted], [2, 0], 'the old values are restored in the same processes')
     t.ok(halted && exposed > 0, `${exposed} exposed`)
   }
 )

@@ -21,8 +21,8 @@ import {
 const programBytes = 2_000_000
 
 /** Writes the app plus a 2 MB file in which each version changes different bytes. */
-async function writeLargeApp(world: TestFleet, version: number): Promise<Shipped> {
-  const shipped = await writeAppRelease(world, `${version}.0.0`)
+async function writeLargeApp(testbed: TestFleet, version: number): Promise<Shipped> {
+  const shipped = await writeAppRelease(testbed, `${version}.0.0`)
   const text = prose(programBytes, 17)
   for (let at = version * 37; at < programBytes; at += 50_001) text[at] = 64 + version
   await writeFile(join(shipped.folder, 'program.txt'), text)
@@ -41,18 +41,18 @@ async function fetches(member: Member): Promise<readonly Fetched[]> {
 }
 
 test('updates use the patch, installs the full tree', { timeout: 240_000 }, async (t) => {
-  const world = await createTestFleet(t, 2)
-  const { ceremony, fleet } = world
+  const testbed = await createTestFleet(t, 2)
+  const { ceremony, fleet } = testbed
   const [running, fresh] = fleet.members
   if (running === undefined || fresh === undefined) throw new Error('expected two nodes')
-  await installFirst(world, await writeLargeApp(world, 1), [running])
+  await installFirst(testbed, await writeLargeApp(testbed, 1), [running])
   const [full] = await fetches(running)
   t.is(full?.route, 'chunks')
   t.ok((full?.bytes ?? 0) > 500_000, `the first install took ${full?.bytes} bytes`)
 
-  const second = await writeLargeApp(world, 2)
+  const second = await writeLargeApp(testbed, 2)
   await ceremony.release(second, { plan, seeds: 0 })
-  seed(world)
+  seed(testbed)
   await until(fleet, 'the update', () => isSettled(second)(running))
   const update = (await fetches(running)).at(-1)
   t.is(update?.route, 'patch')

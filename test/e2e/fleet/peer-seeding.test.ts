@@ -20,8 +20,8 @@ import {
 const programBytes = 2_000_000
 
 /** Writes the app plus a 2 MB file in which each version changes different bytes. */
-async function writeLargeApp(world: TestFleet, version: number): Promise<Shipped> {
-  const shipped = await writeAppRelease(world, `${version}.0.0`)
+async function writeLargeApp(testbed: TestFleet, version: number): Promise<Shipped> {
+  const shipped = await writeAppRelease(testbed, `${version}.0.0`)
   const text = prose(programBytes, 17)
   for (let at = version * 37; at < programBytes; at += 50_001) text[at] = 64 + version
   await writeFile(join(shipped.folder, 'program.txt'), text)
@@ -43,12 +43,12 @@ test(
   'S108 S109 a rollout survives losing the publisher, and patched nodes seed the full tree',
   { timeout: 300_000 },
   async (t) => {
-    const world = await createTestFleet(t, 4)
-    const { ceremony, fleet } = world
-    const [first, second] = [await writeLargeApp(world, 1), await writeLargeApp(world, 2)]
+    const testbed = await createTestFleet(t, 4)
+    const { ceremony, fleet } = testbed
+    const [first, second] = [await writeLargeApp(testbed, 1), await writeLargeApp(testbed, 2)]
     const running = fleet.members.slice(0, 3)
     const fresh = fleet.members[3]!
-    await installFirst(world, first, running)
+    await installFirst(testbed, first, running)
 
     const release = await ceremony.release(second, { plan, seeds: 2 })
     await rm(ceremony.publisher.home, { recursive: true })

@@ -28,22 +28,22 @@ test(
   'a control node restarts its current version without losing requests',
   { timeout: 300_000 },
   async (t) => {
-    const world = await createTestFleet(t, 1)
-    const { ceremony, fleet } = world
-    const old = await writeAppRelease(world, '1.0.0')
-    await installFirst(world, old)
+    const testbed = await createTestFleet(t, 1)
+    const { ceremony, fleet } = testbed
+    const old = await writeAppRelease(testbed, '1.0.0')
+    await installFirst(testbed, old)
     const [member] = fleet.members
     const oldPid = member?.status?.app?.pid
     const load = new Load([member?.port ?? 0], 100)
     load.start()
-    await ceremony.release(await writeAppRelease(world, '2.0.0'), { plan, seeds: 0 })
-    seed(world)
+    await ceremony.release(await writeAppRelease(testbed, '2.0.0'), { plan, seeds: 0 })
+    seed(testbed)
     const hasRestarted = (): boolean =>
       member?.status?.restarted?.state === 'running' && member.status.state === 'waiting'
     await until(fleet, 'the restart of a control', hasRestarted, 120_000)
     await load.stop()
-    t.ok(fleet.members.every(runs(old)), 'it keeps its version')
-    t.unlike(member?.status?.app?.pid, oldPid, 'in another process')
+    t.ok(fleet.members.every(runs(old)), 'the version is unchanged')
+    t.unlike(member?.status?.app?.pid, oldPid, 'a new process is running')
     t.alike(member?.status?.quarantine, [])
     t.comment(`${load.answered} requests`)
     t.is(load.lost, 0)

@@ -30,10 +30,10 @@ test(
   'a release waits for votes, an endorsement and a shadow result',
   { timeout: 480_000 },
   async (t) => {
-    const world = await createTestFleet(t, 2, ['--vote'])
-    const { ceremony, fleet } = world
-    await installFirst(world, await writeAppRelease(world, '1.0.0'))
-    const second = await writeAppRelease(world, '2.0.0', {
+    const testbed = await createTestFleet(t, 2, ['--vote'])
+    const { ceremony, fleet } = testbed
+    await installFirst(testbed, await writeAppRelease(testbed, '1.0.0'))
+    const second = await writeAppRelease(testbed, '2.0.0', {
       shadow: { policy: 'prefer', window: 1 }
     })
     const key = toZ32(keyPairFromSeed(new Uint8Array(32).fill(9)).key)
@@ -57,7 +57,7 @@ test(
     await until(fleet, 'the vote to pass', async () => (await firstBlocker()) === 'endorsement')
     t.is(fleet.members.filter(runs(second)).length, 0, 'votes do not replace the endorsement')
 
-    const program = join(world.root, 'sign.cjs')
+    const program = join(testbed.root, 'sign.cjs')
     await writeFile(program, signer)
     const signWith = (seed: number) => ['--sign-with', `${process.execPath} ${program} ${seed}`]
     const endorse = ['endorse', release, '--timeout', '60s', ...ceremony.network]

@@ -49,7 +49,7 @@ export async function runMatrix(
   const abort = new AbortController()
   for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => abort.abort())
   const limit = pLimit(Number(flags.concurrency))
-  const results = await limit.map(cases, (one) => runCase(one, root, abort.signal))
+  const results = await limit.map(cases, (item) => runCase(item, root, abort.signal))
   const failed = results.filter((passed) => !passed).length
   if (failed > 0 || flags.keep) process.stdout.write(`kept ${root}\n`)
   else {
@@ -61,17 +61,17 @@ export async function runMatrix(
   process.exitCode = failed === 0 ? 0 : 1
 }
 
-async function runCase(one: Case, root: string, signal: AbortSignal): Promise<boolean> {
+async function runCase(testCase: Case, root: string, signal: AbortSignal): Promise<boolean> {
   const startMs = performance.now()
   const log = (text: string): void => {
     const seconds = Math.round((performance.now() - startMs) / 1_000)
-    process.stdout.write(`${one.name} [${seconds} s] ${text}\n`)
+    process.stdout.write(`${testCase.name} [${seconds} s] ${text}\n`)
   }
   try {
     signal.throwIfAborted()
-    const folder = join(root, one.name)
+    const folder = join(root, testCase.name)
     await mkdir(folder)
-    await one.run({ root, folder, signal, log })
+    await testCase.run({ root, folder, signal, log })
     log('PASS')
     return true
   } catch (error) {

@@ -15,7 +15,7 @@ export async function npm(
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^npm_(package_|lifecycle_|config_(local_prefix|loglevel))/.test(name)
   )
-  const path = (process.env['PATH'] ?? '').split(':').filter((one) => !one.endsWith('/.bin'))
+  const path = (process.env['PATH'] ?? '').split(':').filter((item) => !item.endsWith('/.bin'))
   const env = { ...Object.fromEntries(inherited), PATH: [dirname(node), ...path].join(':') }
   const options = { cwd, env, timeout: 900_000 }
   return (await exec('npm', [...args, '--no-audit', '--no-fund'], options)).stdout.trim()

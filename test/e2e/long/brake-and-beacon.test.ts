@@ -18,13 +18,13 @@ import {
 import { binPath } from '../../support/paths.ts'
 
 test('a single-key brake stops nodes until a quorum lifts it', { timeout: 300_000 }, async (t) => {
-  const world = await createTestFleet(t, 3)
-  const { ceremony, fleet } = world
+  const testbed = await createTestFleet(t, 3)
+  const { ceremony, fleet } = testbed
   const [first, second] = [
-    await writeAppRelease(world, '1.0.0'),
-    await writeAppRelease(world, '2.0.0')
+    await writeAppRelease(testbed, '1.0.0'),
+    await writeAppRelease(testbed, '2.0.0')
   ]
-  await installFirst(world, first)
+  await installFirst(testbed, first)
   // One node seeds the release; the others are held until the brake arrives.
   const others = fleet.members.slice(1)
   for (const member of others) await say(member, 'hold')
@@ -43,8 +43,8 @@ test('a single-key brake stops nodes until a quorum lifts it', { timeout: 300_00
   })
   const why = await say(others[0]!, 'why', short)
   t.is(why.final?.data['state'], 'waiting')
-  t.ok(JSON.stringify(why.final?.data).includes('signer-a'), 'with the key')
-  t.ok(JSON.stringify(why.final?.data).includes('outage'), 'and the reason')
+  t.ok(JSON.stringify(why.final?.data).includes('signer-a'), 'the key is reported')
+  t.ok(JSON.stringify(why.final?.data).includes('outage'), 'the reason is reported')
   for (const member of others) await say(member, 'unhold')
 
   const twice = await tryPublish(signer, ['brake', short, ...reason, ...key, ...ceremony.network])
@@ -53,7 +53,7 @@ test('a single-key brake stops nodes until a quorum lifts it', { timeout: 300_00
   const [row] = watched.data['rollouts'] as [{ braked: boolean; brakes: { id: string }[] }]
   t.alike([row.braked, row.brakes.map((item) => item.id)], [true, [id]])
   await fleet.refresh()
-  t.ok(others.every(runs(first)), 'none of them has started it')
+  t.ok(others.every(runs(first)), 'no node has started the release')
 
   const resume = join(ceremony.file('resume.req'))
   const resumeArgs = ['resume', short, '--lift', id.slice(0, 8), '-o', resume]
@@ -71,9 +71,9 @@ test('a single-key brake stops nodes until a quorum lifts it', { timeout: 300_00
 })
 
 test('a beacon process makes a node fresh and exits on SIGINT', { timeout: 300_000 }, async (t) => {
-  const world = await createTestFleet(t, 1)
-  const { ceremony, fleet } = world
-  await installFirst(world, await writeAppRelease(world, '1.0.0'))
+  const testbed = await createTestFleet(t, 1)
+  const { ceremony, fleet } = testbed
+  await installFirst(testbed, await writeAppRelease(testbed, '1.0.0'))
   const [node] = fleet.members as [Member]
   t.is(await freshnessOf(node), 'none', 'the trust lists no beacon')
 
@@ -113,14 +113,14 @@ async function freshnessOf(node: Member): Promise<unknown> {
 }
 
 /** Spawns a long-running command, passing the passphrase on descriptor 3. */
-function start(person: DemoSigner, args: readonly string[]) {
+function start(signer: DemoSigner, args: readonly string[]) {
   const bin = binPath('ota-publish')
   const child = spawn(process.execPath, [bin, ...args, '--json'], {
-    cwd: person.home,
-    env: { ...process.env, ...environment(person) },
+    cwd: signer.home,
+    env: { ...process.env, ...environment(signer) },
     stdio: ['ignore', 'ignore', 'ignore', 'pipe']
   })
   const secret = child.stdio[3]
-  if (secret !== null && secret !== undefined && 'end' in secret) secret.end(person.passphrase)
+  if (secret !== null && secret !== undefined && 'end' in secret) secret.end(signer.passphrase)
   return child
 }

@@ -24,17 +24,17 @@ test(
   'a rollout completes although the publisher is lost and its feed is forked',
   { timeout: 240_000 },
   async (t) => {
-    const world = await createTestFleet(t, 4)
-    const { ceremony, fleet } = world
+    const testbed = await createTestFleet(t, 4)
+    const { ceremony, fleet } = testbed
     const [first, second] = [
-      await writeAppRelease(world, '1.0.0'),
-      await writeAppRelease(world, '2.0.0')
+      await writeAppRelease(testbed, '1.0.0'),
+      await writeAppRelease(testbed, '2.0.0')
     ]
-    await installFirst(world, first)
-    const clone = await forkPublisher(world, first)
+    await installFirst(testbed, first)
+    const clone = await forkPublisher(testbed, first)
 
     const release = await ceremony.release(second, { plan, seeds: 2 })
-    const serving = seed(world)
+    const serving = seed(testbed)
     await until(fleet, 'the release to be known', () =>
       fleet.members.some((member) => phaseOf(member, release) !== '')
     )
@@ -42,7 +42,7 @@ test(
     await rm(ceremony.publisher.home, { recursive: true })
     t.absent(fleet.members.every(runs(second)), 'the rollout is under way')
 
-    seed(world, clone)
+    seed(testbed, clone)
     await until(fleet, 'rollout', () =>
       fleet.members.every(
         (member) => runs(second)(member) && phaseOf(member, release) === 'completed'
@@ -75,9 +75,9 @@ async function forkPublisher({ root, ceremony }: TestFleet, shipped: Shipped): P
   await publish(clone, ['pack', shipped.folder, '-o', pack])
   await publish(clone, ['propose', pack, ...channel, '-o', request])
   const answers: string[] = []
-  for (const [index, person] of [clone, ceremony.person(1)].entries()) {
+  for (const [index, signer] of [clone, ceremony.person(1)].entries()) {
     const answer = `${request}.${index}.sig`
-    await publish(person, ['sign', request, '--passphrase-fd', '3', '-o', answer])
+    await publish(signer, ['sign', request, '--passphrase-fd', '3', '-o', answer])
     answers.push(answer)
   }
   await publish(clone, ['commit', request, ...answers, '--alone'])

@@ -20,17 +20,17 @@ test(
   'a node that was offline for the whole rollout upgrades when it returns',
   { timeout: 240_000 },
   async (t) => {
-    const world = await createTestFleet(t, 4)
-    const { ceremony, fleet } = world
+    const testbed = await createTestFleet(t, 4)
+    const { ceremony, fleet } = testbed
     const [first, second] = [
-      await writeAppRelease(world, '1.0.0'),
-      await writeAppRelease(world, '2.0.0')
+      await writeAppRelease(testbed, '1.0.0'),
+      await writeAppRelease(testbed, '2.0.0')
     ]
     const [offline, late, ...rest] = fleet.members
     // This node installs and goes offline before the others join.
-    await installFirst(world, first, [offline!])
+    await installFirst(testbed, first, [offline!])
     await fleet.stopOne(offline!)
-    const seeder = seed(world)
+    const seeder = seed(testbed)
     const others = [late!, ...rest]
     for (const member of others) fleet.start(member)
     await until(fleet, 'first install', () => others.every(isSettled(first)))

@@ -21,13 +21,13 @@ test(
   'hold, why, unhold and rollback work, and a rollback survives a restart',
   { timeout: 240_000 },
   async (t) => {
-    const world = await createTestFleet(t, 3)
-    const { ceremony, fleet } = world
+    const testbed = await createTestFleet(t, 3)
+    const { ceremony, fleet } = testbed
     const [first, second] = [
-      await writeAppRelease(world, '1.0.0'),
-      await writeAppRelease(world, '2.0.0')
+      await writeAppRelease(testbed, '1.0.0'),
+      await writeAppRelease(testbed, '2.0.0')
     ]
-    await installFirst(world, first)
+    await installFirst(testbed, first)
     const node = fleet.members[0]!
     t.is((await say(node, 'hold')).exit, 0)
     const again = await say(node, 'hold')

@@ -20,14 +20,14 @@ test(
   'a rollout completes when a new trust replaces a signer midway',
   { timeout: 240_000 },
   async (t) => {
-    const world = await createTestFleet(t, 4)
-    const { ceremony, fleet } = world
+    const testbed = await createTestFleet(t, 4)
+    const { ceremony, fleet } = testbed
     const [first, second] = [
-      await writeAppRelease(world, '1.0.0'),
-      await writeAppRelease(world, '2.0.0')
+      await writeAppRelease(testbed, '1.0.0'),
+      await writeAppRelease(testbed, '2.0.0')
     ]
-    await installFirst(world, first)
-    const d = await newSigner(world)
+    await installFirst(testbed, first)
+    const d = await newSigner(testbed)
     const [a, c] = [ceremony.person(0), ceremony.person(2)]
     const t2 = ceremony.file('t2.req')
     const roles = ['root', 'release', 'brake']
@@ -88,10 +88,10 @@ test(
 
 /** Creates a fourth signer and exports the public card. */
 async function newSigner({ root, ceremony }: TestFleet): Promise<DemoSigner> {
-  const person = { home: join(root, 'signer-d'), passphrase: 'pass phrase of signer-d' }
-  await mkdir(person.home)
+  const signer = { home: join(root, 'signer-d'), passphrase: 'pass phrase of signer-d' }
+  await mkdir(signer.home)
   const card = ceremony.file('signer-d.card')
-  await publish(person, [
+  await publish(signer, [
     'keys',
     'new',
     '--label',
@@ -102,5 +102,5 @@ async function newSigner({ root, ceremony }: TestFleet): Promise<DemoSigner> {
     '-o',
     card
   ])
-  return person
+  return signer
 }

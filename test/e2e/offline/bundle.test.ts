@@ -13,16 +13,19 @@ import { repoRoot } from '../../support/paths.ts'
 useFastKeyDerivation()
 
 test('an offline node installs from a bundle', { timeout: 400_000 }, async (t) => {
-  const world = await OfflinePublisher.create(await t.tmp())
-  const release = await world.release('1.0.0')
-  const { signers } = world
+  const publisher = await OfflinePublisher.create(await t.tmp())
+  const release = await publisher.release('1.0.0')
+  const { signers } = publisher
   const file = signers.file('r1.bundle')
   const exported = await signers.run('a', 'export', '-o', file)
   t.is(exported.exit, 0, errorOf(exported))
-  t.ok(exported.stdout.includes(`join    ${world.joinString}`), 'it prints the newest join string')
+  t.ok(
+    exported.stdout.includes(`join    ${publisher.joinString}`),
+    'it prints the newest join string'
+  )
 
   // Import before the launcher starts.
-  const first = await OfflineNode.create(t, world.joinString)
+  const first = await OfflineNode.create(t, publisher.joinString)
   const imported = await first.command('import', file)
   t.is(imported.exit, 0, imported.stderr)
   t.alike(imported.final?.data['releases'], [release])
@@ -30,7 +33,7 @@ test('an offline node installs from a bundle', { timeout: 400_000 }, async (t) =
   await first.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
 
   // Import into a running node that has no releases.
-  const second = await OfflineNode.create(t, world.joinString)
+  const second = await OfflineNode.create(t, publisher.joinString)
   second.run(t)
   await second.until(() => true)
   const liveImport = await second.command('import', file)
@@ -41,21 +44,21 @@ test('an offline node installs from a bundle', { timeout: 400_000 }, async (t) =
   const copy = signers.file('again.bundle')
   const again = await second.command('export', release, '-o', copy)
   t.is(again.exit, 0, again.stderr)
-  t.is(again.final?.data['join'], world.joinString)
-  const third = await OfflineNode.create(t, world.joinString)
+  t.is(again.final?.data['join'], publisher.joinString)
+  const third = await OfflineNode.create(t, publisher.joinString)
   t.is((await third.command('import', copy)).exit, 0)
   const twice = await third.command('import', copy)
   t.alike(twice.final?.data['cores'], { new: 0, known: 2, left: 0 }, 'importing is idempotent')
 })
 
 test('a node that reaches only a mirror installs from it', { timeout: 400_000 }, async (t) => {
-  const world = await OfflinePublisher.create(await t.tmp())
-  const release = await world.release('1.0.0')
-  const { signers } = world
+  const publisher = await OfflinePublisher.create(await t.tmp())
+  const release = await publisher.release('1.0.0')
+  const { signers } = publisher
   const folder = signers.file('mirror')
   const made = await signers.must('a', 'export', '--mirror', folder)
   t.alike(made['releases'], [release])
-  const machine = await OfflineNode.create(t, world.joinString, { mirrors: [folder] })
+  const machine = await OfflineNode.create(t, publisher.joinString, { mirrors: [folder] })
   machine.run(t)
   await machine.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
 
@@ -64,14 +67,14 @@ test('a node that reaches only a mirror installs from it', { timeout: 400_000 },
   const mirrored = await machine.command('export', '--mirror', own)
   t.is(mirrored.exit, 0, mirrored.stderr)
   t.alike(mirrored.final?.data['releases'], [release])
-  const downstream = await OfflineNode.create(t, world.joinString, { mirrors: [own] })
+  const downstream = await OfflineNode.create(t, publisher.joinString, { mirrors: [own] })
   downstream.run(t)
   await downstream.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
   const two = await machine.command('export', '-o', signers.file('x'), '--mirror', own)
   t.is(two.exit, 2)
 
   // An imported upgrade still waits for its turn in the rollout.
-  const next = await world.release('2.0.0')
+  const next = await publisher.release('2.0.0')
   const file = signers.file('r2.bundle')
   await signers.must('a', 'export', next, '-o', file)
   const imported = await machine.command('import', file)
@@ -86,9 +89,9 @@ test('a node that reaches only a mirror installs from it', { timeout: 400_000 },
 })
 
 test('corrupt bundles and bundles from another network are rejected', async (t) => {
-  const world = await OfflinePublisher.create(await t.tmp())
-  const { signers } = world
-  const release = await world.release('1.0.0')
+  const publisher = await OfflinePublisher.create(await t.tmp())
+  const { signers } = publisher
+  const release = await publisher.release('1.0.0')
   const file = signers.file('r1.bundle')
   await signers.must('a', 'export', '-o', file)
   const original = readFileSync(file)
@@ -96,7 +99,7 @@ test('corrupt bundles and bundles from another network are rejected', async (t) 
     writeFileSync(signers.file(name), bytes)
     return signers.file(name)
   }
-  const machine = await OfflineNode.create(t, world.joinString)
+  const machine = await OfflineNode.create(t, publisher.joinString)
   const codeOf = async (path: string): Promise<unknown> =>
     (await machine.command('import', path)).final?.code
   t.is(await codeOf(signers.file('none')), 'USAGE')
@@ -123,16 +126,20 @@ test('corrupt bundles and bundles from another network are rejected', async (t) 
   t.alike([dry.exit, dry.final?.data['cores']], [0, 2])
   const imported = await machine.command('import', file)
   t.alike([imported.exit, imported.final?.data['releases']], [0, [release]])
-  const bare = await OfflineNode.create(t, world.joinString)
+  const bare = await OfflineNode.create(t, publisher.joinString)
   writeFileSync(join(bare.home, 'ota-node.toml'), '')
-  t.is((await bare.command('import', file)).final?.code, 'CONFIG_INVALID', 'no network is named')
+  t.is(
+    (await bare.command('import', file)).final?.code,
+    'CONFIG_INVALID',
+    'no network is specified'
+  )
 })
 
 test('export needs exactly one destination and a known release', async (t) => {
-  const world = await OfflinePublisher.create(await t.tmp())
-  const { signers } = world
-  const first = await world.release('1.0.0')
-  const second = await world.release('2.0.0')
+  const publisher = await OfflinePublisher.create(await t.tmp())
+  const { signers } = publisher
+  const first = await publisher.release('1.0.0')
+  const second = await publisher.release('2.0.0')
   const both = await signers.run('a', 'export', '-o', 'x', '--mirror', 'y')
   t.alike([both.exit, errorOf(both)], [2, 'cannot export a file and a mirror at the same time'])
   const nowhere = await signers.run('a', 'export')
@@ -141,7 +148,7 @@ test('export needs exactly one destination and a known release', async (t) => {
   t.is(unknown.exit, 2)
   const older = await signers.must('a', 'export', '1.0.0', '-o', signers.file('old.bundle'))
   t.alike(older['releases'], [first])
-  const machine = await OfflineNode.create(t, world.joinString)
+  const machine = await OfflineNode.create(t, publisher.joinString)
   await machine.command('import', signers.file('old.bundle'))
   const known = (await machine.command('trust')).stdout
   t.ok(known.includes(first))
@@ -173,20 +180,20 @@ test(
   'S52 a node that builds from source installs only a matching build',
   { skip: jail === null || !hasGit, timeout: 400_000 },
   async (t) => {
-    const world = await OfflinePublisher.create(await t.tmp())
-    const { signers } = world
-    const source = await packSource(world)
-    await world.commit('r1', signers.file('tree'), source)
+    const publisher = await OfflinePublisher.create(await t.tmp())
+    const { signers } = publisher
+    const source = await packSource(publisher)
+    await publisher.commit('r1', signers.file('tree'), source)
     await signers.must('a', 'export', '-o', signers.file('r1.bundle'))
     const builds = { more: ['[policy]', 'build = true'] }
-    const machine = await OfflineNode.create(t, world.joinString, builds)
+    const machine = await OfflineNode.create(t, publisher.joinString, builds)
     const imported = await machine.command('import', signers.file('r1.bundle'))
     t.alike(imported.final?.data['cores'], { new: 3, known: 0, left: 0 }, 'tree, patches, source')
     const running = machine.run(t)
     await machine.until(({ running: now, state }) => now?.label === '1.0.0' && state === 'idle')
     await running.stop()
     const log = readFileSync(join(machine.home, 'node.log'), 'utf8')
-    t.ok(/"?event"?[:=] ?"?built"?/.test(log) || / built /.test(log), 'by its own build')
+    t.ok(/"?event"?[:=] ?"?built"?/.test(log) || / built /.test(log), 'built locally')
 
     // The signed tree differs from the build output, so a building node rejects it.
     const second = await OfflinePublisher.create(await t.tmp())
@@ -211,18 +218,18 @@ test(
 const longTimeout = { timeout: 400_000 }
 
 test('verify checks bundles and mirrors offline', longTimeout, async (t) => {
-  const world = await OfflinePublisher.create(await t.tmp())
-  await world.release('1.0.0')
-  const { signers } = world
+  const publisher = await OfflinePublisher.create(await t.tmp())
+  await publisher.release('1.0.0')
+  const { signers } = publisher
   const file = signers.file('r1.bundle')
   await signers.must('a', 'export', '-o', file)
-  const verified = await runNodeCli(['verify', file, '--network', world.joinString, '--json'])
+  const verified = await runNodeCli(['verify', file, '--network', publisher.joinString, '--json'])
   t.is(verified.exit, 0, verified.stderr)
   t.alike([verified.final?.data['judged'], verified.final?.data['refused']], [2, 0])
   const mirror = signers.file('mirror')
   await signers.must('a', 'export', '--mirror', mirror)
-  const same = await runNodeCli(['verify', mirror, '--network', world.joinString, '--json'])
-  t.alike(same.final?.data, verified.final?.data, 'a mirror holds the same')
+  const same = await runNodeCli(['verify', mirror, '--network', publisher.joinString, '--json'])
+  t.alike(same.final?.data, verified.final?.data, 'the mirror has the same content')
   const trees = (same.final?.data['trees'] ?? []) as readonly unknown[]
   t.is(trees.length, 1)
   const [core = ''] = readdirSync(join(mirror, 'cores'))
@@ -239,10 +246,10 @@ test('verify checks bundles and mirrors offline', longTimeout, async (t) => {
   t.ok(carried.stderr.includes('under [mirrors] in the configuration'), carried.stderr)
   const other = await OfflinePublisher.create(await t.tmp())
   const otherNetwork = await runNodeCli(['verify', file, '--network', other.joinString, '--json'])
-  t.not(otherNetwork.exit, 0, 'of another network')
+  t.not(otherNetwork.exit, 0, 'wrong network')
   const flipped = Buffer.from(readFileSync(file))
   flipped[flipped.length - 100]! ^= 1
   writeFileSync(file, flipped)
-  const broken = await runNodeCli(['verify', file, '--network', world.joinString, '--json'])
+  const broken = await runNodeCli(['verify', file, '--network', publisher.joinString, '--json'])
   t.is(broken.final?.code, 'HASH_MISMATCH')
 })

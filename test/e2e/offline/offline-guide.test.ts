@@ -8,8 +8,8 @@ import { matchesOutput, readExamples } from '../../support/docs/markdown-example
 useFastKeyDerivation()
 
 test('an offline node gets each release as a file', { timeout: 400_000 }, async (t) => {
-  const world = await OfflinePublisher.create(await t.tmp())
-  const { signers, joinString } = world
+  const publisher = await OfflinePublisher.create(await t.tmp())
+  const { signers, joinString } = publisher
   const machine = await OfflineNode.create(t, joinString)
   const { home } = machine
   const shop = async (args: readonly string[]): Promise<string> => {
@@ -34,7 +34,7 @@ test('an offline node gets each release as a file', { timeout: 400_000 }, async 
   for (const part of readExamples('docs/guides/offline-updates.md')) {
     if (part.tag !== 'shown') continue
     const [, number] = /export -o r(\d)/.exec(part.command) ?? []
-    if (number !== undefined) await world.release(`${number}.0.0`)
+    if (number !== undefined) await publisher.release(`${number}.0.0`)
     const output = await (part.by === 'ana' ? ana : shop)(toArgs(part.command))
     const ok = matchesOutput(output, part.expected)
     if (!ok) t.comment(`${part.command} says:\n${output}`)
@@ -49,7 +49,7 @@ test('an offline node gets each release as a file', { timeout: 400_000 }, async 
   t.ok(count >= 8, `${count} commands were run`)
 
   // The node never learns that the second rollout finished, so the third needs --now.
-  await world.release('3.0.0')
+  await publisher.release('3.0.0')
   await ana(['export', '-o', signers.file('r3.bundle')])
   await shop(['import', signers.file('r3.bundle')])
   t.ok((await shop(['apply'])).includes('queued behind 2.0.0'))

@@ -20,7 +20,7 @@ test('S73 a throwing, hanging or silent migration leaves state unchanged', { ski
   t.ok(hangs.lab.logged.some(({ facts }) => /timed out/.test(String(facts['text']))))
 })
 
-test('S73 a version whose migration loses users is not taken', { skip }, async (t) => {
+test('S73 a version whose migration loses users is rejected', { skip }, async (t) => {
   const lossy = await prepareMigration(t, 'lossy')
   t.alike(await runMigration(t, lossy), failed('kind-lost'))
   const text = lossy.lab.logged.find(({ event }) => event === 'state-not-moved')?.facts['text']
@@ -65,7 +65,7 @@ test('S73 a rehearsal is repeatable and can request a retry', { skip }, async (t
   t.alike(await runMigration(t, later), failed('migrate'), 'no retry during handover')
 })
 
-test('S73 a migration reaches nothing but its own new folder', { skip }, async (t) => {
+test('S73 a migration can access only its own output folder', { skip }, async (t) => {
   const setup = await prepareMigration(t, 'stateful-2', { hook: 'reaches-out' })
   t.alike(await runMigration(t, setup), { tag: 'sealed', op: 2, gen: '2-2' })
   const { gens } = setup.lab.home

@@ -109,8 +109,8 @@ test('S72 writes to live state hit a decoy and fail the candidate', slow, async 
     const good = { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'off' }
     t.alike(event, paths.length === 0 ? good : bad)
     t.is(reasonCode('shadow-write'), 'SHADOW_WRITE')
-    const events = harness.logged.filter((one) => one.event === 'shadow-write')
-    t.is(events.length, paths.length === 0 ? 0 : 1, 'the try is an event')
+    const events = harness.logged.filter((entry) => entry.event === 'shadow-write')
+    t.is(events.length, paths.length === 0 ? 0 : 1, 'the attempt is logged')
     t.is(readFileSync(join(live, 'users'), 'utf8'), 'alice')
     t.alike(readdirSync(live), ['users'])
     t.is(statSync(join(live, 'users'), { bigint: true }).ctimeNs, before, 'never touched')

@@ -73,8 +73,8 @@ async function createSignedSource(folder: string, files: Files = sourceFiles): P
   const bundle = await bundled(folder, { tag: 'git', repository, name: 'v1' })
   const workspace = createWorkspace(folder)
   // `packSource` uses only the context's disk.
-  const desk = { disk } as Parameters<typeof packSource>[0]
-  const { source } = await packSource(desk, {
+  const context = { disk } as Parameters<typeof packSource>[0]
+  const { source } = await packSource(context, {
     bundle,
     folder: workspace.folder,
     jail: workspace.jail
@@ -178,7 +178,7 @@ test(
 )
 
 test(
-  'S52 another tree than the signed one is reported with both digests and never run',
+  'S52 a tree that differs from the signed one is reported with both digests and not run',
   slow,
   async (t) => {
     const folder = await t.tmp()
@@ -188,7 +188,7 @@ test(
     const into = join(folder, 'into')
     try {
       await buildRelease(createWorkspace(folder), { ...signed, artifact, into })
-      t.fail('another tree was taken')
+      t.fail('a mismatched tree was accepted')
     } catch (error) {
       t.ok(isOtaError(error, 'BUILD_MISMATCH'))
       const { facts, message } = error as { facts: Record<string, unknown>; message: string }
@@ -241,7 +241,7 @@ async function* readBlocks(file: string, times = 1): AsyncGenerator<Bytes> {
 }
 
 test(
-  'S53 a dependency that is changed, added or gone stops before anything is run',
+  'S53 a changed, added or missing dependency stops the build before it runs',
   slow,
   async (t) => {
     const folder = await t.tmp()
@@ -280,7 +280,7 @@ test(
   }
 )
 
-test('S52 a source without a signed tree for this platform is not for this machine', (t) => {
+test('S52 a source without a signed tree for this platform is not applicable', (t) => {
   const { artifact, code, text } = selectArtifact([], 'linux-x64')
   t.alike([artifact, code], [null, 'NOT_ELIGIBLE'])
   t.is(text, 'linux-x64, offered: source only, without a signed tree')
@@ -303,58 +303,58 @@ async function folderHash(folder: string): Promise<Bytes> {
 }
 
 test('S52 S53 signers review a source and a builder attests its output', slow, async (t) => {
-  const desk = new InProcessSigners(await t.tmp())
+  const context = new InProcessSigners(await t.tmp())
   const flags = ['--json', '-y'] as const
-  await desk.createNetwork(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
-  const repository = desk.file('repository')
+  await context.createNetwork(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
+  const repository = context.file('repository')
   const commit = createRepository(repository, sourceFiles)
   const tag = ['--git', repository, '--tag', 'v1']
-  await desk.must('a', 'pack', ...tag, '--into', 'file:tree', '-o', 'file:app.source')
-  await desk.must('a', 'pack', 'file:tree', '-o', 'file:r1.pack')
+  await context.must('a', 'pack', ...tag, '--into', 'file:tree', '-o', 'file:app.source')
+  await context.must('a', 'pack', 'file:tree', '-o', 'file:r1.pack')
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', 'file:r1.req']
-  const alone = await desk.run('a', 'propose', 'file:app.source', ...kind, ...flags)
+  const alone = await context.run('a', 'propose', 'file:app.source', ...kind, ...flags)
   t.is(alone.exit, 2, 'a source alone signs no tree')
   const files = ['file:r1.pack', 'file:app.source']
-  const { release } = await desk.must('a', 'propose', ...files, ...kind)
-  const review = await desk.run('a', 'review', 'file:r1.req')
+  const { release } = await context.must('a', 'propose', ...files, ...kind)
+  const review = await context.run('a', 'review', 'file:r1.req')
   for (const line of [`source commit ${commit}`, 'step 1: node build.js', 'vendor/hello.js  ']) {
     t.ok(review.stdout.includes(line), line)
   }
-  const answers = await desk.sign('r1', 'a')
-  await desk.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
+  const answers = await context.sign('r1', 'a')
+  await context.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
 
   const attest = ['attest', String(release).slice(0, 8), '--recipe', '--alone']
-  const result = await desk.run('a', ...attest, ...flags)
+  const result = await context.run('a', ...attest, ...flags)
   t.is(result.exit, 0, result.stderr)
   const { data } = last(result)!
   t.is(data['equal'], true)
   t.ok(typeof data['recipe'] === 'string')
-  const both = await desk.run('a', ...attest, '--build', 'file:tree', ...flags)
+  const both = await context.run('a', ...attest, '--build', 'file:tree', ...flags)
   t.is(both.exit, 2)
   t.is((await requireJail()).kind, jail?.kind)
 
   // Without a local copy, the bundle is read from the release's core.
-  const packs = join(desk.person('a').home, 'packs')
-  for (const name of readdirSync(packs).filter((one) => one.endsWith('.bundle'))) {
+  const packs = join(context.person('a').home, 'packs')
+  for (const name of readdirSync(packs).filter((item) => item.endsWith('.bundle'))) {
     await disk.remove(join(packs, name))
   }
-  const again = await desk.run('a', ...attest, ...flags)
+  const again = await context.run('a', ...attest, ...flags)
   t.is(again.exit, 0, again.stderr)
 })
 
 test('S53 packing rejects dependency drift', slow, async (t) => {
-  const desk = new InProcessSigners(await t.tmp())
-  writeSourceFiles(desk.file('source'), { ...sourceFiles, 'vendor/more.js': 'x\n' })
-  const ended = await desk.run('a', 'pack', '--source', 'file:source', '-o', 'file:x', '--json')
+  const context = new InProcessSigners(await t.tmp())
+  writeSourceFiles(context.file('source'), { ...sourceFiles, 'vendor/more.js': 'x\n' })
+  const ended = await context.run('a', 'pack', '--source', 'file:source', '-o', 'file:x', '--json')
   t.is(ended.exit, 15)
   t.is(last(ended)?.code, 'DEPENDENCY_DRIFT')
-  t.absent(existsSync(desk.file('x')))
+  t.absent(existsSync(context.file('x')))
   for (const args of [
     ['--tag', 'v1'],
     ['--source', 'file:source', '--git', 'file:source'],
     ['file:source', '--source', 'file:source'],
     ['--into', 'file:y']
   ]) {
-    t.is((await desk.run('a', 'pack', ...args, '--json')).exit, 2, args.join(' '))
+    t.is((await context.run('a', 'pack', ...args, '--json')).exit, 2, args.join(' '))
   }
 })

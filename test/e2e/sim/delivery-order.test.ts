@@ -47,18 +47,18 @@ function serialize({
 test('observers aggregate shuffled evidence to identical results', longTimeout, (t) => {
   const seed = seedFor(11)
   const collected: Evidence[] = []
-  const world = createSimulation({
+  const sim = createSimulation({
     seed,
     nodes: 1_000,
     effect: crash(30),
     onSaid: (evidence) => collected.push(evidence)
   })
-  const result = world.run()
-  const { trustState, release } = world.network
+  const result = sim.run()
+  const { trustState, release } = sim.network
   const hex = toHex(release)
-  const expected = serialize(world.pool.fold(hex))
+  const expected = serialize(sim.pool.fold(hex))
   const random = new SeededRandom(seed)
-  const seat = { issuedMs: world.network.seatedMs, operator: 'fleet', lag: 0 } as const
+  const seat = { issuedMs: sim.network.seatedMs, operator: 'fleet', lag: 0 } as const
   const nowMs = simEpochMs + result.restedMs
   const wrong: string[] = []
   for (let i = 0; i < viewers; i++) {
@@ -72,9 +72,9 @@ test('observers aggregate shuffled evidence to identical results', longTimeout, 
     }
     const bits = serialize(pool.fold(hex))
     if (bits !== expected) wrong.push(`viewer ${i}`)
-    if (pool.verdicts(hex).tag !== world.pool.verdicts(hex).tag) wrong.push(`majority at ${i}`)
+    if (pool.verdicts(hex).tag !== sim.pool.verdicts(hex).tag) wrong.push(`majority at ${i}`)
   }
   t.alike(wrong, [], replay(seed))
   t.ok(collected.length > 1_000, `${collected.length} statements, ${viewers} viewers`)
-  t.is(world.pool.verdicts(hex).tag, 'halted', 'the majority verdict is halted')
+  t.is(sim.pool.verdicts(hex).tag, 'halted', 'the majority verdict is halted')
 })

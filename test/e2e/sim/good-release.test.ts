@@ -25,7 +25,7 @@ test('a good release completes on every node that did not fail', longTimeout, (t
   t.alike(
     opened.map(({ stage }) => stage),
     Array.from({ length: 18 }, (_, i) => i + 1),
-    'stage by stage, none twice'
+    'each stage runs once, in order'
   )
   const shares = result.moments.map(({ exposed }) => exposed)
   t.alike(

@@ -52,7 +52,7 @@ test('false halts of a good release are counted', async (t) => {
   t.ok(stdout.includes('false halts: 0 of 2 (0.0 %)'))
 })
 
-test('--json gives one object per line, every moment, and final last', async (t) => {
+test('--json prints one object per event and the final result last', async (t) => {
   const { stdout, exit } = await rehearse('--nodes', '5', '--base', '0', '--json')
   t.is(exit, 0)
   const lines = stdout

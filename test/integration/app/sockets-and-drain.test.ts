@@ -144,7 +144,7 @@ test('idle connections close after the linger; partial requests may finish', asy
   t.ok(performance.now() - begun >= 290)
   slow.socket.write('t: x\r\n\r\n')
   await once(slow.socket, 'close')
-  t.ok(slow.all.join('').includes('answer'), 'a request that was on its way is answered')
+  t.ok(slow.all.join('').includes('answer'), 'an in-flight request is answered')
   t.is(await drained, 0)
 })
 

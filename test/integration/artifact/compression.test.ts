@@ -17,11 +17,15 @@ test('S109 this Node version reproduces the recorded encoding', async (t) => {
   t.comment(`Node ${process.versions.node}, brotli ${process.versions['brotli'] ?? 'unknown'}`)
 })
 
-test('S109 other Nodes encode the same', { skip: otherNodes.length === 0 }, (t) => {
-  const script = fileURLToPath(new URL('../../support/encoder-here.js', import.meta.url))
-  for (const node of otherNodes) {
-    const found = JSON.parse(execFileSync(node, [script], { encoding: 'utf8' })) as Encoded
-    const version = execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()
-    t.alike(found, recorded, version)
+test(
+  'S109 other Node versions produce the same encoding',
+  { skip: otherNodes.length === 0 },
+  (t) => {
+    const script = fileURLToPath(new URL('../../support/encoder-here.js', import.meta.url))
+    for (const node of otherNodes) {
+      const found = JSON.parse(execFileSync(node, [script], { encoding: 'utf8' })) as Encoded
+      const version = execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()
+      t.alike(found, recorded, version)
+    }
   }
-})
+)

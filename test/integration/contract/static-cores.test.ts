@@ -212,7 +212,7 @@ test('a sparse copy must be erased before a core can be built', async (t) => {
     const built = await build(again, blocks)
     t.is(toHex(built.key), toHex(whole.key))
     t.ok(await built.has(0, 20))
-    t.ok(await cores.isComplete(unrelated.key, 3), 'the core beside it is untouched')
+    t.ok(await cores.isComplete(unrelated.key, 3), 'the other core is unchanged')
     live.destroy()
     const third = await open(t, `${root}/third-${build.name}`)
     pipe(t, again, third)

@@ -93,7 +93,7 @@ test('unsafe names, paths and addresses are refused', (t) => {
   t.is(socket('http', '0.0.0.0:80\nExecStart=x'), 'USAGE')
 })
 
-test('sockets are units of their own that start the service', (t) => {
+test('sockets are separate units that start the service', (t) => {
   const sockets = [
     { name: 'http', address: '0.0.0.0:8080' },
     { name: 'rpc', address: '127.0.0.1:9000' }

@@ -30,7 +30,7 @@ test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
   await chmod(folder, 0o700)
   await writeFile(join(folder, 'key'), 'secret')
   const reads = await new AppCommandRunner(app).run(['/bin/cat', join(folder, 'key')], bounds)
-  t.not(reads.end.exit, 0, 'a key of the daemon is out of its reach')
+  t.not(reads.end.exit, 0, 'the daemon key is not accessible')
   t.absent(reads.said.includes('secret'))
 })
 
@@ -38,7 +38,7 @@ test('a command is killed on flood or timeout, and its children with it', async 
   const left = await runBounded(['/bin/sh', '-c', 'sleep 600 & echo $!'], bounds)
   t.is(left.end.exit, 0)
   while (startTime(Number(left.said)) !== null) await later(5)
-  t.pass('its child is gone')
+  t.pass('the child process has exited')
   const flood = await runBounded(['/bin/sh', '-c', 'yes'], bounds)
   t.ok(flood.end.overflowed)
   const hang = await runBounded(['/bin/sh', '-c', 'sleep 600'], { ...bounds, timeMs: 50 })
@@ -48,14 +48,14 @@ test('a command is killed on flood or timeout, and its children with it', async 
 
 test('responsibility must be an integer from 0 to 100 on the last line', (t) => {
   const ended = { exit: 0, signal: null, timedOut: false, overflowed: false, hasResult: null }
-  const ran = (said: string, end: Partial<CommandResult['end']> = {}): CommandResult => ({
+  const ran = (ownEvidence: string, end: Partial<CommandResult['end']> = {}): CommandResult => ({
     end: { ...ended, ...end },
-    said
+    said: ownEvidence
   })
   t.is(parseResponsibility(ran('0\n')), 0)
   t.is(parseResponsibility(ran('(node) a warning\n100\n')), 100)
-  for (const said of ['', '101', '-1', '4.5', 'much', '0x10', '5 6']) {
-    t.is(parseResponsibility(ran(said)), null, `"${said}"`)
+  for (const ownEvidence of ['', '101', '-1', '4.5', 'much', '0x10', '5 6']) {
+    t.is(parseResponsibility(ran(ownEvidence)), null, `"${ownEvidence}"`)
   }
   for (const end of [{ exit: 1 }, { exit: null, signal: 'SIGKILL' }, { timedOut: true }]) {
     t.is(parseResponsibility(ran('5', end)), null)

@@ -97,7 +97,7 @@ test('a newly installed package overrides earlier self-updates', async (t) => {
   t.is(readPointer(home), null, 'the pointer is reset')
 })
 
-test('a tree holds a daemon if its start line names a script of its own', async (t) => {
+test('a tree contains a daemon if its start command names a script in the tree', async (t) => {
   const home = await t.tmp()
   t.ok(findDaemonScript(writeVersion(home, releaseA))?.endsWith('d.js'))
   const others = [['sh', 'd.js'], ['node'], ['node', '../d.js'], ['node', '/bin/sh'], 'node d.js']
@@ -146,7 +146,7 @@ test('during a trial the previous daemon starts first, to count boots', async (t
   t.alike(await selector.program(argv(script)), argv(join(tree, 'd.js')))
 })
 
-test('a damaged folder or pointer leads to the installed daemon', async (t) => {
+test('a damaged folder or pointer falls back to the installed daemon', async (t) => {
   const damaged = await open(t, {}, 1)
   writeVersion(damaged.home, releaseA)
   t.alike(await damaged.own.program(argv(damaged.script)), argv(damaged.script))
@@ -176,7 +176,7 @@ test('a daemon swap is requested through the launcher protocol', async (t) => {
   t.is((hello?.['slots'] as { a: { pid: number } } | undefined)?.a.pid, 100)
   await ask(2, 'end', { slot: 'a' })
   t.ok(await until(({ what }) => what === 'ended'), 'the slot is reported as ended')
-  t.is(exchanges(), 0, 'the process goes on')
+  t.is(exchanges(), 0, 'the process keeps running')
   await ask(3, 'spawn', { slot: 'b', run })
   t.is(exchanges(), 1)
   t.is((await ask(4, 'signal', { slot: 'b', sig: 'SIGKILL' }))?.['ok'], false)

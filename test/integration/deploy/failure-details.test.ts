@@ -31,19 +31,22 @@ async function failedUpgrade(t: TestContext, change: object, local: Partial<Loca
     writeFileSync(join(folder, 'ota.json'), inlineOtaJson({ ...base, ...ota }))
     return [release, { folder, kind: 'code' }] as const
   }
-  const laid = new Map([await lay(old, {}), await lay(next, change)])
+  const customReleases = new Map([await lay(old, {}), await lay(next, change)])
   const path = await home(t)
-  const conductor = await TestDaemon.open(path, { laid, local: { ...noLocalApp, ...local } })
-  t.teardown(async () => await conductor.close(), { order: 1 })
+  const daemon = await TestDaemon.open(path, {
+    laid: customReleases,
+    local: { ...noLocalApp, ...local }
+  })
+  t.teardown(async () => await daemon.close(), { order: 1 })
   for (const release of [old, next]) {
-    await conductor.upgradeTo(release)
-    await conductor.until(({ op }) => op === null)
+    await daemon.upgradeTo(release)
+    await daemon.until(({ op }) => op === null)
   }
-  await conductor.deployer.view()
-  t.is(conductor.state?.pointer?.release, old)
-  const shared = readFileSync(join(path, 'journal'), 'utf8') + JSON.stringify(conductor.reports)
+  await daemon.deployer.view()
+  t.is(daemon.state?.pointer?.release, old)
+  const shared = readFileSync(join(path, 'journal'), 'utf8') + JSON.stringify(daemon.reports)
   t.absent(shared.includes('MISSING_SETTING'), 'evidence is built from data without app output')
-  return failureRows(conductor.deployer.failures.all)
+  return failureRows(daemon.deployer.failures.all)
     .map(([, text]) => text)
     .join('\n')
 }

@@ -62,7 +62,7 @@ test('a permanent failure code is reported by number (S89)', (t) => {
   t.is(reasonCode('hook-retries'), 'HOOK_RETRIES_SPENT')
 })
 
-test('a signal, a time-out, a flood and a 0 without a result are failures (S89)', (t) => {
+test('a signal, a timeout, excess output and exit 0 without a result are failures (S89)', (t) => {
   const endings: readonly Partial<ProcessExit>[] = [
     { exit: null, signal: 'SIGSEGV' },
     { exit: null, signal: 'SIGKILL', timedOut: true },

@@ -54,7 +54,7 @@ test('a snapshot has the same contents and reports its method', async (t) => {
   t.is(lstatSync(join(path, 'deep/er/b')).mode & 0o777, 0o640)
   t.is(readlinkSync(join(path, 'link')), '/etc/passwd', 'symlinks are not followed')
   writeFileSync(join(path, 'a'), 'changed')
-  t.is(readFileSync(join(from, 'a'), 'utf8'), 'one', 'the state itself never sees a write')
+  t.is(readFileSync(join(from, 'a'), 'utf8'), 'one', 'the live state is never written')
 })
 
 test('sockets are skipped and hard links are refused', async (t) => {
@@ -96,7 +96,7 @@ test('when no method works, the reason for each is reported', async (t) => {
   })
   const why = 'overlay: the state is in use; copy: it has 6 bytes, at most 5 are copied'
   t.is(reasonOf(result), `the state cannot be copied: ${why}`)
-  t.absent(existsSync(join(folder, 'into')), 'nothing of it is left')
+  t.absent(existsSync(join(folder, 'into')), 'no files remain')
 })
 
 const isRoot = process.getuid?.() === 0
@@ -186,7 +186,7 @@ test('a freeze must be acknowledged, and the copy must finish within it', async 
   t.alike([frozen.tag, frozen.consistency], ['copied', 'freeze'])
   const silent = await take('two', { app: app(false) })
   t.is(reasonOf(silent), 'the app did not confirm the freeze')
-  t.alike(calls, ['freeze', 'thaw 0', 'freeze', 'thaw 0'], 'it is thawed either way')
+  t.alike(calls, ['freeze', 'thaw 0', 'freeze', 'thaw 0'], 'the app is thawed in both cases')
   const still = await take('three', {})
   t.alike([still.tag, still.consistency], ['copied', 'still'], 'a stopped app needs no freeze')
   const crash = await take('four', { asked: 'crash', app: app(true) })

@@ -17,7 +17,7 @@ function routesTaken({ log }: TestStore): unknown[] {
 }
 
 function countLogged({ log }: TestStore, event: string): number {
-  return log.filter((one) => one.event === event).length
+  return log.filter((entry) => entry.event === event).length
 }
 
 async function pair(t: TestContext, root: string) {
@@ -34,7 +34,7 @@ test('S109 a patched node serves the full tree after the publisher has left', as
   await publish(publisher, b)
   const into = `${root}/tmp`
   const seen: DownloadProgress[] = []
-  const onProgress = (one: DownloadProgress): unknown => seen.push(one)
+  const onProgress = (progress: DownloadProgress): unknown => seen.push(progress)
   await node.store.fetchTree(b.artifact, { into, bases: [baseOf(a)], onProgress })
   await verifyTree(disk, into, b.artifact)
   t.alike(routesTaken(node), ['patch'])
@@ -63,7 +63,7 @@ test('a patch chain upgrades an older release and removes intermediate trees', a
   const b = await release(root, spec(2), [a])
   const c = await release(root, spec(3), [b])
   const d = await release(root, spec(4), [c])
-  for (const one of [b, c, d]) await publish(publisher, one)
+  for (const item of [b, c, d]) await publish(publisher, item)
   const into = `${root}/op/tree`
   const others = [a, b, c].map(({ artifact }) => artifact)
   await node.store.fetchTree(d.artifact, { into, bases: [baseOf(a)], others })
@@ -95,11 +95,11 @@ test('a node without a base uses the solid stream and can resume it', async (t) 
 
 /** A copy of the release with a corrupted patch core and an artifact that matches it. */
 async function corrupted(
-  one: Release,
+  item: Release,
   corrupt: (block: Bytes, i: number) => Bytes
 ): Promise<Release> {
   const blocks: Bytes[] = []
-  for await (const block of one.patches!.blocks())
+  for await (const block of item.patches!.blocks())
     blocks.push(corrupt(block.slice(), blocks.length))
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
@@ -107,7 +107,7 @@ async function corrupted(
   async function* all(): AsyncGenerator<Bytes> {
     yield* await Promise.resolve(blocks)
   }
-  return { ...one, patches: { core, blocks: all }, artifact: { ...one.artifact, patch: core } }
+  return { ...item, patches: { core, blocks: all }, artifact: { ...item.artifact, patch: core } }
 }
 
 test('S34 a patch that yields the wrong tree falls back to chunks', async (t) => {
@@ -193,12 +193,12 @@ test('a release that exhausts its fetch budget is HELD', async (t) => {
   const bad = await corrupted(await release(root, similarFiles(text), [a]), flipped)
   await publish(publisher, bad)
   const options = { into: `${root}/into`, bases: [baseOf(a)] }
-  const held = node.store.fetchTree(bad.artifact, options)
-  t.is(await codeOf(held), 'HELD')
-  await t.exception(held, /fetch budget exceeded: the release has used \d+ of \d+ bytes/)
+  const pending = node.store.fetchTree(bad.artifact, options)
+  t.is(await codeOf(pending), 'HELD')
+  await t.exception(pending, /fetch budget exceeded: the release has used \d+ of \d+ bytes/)
   t.is(countLogged(node, 'PATCH_FAILED'), 2, 'the patch and the stream')
   const before = wire.bytes.value
   t.is(await codeOf(node.store.fetchTree(bad.artifact, options)), 'HELD')
-  t.ok(wire.bytes.value - before < 8 * KIB, 'asking again costs nothing')
+  t.ok(wire.bytes.value - before < 8 * KIB, 'a repeated fetch transfers nothing')
   t.is(await disk.stat(options.into), null)
 })

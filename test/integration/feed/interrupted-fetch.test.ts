@@ -85,13 +85,13 @@ test('a full disk fails a fetch up front, and a retry works once space is freed'
   const options = { into: `${root}/into` }
   const before = wire.bytes.value
   t.is(await codeOf(node.store.fetchTree(built.artifact, options)), 'NO_SPACE')
-  t.ok(wire.bytes.value - before < KIB, 'nothing was asked for')
+  t.ok(wire.bytes.value - before < KIB, 'nothing was requested')
   free = 1_000 * MIB
   await node.store.fetchTree(built.artifact, options)
   await verifyTree(disk, options.into, built.artifact)
 })
 
-test('a disk that fills up under a fetch ends it before the store is harmed', async (t) => {
+test('a full disk aborts a fetch before the store is damaged', async (t) => {
   const root = await t.tmp()
   const publisher = await publisherOf(t, root)
   const built = await release(root, { app: noise(4 * MIB, 5) })

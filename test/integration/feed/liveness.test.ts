@@ -32,7 +32,7 @@ test('S35 a feed is dead after seven days of silence among peers, not before', (
   const polls = (7 * DAY) / quiet.elapsedMs
   t.is(after(polls - 1, quiet).isDead, false)
   t.alike(after(polls, quiet), { silentMs: 7 * DAY, isDead: true })
-  t.alike(after(2 * polls, quiet).silentMs, 7 * DAY, 'it counts no further')
+  t.alike(after(2 * polls, quiet).silentMs, 7 * DAY, 'the counter stops increasing')
 })
 
 test('S35 time without peers or in suspend does not count as silence', (t) => {
@@ -43,13 +43,17 @@ test('S35 time without peers or in suspend does not count as silence', (t) => {
   })
 })
 
-test('S35 one sign of life makes a dead feed live again', (t) => {
+test('S35 any activity makes a dead feed live again', (t) => {
   const dead = { silentMs: 7 * DAY, isDead: true }
   t.alike(updateLiveness(dead, { ...quiet, isHeard: true }), initialLiveness)
-  t.alike(updateLiveness(dead, { ...quiet, hasPeers: false }), dead, 'being alone changes nothing')
+  t.alike(
+    updateLiveness(dead, { ...quiet, hasPeers: false }),
+    dead,
+    'time without peers is not counted'
+  )
 })
 
-test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', async (t) => {
+test('S35 FEED_DEAD reports the dead feed across restarts; the live feed keeps working', async (t) => {
   const top = await t.tmp()
   const clock = new DrivenClock()
   // This disk keeps notes and proofs across restarts; cores are in the real folder.
@@ -91,7 +95,7 @@ test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', as
   await clock.drive(DAY + 2 * HOUR)
   await until(() => second.alarms.length === 1)
   t.is(second.alarms[0]?.code, 'FEED_DEAD')
-  t.ok(second.alarms[0]!.text.includes(toZ32(deadKey)), 'the alarm names it')
+  t.ok(second.alarms[0]!.text.includes(toZ32(deadKey)), 'the alarm identifies the feed')
   t.alike([second.isDead(deadKey), second.isDead(own.key)], [true, false])
   await own.append(fromText('still'))
   await until(() => second.texts.length === 2)
@@ -102,7 +106,7 @@ test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', as
   const third = await start()
   await clock.drive(MINUTE)
   await until(() => third.alarms.length === 1)
-  t.is(third.alarms[0]?.code, 'FEED_DEAD', 'and once after each start')
+  t.is(third.alarms[0]?.code, 'FEED_DEAD', 'reported once after each start')
 
   const revived = await openStore(t, `${top}/risen`)
   await (await revived.store.ownFeed(signer(1))).append(fromText('back'))

@@ -128,7 +128,7 @@ test('a faulty mirror is dropped and logged, and the next one is used', async (t
   await Promise.all(tries)
 })
 
-test('a mirror that sends more than it should is read no further', async (t) => {
+test('an oversized mirror response is cut off', async (t) => {
   const built = await release(await t.tmp(), spec(1, 100_000))
   const folder = await createMirror(t, [built])
   const right = files(folder)
@@ -184,7 +184,7 @@ test('invalid URLs are rejected, and closing cancels open requests', async (t) =
   t.is(mirrors.views()[0]?.dropped, null, 'the mirror is not dropped')
 })
 
-test('a mirror of another network, or of made-up statements, is dropped', async (t) => {
+test('a mirror with the wrong network or forged statements is dropped', async (t) => {
   const folder = await createMirror(t, [])
   const statement = new Uint8Array(40).fill(3)
   const id = { type: 2, id: new Uint8Array(32).fill(8), a: 1, b: 1, sigs: 2 }

@@ -43,7 +43,7 @@ test('a server without range support works', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
   const web = await serve(t, files(await createMirror(t, [first]), { ranges: false }))
   await fetchInto(t, await client(t, web.url), first)
-  t.pass('the whole tree came')
+  t.pass('the whole tree was downloaded')
 })
 
 test('credentials reach the server but not logs or status', async (t) => {

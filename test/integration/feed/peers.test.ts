@@ -73,7 +73,7 @@ interface Tampered {
   }
 }
 
-test('S31 a peer whose blocks fail their proof is named and not asked again', async (t) => {
+test('S31 a peer whose blocks fail verification is reported and not used again', async (t) => {
   const root = await t.tmp()
   const { pack, artifact } = await packed(root, 2 * MIB)
   const blocks: Bytes[] = []
@@ -98,7 +98,7 @@ test('S31 a peer whose blocks fail their proof is named and not asked again', as
   await node.store.fetchTree(artifact, options)
   await verifyTree(disk, into, artifact)
   t.ok(wire.isOpen())
-  t.is(alarms.length, 1, 'the liar was not asked again')
+  t.is(alarms.length, 1, 'the faulty peer gets no more requests')
 })
 
 /** The Merkle tree hash that a static core's key commits to. */
@@ -129,13 +129,13 @@ test('S85 a stalled peer is reported and replaced by a faster one', async (t) =>
   // A slow peer is kept while it is the only source.
   for (let i = 0; i < 48; i += 1) await clock.advance(250)
   t.is(alarms.length, 0)
-  t.is(seen.at(-1)!.rate, 0, 'the rate falls while nothing comes')
+  t.is(seen.at(-1)!.rate, 0, 'the rate decays while no data arrives')
   t.is(seen.at(-1)!.msLeft, null)
   const steady = link(t, fast, node)
   while (alarms.length === 0) await clock.advance(250)
   t.is(alarms[0]!.code, 'SLOW_PEER')
   t.ok(alarms[0]!.text.includes(alarms[0]!.peer))
-  t.ok(slowLink.isOpen(), 'the connection itself stays')
+  t.ok(slowLink.isOpen(), 'the connection stays open')
   await clock.advanceUntilSettled(fetching)
   await verifyTree(disk, into, artifact)
   t.ok(steady.bytes.value > pack.core.bytes / 2)

@@ -88,7 +88,11 @@ test('trees above the seeding quota are not rebuilt', async (t) => {
   t.is(await node.store.rebuild(artifactOf(two), `${root}/two`), 'sparse')
   t.ok(node.log.some(({ event }) => event === 'seed-quota'))
   await node.store.drop(one.core)
-  t.is(await node.store.rebuild(artifactOf(two), `${root}/two`), 'rebuilt', 'there is room again')
+  t.is(
+    await node.store.rebuild(artifactOf(two), `${root}/two`),
+    'rebuilt',
+    'capacity is available again'
+  )
 })
 
 test('a stable quarter of the nodes seeds a large tree', (t) => {

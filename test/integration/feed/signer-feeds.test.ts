@@ -8,7 +8,7 @@ import { KIB } from '../../../lib/base/units.ts'
 import { codeOf, disk } from '../../support/artifact/trees.ts'
 import { link, openStore, signer, until } from '../../support/feed/stores.ts'
 
-/** Collects the blocks a store reads; `useful` is what the listener answers. */
+/** Collects the blocks a store reads; the listener returns `useful`. */
 function collect(store: ReleaseStore, useful = true): string[] {
   const texts: string[] = []
   store.onBlock((_feed, index, bytes) => {
@@ -79,9 +79,9 @@ test('a corrupt cache is recreated, but a corrupt signer store is not', async (t
 
 test('a copied store is STORE_MOVED; a copied cache is reset without forking', async (t) => {
   const root = await t.tmp()
-  const one = await openStore(t, `${root}/a`)
-  await (await one.store.ownFeed(signer(1))).append(fromText('one'))
-  await one.store.close()
+  const firstStore = await openStore(t, `${root}/a`)
+  await (await firstStore.store.ownFeed(signer(1))).append(fromText('one'))
+  await firstStore.store.close()
   await cp(`${root}/a`, `${root}/b`, { recursive: true })
   t.is(await codeOf(openStore(t, `${root}/b`)), 'STORE_MOVED')
   const cache = await openStore(t, `${root}/b`, { cache: true })
@@ -90,7 +90,7 @@ test('a copied store is STORE_MOVED; a copied cache is reset without forking', a
   t.is(await codeOf(again.append(fromText('fork'))), 'EQUIVOCATION', 'the marks are still there')
 })
 
-test('a restored store refuses to append until a peer gave back the rest', async (t) => {
+test('a restored store refuses to append until it has the missing blocks from a peer', async (t) => {
   const root = await t.tmp()
   const pair = signer(1)
   const a = await openStore(t, `${root}/a`)
@@ -117,7 +117,7 @@ test('a restored store refuses to append until a peer gave back the rest', async
   t.alike(texts, ['0 one', '1 two', '2 three', '3 four'])
 })
 
-test('a copied key without a mark sees what peers hold, and does not fork it', async (t) => {
+test('a copied key without a mark syncs the feed from peers and does not fork it', async (t) => {
   const root = await t.tmp()
   const a = await openStore(t, `${root}/a`)
   const peer = await openStore(t, `${root}/p`)

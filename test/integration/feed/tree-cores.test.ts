@@ -31,7 +31,11 @@ test('a node that fetched a whole tree is counted as a holder', async (t) => {
   link(t, publisher, node)
   const seen: DownloadProgress[] = []
   const into = `${root}/into`
-  await node.store.fetchTree(artifact, { into, reuse: [], onProgress: (one) => seen.push(one) })
+  await node.store.fetchTree(artifact, {
+    into,
+    reuse: [],
+    onProgress: (progress) => seen.push(progress)
+  })
   await verifyTree(disk, into, artifact)
   t.ok(await node.store.hasWhole(pack.core))
   const last = seen.at(-1)!
@@ -52,9 +56,9 @@ test('an interrupted fetch resumes', async (t) => {
   const abort = new AbortController()
   const into = `${root}/into`
   const first: DownloadProgress[] = []
-  const onProgress = (one: DownloadProgress): void => {
-    first.push(one)
-    if (one.blocks >= 10) abort.abort(new Error('stop here'))
+  const onProgress = (progress: DownloadProgress): void => {
+    first.push(progress)
+    if (progress.blocks >= 10) abort.abort(new Error('stop here'))
   }
   const options = { into, reuse: [], signal: abort.signal, onProgress }
   await t.exception(node.store.fetchTree(artifactOf(pack), options), /stop here/)
@@ -63,13 +67,13 @@ test('an interrupted fetch resumes', async (t) => {
   await node.store.fetchTree(artifactOf(pack), {
     into,
     reuse: [],
-    onProgress: (one) => second.push(one)
+    onProgress: (progress) => second.push(progress)
   })
   t.ok(second[0]!.blocks >= 10, 'stored blocks are reused')
   t.ok(second.at(-1)!.bytes < pack.core.bytes - first.at(-1)!.bytes / 2)
 })
 
-test('S109 nodes that fetched little rebuild all of it, and serve a newcomer alone', async (t) => {
+test('S109 nodes rebuild the full core after a partial fetch and can seed a new node', async (t) => {
   const root = await t.tmp()
   const publisher = await openStore(t, `${root}/p`)
   const node = await openStore(t, `${root}/n`)
@@ -98,7 +102,7 @@ test('S109 nodes that fetched little rebuild all of it, and serve a newcomer alo
   t.ok(await newcomer.store.hasWhole(pack.core))
 })
 
-test('a core is rebuilt while peers ask for it, and they get it all', async (t) => {
+test('peers that request a core during its rebuild receive all of it', async (t) => {
   const root = await t.tmp()
   const publisher = await openStore(t, `${root}/p`)
   const node = await openStore(t, `${root}/n`)
@@ -121,7 +125,7 @@ test('a core is rebuilt while peers ask for it, and they get it all', async (t) 
   t.is(await node.store.rebuild(artifact, `${root}/version`), 'rebuilt')
   await Promise.all(fetches)
   for (const name of ['a', 'b', 'c', 'd']) await verifyTree(disk, `${root}/into-${name}`, artifact)
-  t.ok(wires.every((one) => one.isOpen()))
+  t.ok(wires.every((item) => item.isOpen()))
 })
 
 test('a rebuild rejects wrong files and reports a different encoding', async (t) => {
@@ -150,13 +154,13 @@ test('a core above 16 MiB is built in batches, a half-built one cleared', async 
   const journal = `${'22'.repeat(32)} ${toHex(pack.core.key)}\n`
   await disk.writeDurable(`${root}/p/feeds/building`, fromText(journal))
   const two = await openStore(t, `${root}/p`)
-  t.ok(await two.store.hasWhole(pack.core), 'whole after a restart')
+  t.ok(await two.store.hasWhole(pack.core), 'complete after a restart')
   t.is(await disk.stat(`${root}/p/feeds/building`), null)
   await two.store.drop(pack.core)
   t.absent(await two.store.hasWhole(pack.core))
 })
 
-test('a peer that lacks what is needed ends a fetch in TIMEOUT, and nothing is left', async (t) => {
+test('a fetch from a peer without the needed blocks fails with TIMEOUT and cleans up', async (t) => {
   const root = await t.tmp()
   const publisher = await openStore(t, `${root}/p`)
   const sparse = await openStore(t, `${root}/s`)
@@ -174,7 +178,7 @@ test('a peer that lacks what is needed ends a fetch in TIMEOUT, and nothing is l
   t.is(await disk.stat(into), null)
 })
 
-test('no peer with the core ends a fetch with its code, and a dropped core is gone', async (t) => {
+test('a fetch fails when no peer has the core, and a dropped core is deleted', async (t) => {
   const root = await t.tmp()
   const empty = await openStore(t, `${root}/e`)
   const node = await openStore(t, `${root}/n`, { stallMs: 600 })

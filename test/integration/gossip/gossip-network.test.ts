@@ -67,7 +67,7 @@ test('S37 a cached peer is reached without static peers or a DHT', async (t) => 
   t.is(back.wire.peers().length, 1)
 })
 
-test('a static peer that comes late is reached', async (t) => {
+test('a static peer that starts late is reached', async (t) => {
   const network = makeNetwork()
   const keyPair = pairOf('late')
   const port = await reservePort()
@@ -156,7 +156,7 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
       membership: membershipOf(network, slot, nodePair),
       nodePair
     })
-    node.authority.onChange((believed) => node.pool.setContext({ trustState: believed }))
+    node.authority.onChange((trustState) => node.pool.setContext({ trustState }))
     nodes.push(node)
   }
   await until('all nodes are enrolled', () => nodes.every(isEnrolled))

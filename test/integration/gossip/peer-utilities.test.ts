@@ -66,7 +66,7 @@ test('each network has its own fixed topic', (t) => {
   t.not(toHex(discoveryTopic(alloc(32).fill(2))), golden)
 })
 
-test('a bucket gives its burst at once and then its rate', (t) => {
+test('a token bucket allows a burst and then limits the rate', (t) => {
   const clock = new ManualClock()
   const bucket = new TokenBucket(clock, { burst: 10, perSecond: () => 2 })
   t.ok(bucket.take(10))
@@ -78,7 +78,7 @@ test('a bucket gives its burst at once and then its rate', (t) => {
   t.is(bucket.takeSome(100), 10, 'never more than the burst')
 })
 
-test('three rejects within ten minutes ban for an hour, slower ones never', (t) => {
+test('three rejects within ten minutes cause a one-hour ban; slower rejects do not', (t) => {
   const clock = new ManualClock()
   const bans = new BanList(clock)
   const [quick, slow] = [alloc(32).fill(1), alloc(32).fill(2)]
@@ -93,7 +93,7 @@ test('three rejects within ten minutes ban for an hour, slower ones never', (t) 
   }
   t.absent(bans.has(slow))
   clock.atMs += HOUR
-  t.absent(bans.has(quick), 'the hour is over')
+  t.absent(bans.has(quick), 'the ban has expired')
 })
 
 test('public addresses are grouped by subnet; private ones are not', (t) => {

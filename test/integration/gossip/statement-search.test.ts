@@ -105,11 +105,7 @@ test('S40 a search escalates every five minutes until it is stopped', async (t) 
   await clock.drive(MINUTE)
   calls.length = 0
   node.wire.search(true)
-  t.alike(
-    [loggedSteps(node), calls],
-    [[1], ['refresh']],
-    'the first at once: the topic is looked up'
-  )
+  t.alike([loggedSteps(node), calls], [[1], ['refresh']], 'the first topic lookup is immediate')
   await clock.drive(5 * MINUTE - 1)
   t.is(node.wire.rung, 1)
   // Up to 30 s of jitter keeps the fleet from searching in lockstep.

@@ -21,7 +21,7 @@ test('up to 2,048 nodes share one topic, and a million use 512', (t) => {
     [0, 1, 2_048, 2_049, 4_097, 1_000_000].map((nodes) => shardBitsFor(nodes, 0)),
     [0, 0, 0, 1, 2, 9]
   )
-  t.is(shardBitsFor(1_500, 1), 1, 'a fleet that shrinks a little stays')
+  t.is(shardBitsFor(1_500, 1), 1, 'a slightly smaller fleet keeps its shards')
   t.is(shardBitsFor(900, 1), 0)
   assert(
     property(integer({ min: 1, max: 4e6 }), integer({ min: 0, max: 12 }), (nodes, now) => {
@@ -51,7 +51,7 @@ test('a node announces in its own shard and looks up the others in turn', (t) =>
       }
     }
   }
-  t.is(bridges.size, 4 * 4 - 1, 'each shard visits each other one, and the topic of all')
+  t.is(bridges.size, 4 * 4 - 1, 'each shard visits every other shard and the global topic')
   const sizes = [0, 1, 2, 3].map((shard) => {
     return keys.filter((key) => shardForKey(network, key, bits) === shard).length
   })

@@ -180,7 +180,7 @@ test('S52 a node that builds fetches only the source', async (t) => {
   t.alike(await disk.list(`${home.path}/tmp/5`), [], 'nothing of the build is left')
   fetcher.drop([name(2)], [])
   while (dropped.length < 3) await new Promise((resolve) => setTimeout(resolve, 5))
-  t.is(dropped[2]?.[0], 202, 'the source goes with its release')
+  t.is(dropped[2]?.[0], 202, 'the source is removed with its release')
 })
 
 test('S52 the built tree is fetched if building or fetching the source fails', async (t) => {
@@ -228,7 +228,7 @@ test('nodes on one host fetch a release once, and check it at each use', async (
     const { fetcher, home, fetches, events } = await take()
     fetcher.fetch(5, name(2))
     t.is((await firstEvent(events)).tag, 'fetched')
-    t.is(fetches.length, 0, 'nothing came over the network')
+    t.is(fetches.length, 0, 'nothing was downloaded')
     await verifyTree(disk, home.work(5), signed)
   }
   await writeFile(`${from}/lib/a.js`, 'b')
@@ -256,7 +256,7 @@ test('a tree in another home is refused unless it matches the signed one', async
     await corrupt(folder)
     const into = `${top}/into-${n}`
     t.ok(await refusalOf(copyTree(disk, folder, { artifact: signed, into })), label)
-    t.alike(await disk.list(into), [], 'and nothing is left')
+    t.alike(await disk.list(into), [], 'no files remain')
   }
   // A file that becomes a FIFO between stat and read must not block the copy.
   const folder = await writeTree(`${top}/late`, spec)

@@ -68,7 +68,7 @@ test('an update is predicted and downloaded as a patch', async (t) => {
   await signers.createNetwork(['a'])
   writeVersion(signers, 1)
   const first = await release(signers, 'r1')
-  t.alike(first['updates'], [], 'no release before it')
+  t.alike(first['updates'], [], 'no previous release')
   // The build folder is overwritten, so the patch base must come from the store.
   writeVersion(signers, 2)
   const second = await release(signers, 'r2')

@@ -11,16 +11,18 @@ import {
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 test('an era is announced, dated, and activated by its counter', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
-  const { id } = world.network
-  const subscription = subscribeTo(t, world, { eras: ['mesh-2'] })
+  const publisher = await LoopbackPublisher.create(t)
+  const { id } = publisher.network
+  const subscription = subscribeTo(t, publisher, { eras: ['mesh-2'] })
   const events = subscription[Symbol.asyncIterator]()
   const era = { name: 'mesh-2', supported: true }
-  await world.admit(signEra(id, makeEra(id, { name: 'mesh-2', seq: 1, action: 'announce' })))
+  await publisher.admit(signEra(id, makeEra(id, { name: 'mesh-2', seq: 1, action: 'announce' })))
   t.alike((await nextEvent(events, 'era')).era, { ...era, phase: 'announced', date: null })
 
   const date = { action: 'date', source: 'counter', counter: 'height', at: 10 } as const
-  await world.admit(signEra(id, makeEra(id, { name: 'mesh-2', seq: 2, ...date, onShort: 'force' })))
+  await publisher.admit(
+    signEra(id, makeEra(id, { name: 'mesh-2', seq: 2, ...date, onShort: 'force' }))
+  )
   t.alike((await nextEvent(events, 'era')).era, { ...era, phase: 'dated', date: 'height:10' })
   subscription.count('height', 9)
   subscription.count('height', 10)
@@ -32,14 +34,14 @@ test('an era is announced, dated, and activated by its counter', socketTimeout, 
 })
 
 test('vote tallies are emitted, and ineligible votes are rejected', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
+  const publisher = await LoopbackPublisher.create(t)
   const policy = testPolicy({
     ...immediatePolicy,
     others: { ...immediatePolicy.others, votesNeedPpm: 500_000 }
   })
-  const { name } = await world.release(1, { 'index.html': 'one' }, { policy })
-  const plain = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
-  const subscription = subscribeTo(t, world)
+  const { name } = await publisher.release(1, { 'index.html': 'one' }, { policy })
+  const plain = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+  const subscription = subscribeTo(t, publisher)
   const votes = await nextEvent(subscription[Symbol.asyncIterator](), 'votes')
   t.alike([votes.release.id, votes.yes, votes.no], [name, 0, 0])
   // The second release may arrive later.

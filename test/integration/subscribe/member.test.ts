@@ -14,35 +14,40 @@ import {
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 test("a member's failure report reaches the fleet", socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
-  const first = await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
-  const subscription = subscribeTo(t, world, { running: first.name, invite: world.invite() })
+  const publisher = await LoopbackPublisher.create(t)
+  const first = await publisher.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
+  const subscription = subscribeTo(t, publisher, {
+    running: first.name,
+    invite: publisher.invite()
+  })
   const events = subscription[Symbol.asyncIterator]()
   await subscription.ready()
-  const second = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+  const second = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
   const turn = await nextEvent(events, 'turn')
   t.is(turn.release.id, second.name)
-  await world.waitForReport(second.id, () => true)
+  await publisher.waitForReport(second.id, () => true)
   t.pass('it enrolled before it switched')
 
-  await subscription.fetch(second.name, world.folder('two'))
+  await subscription.fetch(second.name, publisher.folder('two'))
   const progress = await nextEvent(events, 'progress')
   t.is(progress.release.id, second.name)
   t.ok(progress.bytes > 0 && progress.bytes <= progress.bytesNeeded)
   subscription.running(second.name)
   subscription.failed(second.name, 'crash')
-  await world.waitForReport(second.id, ({ result, tries }) => result === 'ok' && tries === 1)
+  await publisher.waitForReport(second.id, ({ result, tries }) => result === 'ok' && tries === 1)
   t.pass('when one node decides, the first failure is reported as a retry')
   subscription.failed(second.name, 'crash')
-  await world.waitForReport(second.id, ({ result }) => result === 'fail')
+  await publisher.waitForReport(second.id, ({ result }) => result === 'fail')
   t.pass('the second one counts')
 })
 
 test('a malformed invite or out-of-range slot is rejected', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
-  const invite = world.invite(2)
+  const publisher = await LoopbackPublisher.create(t)
+  const invite = publisher.invite(2)
   const ready = (text: string, slot = 0) =>
-    codeOf(subscribeTo(t, world, { folder: world.folder(`${slot}`), invite: text, slot }).ready())
+    codeOf(
+      subscribeTo(t, publisher, { folder: publisher.folder(`${slot}`), invite: text, slot }).ready()
+    )
   t.is(await ready('not an invite'), 'NOT_CANONICAL')
   t.is(await ready(invite.slice(0, -8)), 'NOT_CANONICAL')
   t.is(await ready(invite, 2), 'USAGE')

@@ -18,29 +18,29 @@ test(
   'params() follows the running release and never violates the schema',
   socketTimeout,
   async (t) => {
-    const world = await LoopbackPublisher.create(t)
-    const subscription = subscribeTo(t, world)
+    const publisher = await LoopbackPublisher.create(t)
+    const subscription = subscribeTo(t, publisher)
     const events = subscription[Symbol.asyncIterator]()
     const ship = async (seq: number, files: Record<string, string>): Promise<string> => {
-      const { name } = await world.release(seq, files, { policy: immediatePolicy })
+      const { name } = await publisher.release(seq, files, { policy: immediatePolicy })
       await nextEvent(events, 'turn')
       return name
     }
     const schema = { 'ota.json': otaJson({ size }) }
     const first = await ship(1, { ...schema, 'params.json': '{"size":7}' })
-    await subscription.fetch(first, world.folder('one'))
+    await subscription.fetch(first, publisher.folder('one'))
     t.alike(subscription.params(), {}, 'nothing runs yet')
     subscription.running(first)
     t.alike(subscription.params(), { size: 7 })
 
     const second = await ship(2, { ...schema, x: 'code' })
-    await subscription.fetch(second, world.folder('two'))
+    await subscription.fetch(second, publisher.folder('two'))
     subscription.running(second)
     t.alike(subscription.params(), { size: 7 }, 'the previous values carry over')
 
     const third = await ship(3, { ...schema, 'params.json': '{"size":70}' })
-    t.is(await codeOf(subscription.fetch(third, world.folder('three'))), 'BAD_TREE')
-    t.absent(existsSync(world.folder('three')))
+    t.is(await codeOf(subscription.fetch(third, publisher.folder('three'))), 'BAD_TREE')
+    t.absent(existsSync(publisher.folder('three')))
     t.alike(subscription.params(), { size: 7 })
   }
 )

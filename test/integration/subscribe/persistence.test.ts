@@ -19,9 +19,9 @@ import {
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 
 test('no evidence is signed until the decision is on disk', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
-  const first = await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
-  const folder = world.folder('member')
+  const publisher = await LoopbackPublisher.create(t)
+  const first = await publisher.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
+  const folder = publisher.folder('member')
   const real = realDisk()
   let isFull = true
   const disk: Disk = {
@@ -36,16 +36,16 @@ test('no evidence is signed until the decision is on disk', socketTimeout, async
     if (event === 'subscribe.write-failed') onWriteFailed()
   }
   const events = new EventStream()
-  const swarm = { host: '127.0.0.1', peers: [world.address], bootstrap: [] }
+  const swarm = { host: '127.0.0.1', peers: [publisher.address], bootstrap: [] }
   const follower = new SubscriptionNode(
     { clock: realClock(), random: realRandom(), disk, log },
-    { ...swarm, network: world.join, folder, running: first.name, invite: world.invite() },
+    { ...swarm, network: publisher.join, folder, running: first.name, invite: publisher.invite() },
     { platform, events }
   )
   t.teardown(() => follower.close(), { order: 0 })
   const turn = events.once('turn')
   await follower.ready()
-  const second = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+  const second = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
   await turn
   await new Promise<void>((resolve) => {
     onWriteFailed = resolve
@@ -55,7 +55,7 @@ test('no evidence is signed until the decision is on disk', socketTimeout, async
 
   isFull = false
   follower.count('step', 2)
-  await world.waitForReport(second.id, () => true)
+  await publisher.waitForReport(second.id, () => true)
   t.not(await disk.read(`${folder}/said`), null, 'the delayed enrolment is signed')
 })
 
@@ -63,24 +63,25 @@ test(
   'S104 a brake in memory.json keeps its receipt time in the evidence file',
   socketTimeout,
   async (t) => {
-    const world = await LoopbackPublisher.create(t)
-    const { id: release } = await world.release(
+    const publisher = await LoopbackPublisher.create(t)
+    const { id: release } = await publisher.release(
       1,
       { 'index.html': 'one' },
       { policy: immediatePolicy }
     )
-    const first = subscribeTo(t, world)
+    const first = subscribeTo(t, publisher)
     await first.once('turn')
     await first.close()
-    const openMemory = () => SubscriptionStateFile.open(realDisk(), noop, world.folder('follower'))
+    const openMemory = () =>
+      SubscriptionStateFile.open(realDisk(), noop, publisher.folder('follower'))
     const receivedMs = Math.floor(Date.now() / HOUR - 2) * HOUR
-    const { wire } = brake({ network: world.network.id, release, by: 1, atMs: receivedMs })
+    const { wire } = brake({ network: publisher.network.id, release, by: 1, atMs: receivedMs })
     const memory = await openMemory()
     memory.set({ kept: [{ wire, receivedMs }] })
     await memory.close()
 
     for (const source of ['memory.json', 'evidence']) {
-      const subscription = subscribeTo(t, world, { peers: [] })
+      const subscription = subscribeTo(t, publisher, { peers: [] })
       t.is((await subscription.once('brake')).untilMs, receivedMs + DAY, `read from ${source}`)
       await subscription.close()
       t.alike((await openMemory()).value.kept, [])

@@ -36,9 +36,9 @@ test(
   'a subscriber learns of a release, gets its turn and downloads it',
   socketTimeout,
   async (t) => {
-    const world = await LoopbackPublisher.create(t)
-    const first = await world.release(1, { 'index.html': 'one', 'a.txt': '{}' })
-    const subscription = subscribeTo(t, world)
+    const publisher = await LoopbackPublisher.create(t)
+    const first = await publisher.release(1, { 'index.html': 'one', 'a.txt': '{}' })
+    const subscription = subscribeTo(t, publisher)
     const events = subscription[Symbol.asyncIterator]()
 
     const admitted = await nextEvent(events, 'release')
@@ -49,7 +49,7 @@ test(
     t.is(turn.release.id, first.name)
     t.ok(turn.first, 'a first install bypasses the plan')
 
-    const folder = world.folder('one')
+    const folder = publisher.folder('one')
     await subscription.fetch(first.name, folder)
     const fetched = await nextEvent(events, 'fetched')
     t.is(fetched.folder, folder)
@@ -62,14 +62,14 @@ test(
 )
 
 test('aborting the running release halts it and requests a rollback', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
-  const first = await world.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
-  const second = await world.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+  const publisher = await LoopbackPublisher.create(t)
+  const first = await publisher.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
+  const second = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
   // Gossip delivers releases in any order, so download both before checking the order of events.
-  const earlier = subscribeTo(t, world, { running: first.name })
+  const earlier = subscribeTo(t, publisher, { running: first.name })
   while (earlier.releases().length < 2) await earlier.once('release')
   await earlier.close()
-  const subscription = subscribeTo(t, world, { running: first.name })
+  const subscription = subscribeTo(t, publisher, { running: first.name })
   const events = subscription[Symbol.asyncIterator]()
   t.is((await nextEvent(events, 'release')).release.id, first.name, 'older releases come first')
   const turn = await nextEvent(events, 'turn')
@@ -77,24 +77,24 @@ test('aborting the running release halts it and requests a rollback', socketTime
   t.absent(turn.first, 'the first one runs')
   subscription.running(second.name)
 
-  await world.abort(second.id)
+  await publisher.abort(second.id)
   const halted = await nextEvent(events, 'halted')
   t.is(halted.release.id, second.name)
   t.absent(halted.undo, 'the halt comes first')
   t.ok((await nextEvent(events, 'halted')).undo, 'then the rollback request')
-  t.is(await codeOf(subscription.fetch(second.name, world.folder('two'))), 'HALTED')
-  t.absent(existsSync(world.folder('two')), 'nothing was written')
+  t.is(await codeOf(subscription.fetch(second.name, publisher.folder('two'))), 'HALTED')
+  t.absent(existsSync(publisher.folder('two')), 'nothing was written')
 })
 
 test('a caller-supplied corestore is used and left open', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
-  const first = await world.release(1, { 'index.html': 'one' })
-  const store = new Corestore(world.folder('own-store'))
-  const subscription = subscribeTo(t, world, { store })
+  const publisher = await LoopbackPublisher.create(t)
+  const first = await publisher.release(1, { 'index.html': 'one' })
+  const store = new Corestore(publisher.folder('own-store'))
+  const subscription = subscribeTo(t, publisher, { store })
   t.teardown(() => store.close(), { order: 1 })
   await nextEvent(subscription[Symbol.asyncIterator](), 'turn')
-  await subscription.fetch(first.name, world.folder('one'))
-  t.absent(existsSync(world.folder('follower/store/cores')), 'no second store was made')
+  await subscription.fetch(first.name, publisher.folder('one'))
+  t.absent(existsSync(publisher.folder('follower/store/cores')), 'no second store was made')
   await subscription.close()
   const named: object = { name: 'of the app' }
   const core = store.get(named)
@@ -105,8 +105,8 @@ test('a caller-supplied corestore is used and left open', socketTimeout, async (
 test('a caller-supplied swarm is shared and left open', socketTimeout, async (t) => {
   const testnet = await createTestnet(4)
   t.teardown(() => testnet.destroy(), { order: 9 })
-  const world = await LoopbackPublisher.create(t, testnet.bootstrap)
-  const first = await world.release(1, { 'index.html': 'one' })
+  const publisher = await LoopbackPublisher.create(t, testnet.bootstrap)
+  const first = await publisher.release(1, { 'index.html': 'one' })
   const [swarm, other] = [appSwarm(testnet.createNode()), appSwarm(testnet.createNode())]
   t.teardown(() => Promise.all([swarm.destroy(), other.destroy()]), { order: 1 })
   const chat = { server: true, client: true }
@@ -115,10 +115,10 @@ test('a caller-supplied swarm is shared and left open', socketTimeout, async (t)
   await other.join(topic, chat).refresh()
   await swarm.join(topic, chat).refresh()
   const connection = await connected
-  const subscription = subscribeTo(t, world, { swarm })
+  const subscription = subscribeTo(t, publisher, { swarm })
   await nextEvent(subscription[Symbol.asyncIterator](), 'turn')
-  await subscription.fetch(first.name, world.folder('one'))
-  t.is(readFileSync(world.folder('one/index.html'), 'utf8'), 'one')
+  await subscription.fetch(first.name, publisher.folder('one'))
+  t.is(readFileSync(publisher.folder('one/index.html'), 'utf8'), 'one')
   await subscription.close()
   t.absent(connection.destroyed, "the app's connection stays open")
 })
@@ -127,42 +127,42 @@ test(
   'fetch rejects another platform, a malformed id and an unknown release',
   socketTimeout,
   async (t) => {
-    const world = await LoopbackPublisher.create(t)
-    const other = await world.publish(1, [makeArtifact(1, 'darwin-arm64')])
-    const subscription = subscribeTo(t, world)
+    const publisher = await LoopbackPublisher.create(t)
+    const other = await publisher.publish(1, [makeArtifact(1, 'darwin-arm64')])
+    const subscription = subscribeTo(t, publisher)
     const { release } = await nextEvent(subscription[Symbol.asyncIterator](), 'release')
     t.is(release.bytes, null)
-    t.is(await codeOf(subscription.fetch(other.name, world.folder('x'))), 'NOT_ELIGIBLE')
-    t.is(await codeOf(subscription.fetch('zz', world.folder('x'))), 'USAGE')
-    const unknownId = world.join.slice(0, 52)
-    t.is(await codeOf(subscription.fetch(unknownId, world.folder('x'))), 'THRESHOLD_NOT_MET')
+    t.is(await codeOf(subscription.fetch(other.name, publisher.folder('x'))), 'NOT_ELIGIBLE')
+    t.is(await codeOf(subscription.fetch('zz', publisher.folder('x'))), 'USAGE')
+    const unknownId = publisher.join.slice(0, 52)
+    t.is(await codeOf(subscription.fetch(unknownId, publisher.folder('x'))), 'THRESHOLD_NOT_MET')
   }
 )
 
 test('abort ends the subscription, its iterator and a pending fetch', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
-  const unseeded = await world.publish(1, [makeArtifact(1, platform)])
+  const publisher = await LoopbackPublisher.create(t)
+  const unseeded = await publisher.publish(1, [makeArtifact(1, platform)])
   const controller = new AbortController()
-  const subscription = subscribeTo(t, world, { signal: controller.signal })
+  const subscription = subscribeTo(t, publisher, { signal: controller.signal })
   const events = subscription[Symbol.asyncIterator]()
   await nextEvent(events, 'release')
-  const fetching = codeOf(subscription.fetch(unseeded.name, world.folder('x')))
+  const fetching = codeOf(subscription.fetch(unseeded.name, publisher.folder('x')))
   controller.abort()
   t.ok((await fetching).includes('Abort'), 'the pending fetch was aborted')
   let last = await events.next()
   while (last.done !== true) last = await events.next()
   t.pass('the iteration ended')
   await subscription.close()
-  t.is(await codeOf(subscription.fetch(unseeded.name, world.folder('x'))), 'USAGE', 'closed')
+  t.is(await codeOf(subscription.fetch(unseeded.name, publisher.folder('x'))), 'USAGE', 'closed')
 })
 
 test('a startup error rejects both ready() and the iterator', socketTimeout, async (t) => {
-  const world = await LoopbackPublisher.create(t)
+  const publisher = await LoopbackPublisher.create(t)
   await t.exception(
-    () => subscribe({ network: 'zz', folder: world.folder('x') }),
+    () => subscribe({ network: 'zz', folder: publisher.folder('x') }),
     /not a join string/
   )
-  const subscription = subscribeTo(t, world, { peers: ['nonsense'] })
+  const subscription = subscribeTo(t, publisher, { peers: ['nonsense'] })
   t.is(await codeOf(subscription.ready()), 'USAGE')
   t.is(await codeOf(subscription[Symbol.asyncIterator]().next() as Promise<unknown>), 'USAGE')
 })

@@ -12,15 +12,15 @@ test(
   'a suspended subscription drops its peers and catches up on resume',
   socketTimeout,
   async (t) => {
-    const world = await LoopbackPublisher.create(t)
-    const first = await world.release(1, { 'index.html': 'one' })
-    const subscription = subscribeTo(t, world)
+    const publisher = await LoopbackPublisher.create(t)
+    const first = await publisher.release(1, { 'index.html': 'one' })
+    const subscription = subscribeTo(t, publisher)
     const events = subscription[Symbol.asyncIterator]()
     t.is((await nextEvent(events, 'release')).release.id, first.name)
     await subscription.suspend()
     // Connections close asynchronously; the test times out if they do not.
     while (subscription.peers().length > 0) await new Promise((resolve) => setImmediate(resolve))
-    const second = await world.release(2, { 'index.html': 'two' })
+    const second = await publisher.release(2, { 'index.html': 'two' })
     t.is(subscription.releases().length, 1)
     await subscription.resume()
     t.is((await nextEvent(events, 'release')).release.id, second.name)

@@ -67,14 +67,14 @@ export interface AttackResult {
 
 /** Simulates an attack with the real gossip code until anti-entropy completes. */
 export function simulateAttack(attack: FleetAttack, honest: number, seed: number): AttackResult {
-  const dice = new SeededRandom(seed)
+  const random = new SeededRandom(seed)
   const nodes = Math.round(honest * (1 + attack.strangers))
-  const graph = growGraph(nodes, dice)
+  const graph = growGraph(nodes, random)
   // Node 0 is the honest author. Hostile nodes are evenly spaced in the join order.
   const isHostile = (node: number): boolean =>
     Math.floor((node * honest) / nodes) === Math.floor(((node - 1) * honest) / nodes) && node > 0
   const open = reachable(graph, isHostile)
-  const outcome = runRealGossip(graph, dice, {
+  const outcome = runRealGossip(graph, random, {
     item: concat([Uint8Array.of(1), alloc(199).fill(7)]),
     spread: 'eager',
     forMs: 12 * MINUTE,
@@ -84,7 +84,7 @@ export function simulateAttack(attack: FleetAttack, honest: number, seed: number
         nowMs,
         foe: isHostile(from) || isHostile(to),
         parts: [from % 3, to % 3],
-        luck: dice.next()
+        luck: random.next()
       })
   })
   const times = [...open].map((node) => outcome.arrivedMs[node] ?? Infinity).filter(isFinite)

@@ -12,8 +12,8 @@ for (const flood of floods) {
   test(`S114 five thousand ${flood.name}: none is kept, no signature is checked`, (t) => {
     const { offered, looked, held, taken, verified } = flood.play(5_000)
     t.alike([offered, taken, verified], [5_000, 0, 0])
-    t.ok(looked > 100 && looked < 500, `${looked} were looked at, the rest was too fast`)
-    t.is(held > 0, flood.isFull, `${held} places were taken before`)
+    t.ok(looked > 100 && looked < 500, `${looked} were examined, the rest were rate-limited`)
+    t.is(held > 0, flood.isFull, `${held} places were already occupied`)
   })
 }
 
@@ -33,7 +33,7 @@ test('S114 a flood of unsigned brakes is cut after three and not forwarded', asy
     rogue.channel.send(FRAME.push, frame)
   await until('sent away', () => rogue.gone)
   t.is(rejects(node.events), 3)
-  t.is(behind.pool.offers, 0, 'nothing was handed on')
+  t.is(behind.pool.offers, 0, 'nothing was delivered')
   node.wire.publish(brakeBy(network, person(2)))
   await until('an honest brake passes', () => liveBrakes(behind, network) === 1)
   t.ok(node.pool.verified.count <= 8, `${node.pool.verified.count} signatures were checked`)

@@ -56,7 +56,7 @@ const overRank: Flood = {
     const seat = { issuedMs: 0, operator: 'one', lag: 0 } as const
     let verified = 0
     const verify = (): boolean => ++verified > 0
-    const pool = new Pool(believed(), { verify, seatOf: () => seat })
+    const pool = new Pool(trustState(), { verify, seatOf: () => seat })
     for (const item of items) pool.offer(item, nowMs)
     verified = 0
     const flooded = offerAll(pool, items)
@@ -70,7 +70,7 @@ const strangers: Flood = {
   isFull: false,
   play: (count) => {
     let verified = 0
-    const pool = new Pool(believed(), { verify: () => ++verified > 0, seatOf: () => null })
+    const pool = new Pool(trustState(), { verify: () => ++verified > 0, seatOf: () => null })
     const flooded = offerAll(pool, reports(count))
     return { ...flooded, verified }
   }
@@ -85,7 +85,7 @@ function offerAll(pool: Pool, items: readonly Bytes[]): Omit<FloodResult, 'verif
     encodePush(items.slice(at * frameStatementsMax, (at + 1) * frameStatementsMax))
   )
   const calendar = new EventQueue<() => void>()
-  const [clock, dice] = [clockOf(calendar), new SeededRandom(1)]
+  const [clock, random] = [clockOf(calendar), new SeededRandom(1)]
   let [looked, taken] = [0, 0]
   const counting: EvidencePool = {
     sets: () => pool.sets(),
@@ -97,7 +97,7 @@ function offerAll(pool: Pool, items: readonly Bytes[]): Omit<FloodResult, 'verif
       return offered
     }
   }
-  const spread = new Broadcast(hubOf(clock, dice, counting), () => undefined)
+  const spread = new Broadcast(hubOf(clock, random, counting), () => undefined)
   const peer = peerOf([0, 1], false, () => undefined)
   spread.joined(peer)
   for (const [at, frame] of frames.entries()) {
@@ -122,7 +122,7 @@ function release() {
   return signRelease(network.id, makeRelease(network.id, { head, policy: policy() }))
 }
 
-function believed(): TrustState {
+function trustState(): TrustState {
   let all = emptyTrustState(network.id)
   for (const statement of [network.first, release()]) {
     const verdict = admit(all, statement, nowMs)

@@ -110,7 +110,7 @@ test('S47 clock skew neither blocks statements nor causes bans', async (t) => {
   const last = nodes.at(-1)!
   await until('a brake, where the clock is right', () => liveBrakes(last, network) === 1)
   const isOff = (ms: number): boolean => Math.round((last.wire.clockSkewMs() ?? 0) / MINUTE) === ms
-  t.ok(isOff(0), 'the median of five clocks is not moved by ten days of one')
+  t.ok(isOff(0), 'one clock that is ten days off does not affect the median of five')
   for (const hours of [3, 0]) {
     clocks.at(-1)!.offMs = hours * HOUR
     for (const { wire } of nodes) wire.walk()

@@ -40,10 +40,10 @@ const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
 
 /** Twenty nodes that run the first release, and the second one under way. */
 function fleetWith(options: Partial<TestFleetOptions>): { world: TestFleet; release: Bytes } {
-  const world = new TestFleet({ nodes: 20, ...options })
-  world.installed(world.release(1, policy()))
-  world.run(5 * SECOND)
-  return { world, release: world.release(2, policy()) }
+  const fleet = new TestFleet({ nodes: 20, ...options })
+  fleet.installed(fleet.release(1, policy()))
+  fleet.run(5 * SECOND)
+  return { world: fleet, release: fleet.release(2, policy()) }
 }
 
 /** A pool that takes memberships from the simulation and skips signature checks. */
@@ -52,10 +52,10 @@ class ObserverPool extends Pool {
   withheld: ReadonlySet<string> = new Set()
   ignored = 0
 
-  constructor(world: TestFleet, isLiar = false) {
+  constructor(fleet: TestFleet, isLiar = false) {
     const seatOf = (hex: string): PoolSeat | null =>
-      isLiar || world.nodes.some((node) => node.hex === hex) ? seat : null
-    super(world.trustState, { verify: () => true, ...(world.options.open ? {} : { seatOf }) })
+      isLiar || fleet.nodes.some((node) => node.hex === hex) ? seat : null
+    super(fleet.trustState, { verify: () => true, ...(fleet.options.open ? {} : { seatOf }) })
   }
 
   override offer(item: Bytes, nowMs: number): OfferResult {
@@ -73,26 +73,26 @@ type Observer = Node<ObserverPool>
 
 async function join(
   t: TestContext,
-  world: TestFleet,
+  fleet: TestFleet,
   { isLiar = false, ...options }: NodeOptions & { readonly isLiar?: boolean } = {}
 ): Promise<Observer> {
-  const makePool = (): ObserverPool => new ObserverPool(world, isLiar)
-  const wallMs = (): number => world.nowMs
-  return await makeNodeWith(t, { network: world.network, makePool }, { wallMs, ...options })
+  const makePool = (): ObserverPool => new ObserverPool(fleet, isLiar)
+  const wallMs = (): number => fleet.nowMs
+  return await makeNodeWith(t, { network: fleet.network, makePool }, { wallMs, ...options })
 }
 
 const addressOf = (observer: Observer): string => observer.wire.address()!
 
 /** Copies the fleet's evidence into a node's pool. */
-function copyEvidence(world: TestFleet, { pool }: Observer): void {
-  for (const { members } of world.pool.sets()) {
-    for (const { wire: item } of members) pool.offer(item, world.nowMs)
+function copyEvidence(fleet: TestFleet, { pool }: Observer): void {
+  for (const { members } of fleet.pool.sets()) {
+    for (const { wire: item } of members) pool.offer(item, fleet.nowMs)
   }
 }
 
 /** The node's decisions over `forMs` of simulated time, given only its own pool. */
 function decideOver(
-  world: TestFleet,
+  fleet: TestFleet,
   observer: Observer,
   of: TestFleetNode,
   forMs: number
@@ -100,13 +100,13 @@ function decideOver(
   const decisions: Decision[] = []
   let memory: RolloutMemory = of.memory
   for (let passedMs = 0; passedMs <= forMs; passedMs += Math.max(SECOND, forMs / 200)) {
-    const input = world.inputOf({ ...of, memory })
+    const input = fleet.inputOf({ ...of, memory })
     const { network } = input
     const coverage = (release: Bytes, resume: number): number =>
       observer.wire.coverage(release, resume)
-    const decision = world.decide({
+    const decision = fleet.decide({
       ...input,
-      nowMs: world.nowMs + passedMs,
+      nowMs: fleet.nowMs + passedMs,
       pool: observer.pool,
       network: { ...network, settledSince: () => true, coverage }
     })
@@ -120,7 +120,7 @@ const haltedIn = (decisions: readonly Decision[], release: Bytes): boolean =>
   decisions.some(({ halted }) => halted.some((id) => equal(id, release)))
 
 /** A false outcome report from a key without a slot. */
-function lie(world: TestFleet, release: Bytes, number: number, fails: boolean): Bytes {
+function lie(fleet: TestFleet, release: Bytes, number: number, fails: boolean): Bytes {
   const base = { arm: 'treated', stratum: 1, dataMask: 0 } as const
   const outcome = fails
     ? ({ result: 'fail', cause: 'crash-loop', tries: 2 } as const)
@@ -134,22 +134,22 @@ function lie(world: TestFleet, release: Bytes, number: number, fails: boolean): 
     body: { tag: 'outcome', outcome: { ...base, ...outcome, metrics: [] } }
   }
   const pair = pairOf(`sybil ${number}`)
-  return signEvidence(world.network.id, pair, draft, Math.floor(world.nowMs / 1_000)).wire
+  return signEvidence(fleet.network.id, pair, draft, Math.floor(fleet.nowMs / 1_000)).wire
 }
 
 const lies = 100
 
 /** Connects a reader to an honest peer and to one that sends false successes and failures. */
-async function deceive(t: TestContext, world: TestFleet, release: Bytes): Promise<Observer> {
-  const honest = await join(t, world)
-  copyEvidence(world, honest)
-  const liar = await join(t, world, { isLiar: true })
-  const reader = await join(t, world, { peers: [addressOf(honest), addressOf(liar)] })
+async function deceive(t: TestContext, fleet: TestFleet, release: Bytes): Promise<Observer> {
+  const honest = await join(t, fleet)
+  copyEvidence(fleet, honest)
+  const liar = await join(t, fleet, { isLiar: true })
+  const reader = await join(t, fleet, { peers: [addressOf(honest), addressOf(liar)] })
   await until('both are met', () => reader.wire.peers().filter(({ ready }) => ready).length === 2)
   for (let number = 0; number < lies; number++) {
-    liar.wire.publish(lie(world, release, number, number % 2 === 0))
+    liar.wire.publish(lie(fleet, release, number, number % 2 === 0))
   }
-  await until('the fleet', () => reader.pool.members(world.nowMs).length === 20)
+  await until('the fleet', () => reader.pool.members(fleet.nowMs).length === 20)
   return reader
 }
 
@@ -161,7 +161,7 @@ test('S60 S61 reports from keys without a slot are ignored', async (t) => {
   const decisions = decideOver(world, reader, world.nodes[19]!, 10 * MINUTE)
   t.absent(haltedIn(decisions, release))
   const { good, failures, phase } = decisions.at(-1)!.view
-  t.alike([good, failures, phase], [0, 0, 'filling'], 'it neither stops nor widens')
+  t.alike([good, failures, phase], [0, 0, 'filling'], 'the rollout neither stops nor widens')
   t.is(rejects(reader.events), 0)
 })
 
@@ -173,9 +173,9 @@ test('S61 in an open network false reports only delay a release by a day', async
   const ready = { ...world.nodes[19]!, staged: release }
   const decisions = decideOver(world, reader, ready, 2 * DAY)
   t.absent(haltedIn(decisions, release))
-  const held = decisions.findIndex(({ view }) => view.phase !== 'hold')
-  t.ok(held > 90 && held < 110, `it stands for ${held} of 200 steps through two days`)
-  t.ok(decisions.slice(held).some(({ act }) => act.tag === 'upgrade'))
+  const holdIndex = decisions.findIndex(({ view }) => view.phase !== 'hold')
+  t.ok(holdIndex > 90 && holdIndex < 110, `held for ${holdIndex} of 200 steps over two days`)
+  t.ok(decisions.slice(holdIndex).some(({ act }) => act.tag === 'upgrade'))
 })
 
 test('S63 a node halts only once it has enough of the evidence', async (t) => {
@@ -229,6 +229,6 @@ test('S45 a long-offline node gets the new trust and the completed release', asy
   t.alike(
     first!.say.filter(({ body }) => body.tag === 'enrol'),
     [],
-    'and it is counted nowhere'
+    'the report is not counted'
   )
 })

@@ -126,10 +126,9 @@ const releases = {
     [1, 2, 3]
   )
 }
-const [oneId, twoId] = [releases.one, releases.two].map((one) => idOfStatement(one.statement)) as [
-  Bytes,
-  Bytes
-]
+const [oneId, twoId] = [releases.one, releases.two].map((item) =>
+  idOfStatement(item.statement)
+) as [Bytes, Bytes]
 const controlOf = (release: Bytes, fields: Parameters<typeof makeControl>[2]): KnownBody => ({
   tag: 'control',
   control: makeControl(id, release, fields)
@@ -229,14 +228,14 @@ function point(version: number, trustId: Bytes): { version: number; id: Bytes } 
 /** Starting states, from empty to forked. */
 export const startStates: readonly StartState[] = specs.map((spec) => {
   const nowMs = spec.nowMs ?? testNowMs
-  let believed = emptyTrustState(id, spec.checkpoint ?? null)
+  let trustState = emptyTrustState(id, spec.checkpoint ?? null)
   for (const statement of spec.statements) {
-    const verdict = admit(believed, statement, nowMs)
-    if ('trustState' in verdict && verdict.trustState !== null) believed = verdict.trustState
+    const verdict = admit(trustState, statement, nowMs)
+    if ('trustState' in verdict && verdict.trustState !== null) trustState = verdict.trustState
   }
-  const version = believed.trust?.body.version ?? 0
+  const version = trustState.trust?.body.version ?? 0
   if (version !== spec.version) throw new Error(`scene "${spec.name}" ends at trust ${version}`)
-  return { name: spec.name, trustState: believed, nowMs }
+  return { name: spec.name, trustState, nowMs }
 })
 
 /** The original trust bodies by hex id, independent of the decoder. */

@@ -177,12 +177,12 @@ function findViolation(wire: Bytes): string | null {
 }
 
 function authorizedKeys(type: number): readonly Bytes[] {
-  const people: ReadonlyMap<number, readonly number[]> = new Map([
+  const signers: ReadonlyMap<number, readonly number[]> = new Map([
     [EVIDENCE.brake, [1, 2, 3]],
     [EVIDENCE.beacon, [21, 22]],
     [EVIDENCE.attest, [31, 32, 33]]
   ])
-  const listed = people.get(type)
+  const listed = signers.get(type)
   const pairs = listed === undefined ? nodes.map(nodePair) : listed.map(person)
   return pairs.map(({ key }) => key)
 }

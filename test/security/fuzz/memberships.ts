@@ -170,8 +170,8 @@ function membershipViolation(
 ): string | null {
   const { node, slot, issuedMs } = certificate
   if (result.tag === 'known') {
-    const held = seated.some((record) => equal(record.certificate.node, node))
-    return held ? null : 'reported as known but not a member'
+    const isStored = seated.some((record) => equal(record.certificate.node, node))
+    return isStored ? null : 'reported as known but not a member'
   }
   if (result.tag === 'clash' && slot === 8 && equal(invite.invite, invitePair(1).key)) return null
   const isSigned =

@@ -135,7 +135,7 @@ async function streamsOf(patch: Bytes): Promise<readonly Stream[]> {
   const { size, delta, windows } = decodePatchHeader(patch)
   const descs: readonly StreamDescriptor[] = [
     delta,
-    ...windows.flatMap((one) => [one.control, one.zeros, one.differences, one.extra])
+    ...windows.flatMap((window) => [window.control, window.zeros, window.differences, window.extra])
   ]
   const streams: Stream[] = []
   let at = size
@@ -168,7 +168,7 @@ async function packed(bytes: Bytes): Promise<Stream> {
 /** Re-encodes the patch with the given streams. */
 function reassemble(patch: Bytes, streams: readonly Stream[]): Bytes {
   const prefix = decodePatchHeader(patch)
-  const [delta, ...rest] = streams.map((one) => one.packed)
+  const [delta, ...rest] = streams.map((stream) => stream.packed)
   const windows = prefix.windows.map(({ source, targetSize }, i) => {
     const four = rest.slice(4 * i, 4 * i + 4)
     // Cast: each window has four streams.
@@ -244,7 +244,7 @@ async function runCore(random: FuzzRandom, offered: FuzzInput): Promise<Outcome>
     : mutateBytes(tree.blocks[at]!, random)
   offered.what = `block ${at} of a tree core`
   offered.bytes = block
-  const others = tree.blocks.map((one, i) => (i === at ? block : one))
+  const others = tree.blocks.map((item, i) => (i === at ? block : item))
   const signed = random.chance(1, 4) ? mutateValue(tree.artifact, random) : tree.artifact
   const reuse = random.chance(1, 2) ? [random.pick(trees).folder] : []
   const work = disk.fork()
@@ -315,7 +315,7 @@ function checkCleanup(disk: MemoryDisk, outcome: Outcome): Outcome {
   return { ...outcome, fault: outcome.fault ?? fault }
 }
 
-/** Every change must be inside the stage; its parent may be made. */
+/** All writes must be inside the staging folder, except for creating its parent. */
 function findStrayWrite(disk: MemoryDisk): string | null {
   const wrong = disk.journal.find((line) => {
     const [, path = ''] = /^\S+ (.*)$/s.exec(line) ?? []

@@ -224,7 +224,7 @@ async function runCore(random: FuzzRandom, offered: FuzzInput): Promise<Outcome>
   const { blocks, artifact } = await coreOnce()
   const at = random.below(blocks.length)
   const block = mutateBytes(blocks[at]!, random)
-  const others = blocks.map((one, i) => (i === at ? block : one))
+  const others = blocks.map((item, i) => (i === at ? block : item))
   const signed = random.chance(1, 3) ? mutateSizes(artifact, random) : artifact
   offered.what = `block ${at} of a tree core`
   offered.bytes = block

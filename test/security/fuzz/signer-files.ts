@@ -62,7 +62,7 @@ const release = samples.find(({ name }) => name === 'release 1')!.statement
 const draft = draftFromStatement(release)
 const trustDraft = draftFromStatement(samples.find(({ name }) => name === 'trust 2')!.statement)
 const trustState = startStates.find(({ name }) => name === 'trust 1 and its life')!.trustState
-const held = trustState.releases.find(({ id }) => equal(id, draft.id))!
+const stored = trustState.releases.find(({ id }) => equal(id, draft.id))!
 const fields = { label: 'p7', key: person(7).key, feed: idOf(9), draw: null }
 const drawn = { ...fields, draw: { root: makeAnchor(7).root, first: 0 } }
 const join = { version: 2, trustId: idOf(3) }
@@ -71,7 +71,7 @@ const join = { version: 2, trustId: idOf(3) }
 const readable = samples.filter(({ body }) => body !== null)
 const requests = readable.map(({ statement }) => encodeRequest(statement))
 const answer = encodeAnswer({ statement: idOfStatement(release), entry: entryOf(release, 1) })
-const cards = [fields, drawn].map((one) => encodeCard(one, (bytes) => sign(bytes, person(7))))
+const cards = [fields, drawn].map((item) => encodeCard(item, (bytes) => sign(bytes, person(7))))
 const inviteFiles = invites.map((bytes) =>
   encodeInviteFile({ invite: decodeInvite(bytes), seed: alloc(32).fill(7), join })
 )
@@ -131,9 +131,9 @@ const readers: readonly Reader[] = [
     read: async (line) => {
       const context = await contextWith(line)
       return await attempt(
-        async () => await readAnswers(context, [path], trustDraft, [held]),
+        async () => await readAnswers(context, [path], trustDraft, [stored]),
         ({ own, releases }) => {
-          const [entry] = releases.map((one) => one.entry)
+          const [entry] = releases.map((item) => item.entry)
           if (entry === undefined) return own.length === 1 ? null : 'an answer to nothing'
           const [key, signature] = [entry.bytes.slice(0, 32), entry.bytes.slice(32, 96)]
           const message = release.canonical

@@ -34,14 +34,14 @@ export const statements: Target = { name: 'statements', weight: 60, sanity, run 
 const otherNetwork = foundNetwork({ name: 'elsewhere' })
 
 function sanity(): void {
-  let believed = emptyTrustState(network.id)
+  let trustState = emptyTrustState(network.id)
   for (const statement of fullHistory) {
-    const verdict = admit(believed, statement, testNowMs)
+    const verdict = admit(trustState, statement, testNowMs)
     assertSanity(verdict.tag === 'admitted', `a good statement is ${verdict.tag}`)
-    if (verdict.tag === 'admitted') believed = verdict.trustState
+    if (verdict.tag === 'admitted') trustState = verdict.trustState
   }
   assertSanity(
-    findAdmissionViolation(emptyTrustState(network.id), believed) === null,
+    findAdmissionViolation(emptyTrustState(network.id), trustState) === null,
     'the oracle rejects valid input'
   )
 }
@@ -72,9 +72,13 @@ function run(random: FuzzRandom, offered: FuzzInput): Outcome {
   return { codes: [...codes], alarms: [...alarms], taken: isTaken, fault: null }
 }
 
-function offer(believed: TrustState, bytes: Bytes, { nowMs }: StartState): AdmissionVerdict | Code {
+function offer(
+  trustState: TrustState,
+  bytes: Bytes,
+  { nowMs }: StartState
+): AdmissionVerdict | Code {
   try {
-    return admit(believed, decodeStatement(bytes), nowMs)
+    return admit(trustState, decodeStatement(bytes), nowMs)
   } catch (error) {
     if (isOtaError(error)) return error.code
     throw error

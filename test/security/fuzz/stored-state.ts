@@ -55,10 +55,10 @@ async function open(target: MemoryDisk): Promise<TrustState> {
 }
 
 async function sanity(): Promise<void> {
-  const believed = await open((await populatedDisk()).fork())
-  assertSanity(believed.trust?.body.version === 2, 'a good folder')
+  const trustState = await open((await populatedDisk()).fork())
+  assertSanity(trustState.trust?.body.version === 2, 'a good folder')
   // Of four, the first has lost a signer to trust 2.
-  assertSanity(believed.releases.length === 3, 'a good folder holds its releases')
+  assertSanity(trustState.releases.length === 3, 'a good folder holds its releases')
 }
 
 async function run(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
@@ -71,8 +71,8 @@ async function run(random: FuzzRandom, offered: FuzzInput): Promise<Outcome> {
  * Checks the signatures of all loaded statements. Known resumes are exempt: a stored resume stays
  * in effect without being recounted (S65).
  */
-function checkLoadedState(believed: TrustState): string | null {
-  const held = [...believed.held].filter(([hex, { parsed, status }]) => {
+function checkLoadedState(trustState: TrustState): string | null {
+  const stored = [...trustState.held].filter(([hex, { parsed, status }]) => {
     const isKnownResume =
       parsed.tag === 'control' && parsed.known.body.action === 'resume' && knownIds.has(hex)
     // Pending statements have no effect and are not advertised.
@@ -80,7 +80,7 @@ function checkLoadedState(believed: TrustState): string | null {
   })
   return findAdmissionViolation(
     emptyTrustState(network.id),
-    { ...believed, held: new Map(held) },
+    { ...trustState, held: new Map(stored) },
     knownIds
   )
 }

@@ -44,13 +44,13 @@ test('the oracle detects a missing signature', (t) => {
 })
 
 /** Removes a signature from one statement of the given kind. */
-function withFewer(believed: TrustState, tag: string): TrustState {
-  const [hex, held] = [...believed.held].find(([, { parsed }]) => parsed.tag === tag)!
+function withFewer(trustState: TrustState, tag: string): TrustState {
+  const [hex, held] = [...trustState.held].find(([, { parsed }]) => parsed.tag === tag)!
   const { statement } = held.parsed.known
   const entries = statement.entries.slice(1)
   const known = { ...held.parsed.known, statement: { ...statement, entries } }
   const any = { ...held.parsed, known } as typeof held.parsed
-  const items = new Map([...believed.held, [hex, { ...held, parsed: any }]])
-  const trusts = tag === 'trust' ? [known as never] : believed.trusts
-  return { ...believed, held: items, trusts, trust: trusts.at(-1) ?? null }
+  const items = new Map([...trustState.held, [hex, { ...held, parsed: any }]])
+  const trusts = tag === 'trust' ? [known as never] : trustState.trusts
+  return { ...trustState, held: items, trusts, trust: trusts.at(-1) ?? null }
 }

@@ -173,9 +173,9 @@ export class InProcessSigners {
   person(label: string, env: InProcessCli['env'] = {}): InProcessCli {
     const known = this.#signers.get(label)
     if (known !== undefined) return known
-    const person = new InProcessCli(this.file(`home-${label}`), `pass phrase of ${label}`, env)
-    this.#signers.set(label, person)
-    return person
+    const signer = new InProcessCli(this.file(`home-${label}`), `pass phrase of ${label}`, env)
+    this.#signers.set(label, signer)
+    return signer
   }
 
   async newKeys(...labels: readonly string[]): Promise<void> {

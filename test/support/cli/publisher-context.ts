@@ -20,8 +20,8 @@ export async function codeOf(fn: () => unknown): Promise<string | null> {
 
 /** A publisher context with an in-memory disk and a simulated clock. */
 export function memoryContext(disk: MemoryDisk, clock = new SimClock(testNowMs)): PublisherContext {
-  const dice = { next: () => 0.5, fill: (bytes: Uint8Array) => bytes.fill(7) }
-  return { disk, clock, random: dice, places: pathsInHome('/home') }
+  const random = { next: () => 0.5, fill: (bytes: Uint8Array) => bytes.fill(7) }
+  return { disk, clock, random, places: pathsInHome('/home') }
 }
 
 /** The signing key of test signer `n`. */

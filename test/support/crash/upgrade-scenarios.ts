@@ -12,7 +12,7 @@ export interface UpgradeScenario {
   readonly name: string
   readonly rules: HostBehavior
   readonly plot: Script
-  /** The release that serves in the end. */
+  /** The release expected to be serving at the end. */
   readonly end: string
   /** Another acceptable release after a kill. */
   readonly or?: string

@@ -72,7 +72,7 @@ export class SimulatedHost {
     this.#drain()
   }
 
-  /** Lets time pass, with a tick whenever something is due. */
+  /** Advances time, ticking at each deadline. */
   advance(ms: number): void {
     const end = this.nowMs + ms
     for (let guard = 0; guard < 1_000; guard++) {
@@ -122,7 +122,7 @@ export class SimulatedHost {
     this.#journal = [bytes]
   }
 
-  /** Slots as a daemon finds them. */
+  /** The slots as reported to a daemon. */
   get slots(): Record<SlotName, Slot | null> {
     return { a: slotOf(this.procs.a), b: slotOf(this.procs.b) }
   }

@@ -50,7 +50,7 @@ export function drivenClock(): DrivenClock {
   return clock
 }
 
-/** Streams and storage do not follow the clock: give them a moment of real time. */
+/** Waits briefly in real time, because streams and storage ignore the manual clock. */
 async function yieldToIo(): Promise<void> {
   await new Promise<void>((resolve) => setTimeout(resolve, 2))
 }

@@ -59,7 +59,7 @@ interface Stream {
   on(event: 'error', fn: (error: Error) => void): void
   on(event: 'data', fn: (bytes: Uint8Array) => void): void
   once(event: 'close', fn: () => void): void
-  /** The encrypted stream over it; corestore asks for it. */
+  /** The encrypted stream on top; corestore requires it. */
   readonly noiseStream: { on(event: 'error', fn: (error: Error) => void): void }
 }
 

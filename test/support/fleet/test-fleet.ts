@@ -116,11 +116,11 @@ function killGroups(homes: readonly string[]): void {
 
 /** Writes a release folder for one version of the app. */
 export async function writeAppRelease(
-  world: Pick<TestFleet, 'root'>,
+  testbed: Pick<TestFleet, 'root'>,
   label: string,
   overrides: object = {}
 ): Promise<Shipped> {
-  const folder = join(world.root, 'releases', label)
+  const folder = join(testbed.root, 'releases', label)
   await mkdir(folder, { recursive: true })
   await cp(join(app, 'server.js'), join(folder, 'server.js'))
   const fixture = JSON.parse(await readFile(join(app, 'ota.json'), 'utf8')) as {
@@ -151,14 +151,14 @@ export function seed({ ceremony }: TestFleet, home = ceremony.publisher.home): C
 
 /** Publishes the first release, waits for `members` to install it, then stops seeding. */
 export async function installFirst(
-  world: TestFleet,
+  testbed: TestFleet,
   shipped: Shipped,
-  members: readonly Member[] = world.fleet.members
+  members: readonly Member[] = testbed.fleet.members
 ): Promise<string> {
-  const release = await world.ceremony.release(shipped, { plan, seeds: 0 })
-  const seeder = seed(world)
-  for (const member of members) world.fleet.start(member)
-  await until(world.fleet, 'first install', () => members.every(isSettled(shipped)), 120_000)
+  const release = await testbed.ceremony.release(shipped, { plan, seeds: 0 })
+  const seeder = seed(testbed)
+  for (const member of members) testbed.fleet.start(member)
+  await until(testbed.fleet, 'first install', () => members.every(isSettled(shipped)), 120_000)
   await stop(seeder, 8_000)
   return release
 }

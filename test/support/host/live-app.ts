@@ -10,7 +10,7 @@ import { TestDaemon, releases, type AppName } from './test-daemon.ts'
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 export const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off' } as const
 
-/** A home with a launcher in this process; the test plays the daemon. */
+/** A home with an in-process launcher; the test acts as the daemon. */
 export async function home(t: TestContext): Promise<string> {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
@@ -21,15 +21,18 @@ export async function home(t: TestContext): Promise<string> {
 }
 
 export async function daemon(t: TestContext, path: string): Promise<TestDaemon> {
-  const conductor = await TestDaemon.open(path, { local })
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  return conductor
+  const testDaemon = await TestDaemon.open(path, { local })
+  t.teardown(async () => await testDaemon.close(), { order: 1 })
+  return testDaemon
 }
 
 /** Attempts an upgrade and returns the name of the app that runs afterwards. */
-export async function tryUpgrade(conductor: TestDaemon, app: AppName): Promise<string | undefined> {
-  await conductor.upgrade(app)
-  const { pointer } = await conductor.until(({ op, slots }) => {
+export async function tryUpgrade(
+  testDaemon: TestDaemon,
+  app: AppName
+): Promise<string | undefined> {
+  await testDaemon.upgrade(app)
+  const { pointer } = await testDaemon.until(({ op, slots }) => {
     const running = [slots.a, slots.b].filter((slot) => slot !== null)
     return op === null && running.length === 1 && running[0]?.status === 'healthy'
   })
@@ -38,11 +41,11 @@ export async function tryUpgrade(conductor: TestDaemon, app: AppName): Promise<s
 
 /** Sends a GET, or a PUT with `body`, to the app's public address. */
 export async function requestApp(
-  conductor: TestDaemon,
+  testDaemon: TestDaemon,
   path: string,
   body?: string
 ): Promise<string> {
-  const { listens } = await conductor.deployer.view()
+  const { listens } = await testDaemon.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return await new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'PUT'

@@ -21,12 +21,12 @@ export async function prepareMigration(
   app: string,
   options: Parameters<StateFixture['place']>[2] = {}
 ): Promise<PreparedMigration> {
-  const lab = await StateFixture.open(t)
-  const from = await lab.installFirst(users)
-  await lab.place(release2, app, options)
-  const prepared = await lab.prepare(2, release2, from)
+  const fixture = await StateFixture.open(t)
+  const from = await fixture.installFirst(users)
+  await fixture.place(release2, app, options)
+  const prepared = await fixture.prepare(2, release2, from)
   t.is(prepared.tag, 'prepared')
-  return { lab, from, before: await lab.digest(lab.home.gens.path(from.gen)) }
+  return { lab: fixture, from, before: await fixture.digest(fixture.home.gens.path(from.gen)) }
 }
 
 /** Runs the migration and asserts that the old state is intact and no debris remains. */

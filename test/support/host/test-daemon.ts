@@ -82,12 +82,12 @@ export class TestDaemon {
     machine: Deployer,
     log: Log,
     root: string,
-    laid: ReadonlyMap<string, CustomRelease>
+    customReleases: ReadonlyMap<string, CustomRelease>
   ) {
     this.deployer = machine
     this.#log = log
     this.#root = root
-    this.#customReleases = laid
+    this.#customReleases = customReleases
   }
 
   static async open(

@@ -80,7 +80,7 @@ function follow(authority: Authority): CountingPool {
   const pool = new CountingPool(authority)
   const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
   pool.setContext({ trustState: authority.trustState, hadDigest })
-  authority.onChange((believed) => pool.setContext({ trustState: believed }))
+  authority.onChange((trustState) => pool.setContext({ trustState }))
   return pool
 }
 

@@ -359,7 +359,7 @@ export class NodeHarness {
       join: formatJoin(network.id, { version: 1, id: network.id }),
       nowMs: () => testNowMs
     })
-    const said = await OwnEvidenceLog.open(disk, 'home/said', { network: network.id, pair })
+    const ownEvidence = await OwnEvidenceLog.open(disk, 'home/said', { network: network.id, pair })
     const options: NodeOptions = {
       network: network.id,
       pair,
@@ -375,7 +375,7 @@ export class NodeHarness {
     const harness = new NodeHarness(
       network,
       { disk, machine },
-      { authority, said, options, eras, startMs }
+      { authority, said: ownEvidence, options, eras, startMs }
     )
     await harness.node.ready()
     return harness

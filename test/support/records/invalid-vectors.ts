@@ -121,7 +121,7 @@ function trusts(): readonly Row[] {
   const extra = (name: string, role: Trust['roles'][number]): Row =>
     roles(name, [root!, release!, brake!, role, enrol!])
   const beacons = [member(0x14, 'x'), member(0x15, 'y'), member(0x16, 'z')]
-  const builders = beacons.map((one) => ({ ...one, organisation: 'acme' }))
+  const builders = beacons.map((beacon) => ({ ...beacon, organisation: 'acme' }))
   const drawers = [member(5, 'a', { draw: { root: filled(0x50), first: 0 } })]
   const good = laxTrust(firstTrust)
   const access = place(good, laxTrust({ ...firstTrust, access: 'members' }))

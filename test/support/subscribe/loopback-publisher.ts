@@ -109,7 +109,7 @@ export class LoopbackPublisher {
     const wire = openGossip(authority, pool, bootstrap)
     await wire.ready()
     wire.onStream((stream, peer) => store.replicate(stream, peer))
-    authority.onChange((believed) => pool.setContext({ trustState: believed }))
+    authority.onChange((trustState) => pool.setContext({ trustState }))
     t.teardown(() => wire.close(), { order: 1 })
     t.teardown(() => store.close(), { order: 2 })
     return new LoopbackPublisher(t, root, { network, authority, store, pool, wire, nowMs })

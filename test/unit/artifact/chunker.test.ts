@@ -52,7 +52,11 @@ test('chunks cover the input and respect the size limits', (t) => {
     }),
     { numRuns: 60 }
   )
-  t.alike(cutAll(new Uint8Array(600_000)), [262_144, 262_144, 75_712], 'zeros reach the maximum')
+  t.alike(
+    cutAll(new Uint8Array(600_000)),
+    [262_144, 262_144, 75_712],
+    'all-zero input yields maximum-size chunks'
+  )
 })
 
 test('boundaries match a byte-by-byte reference implementation', (t) => {
@@ -109,7 +113,7 @@ test('concatenated chunks equal the content sequence', async (t) => {
     empty: ''
   })
   const sequence = buildContentSequence(await scanTree(disk, folder))
-  t.is(sequence.contents.length, 5, 'equal contents count once, the empty one not at all')
+  t.is(sequence.contents.length, 5, 'duplicate contents count once and empty content is excluded')
   const pieces: Bytes[] = []
   let at = 0
   for await (const { start, raw } of chunkTree(disk, folder, sequence)) {

@@ -20,7 +20,7 @@ async function readAll(literals: StreamedLiterals, size: number): Promise<Bytes>
   return concat(parts)
 }
 
-test('long literals are unpacked piece by piece, and must be as long as declared', async (t) => {
+test('long literals are decompressed incrementally and must match the declared length', async (t) => {
   const { desc, bytes } = await packStream(raw)
   t.is(desc.codec, 1)
   const readSizes: number[] = []
@@ -29,7 +29,7 @@ test('long literals are unpacked piece by piece, and must be as long as declared
     return await Promise.resolve(bytes.subarray(at, at + size))
   }
   t.alike(await readAll(new StreamedLiterals(read, desc), raw.byteLength), raw)
-  t.ok(Math.max(...readSizes) <= 256 * KIB, 'packed bytes are read in pieces too')
+  t.ok(Math.max(...readSizes) <= 256 * KIB, 'compressed bytes are also read incrementally')
   for (const rawSize of [raw.byteLength - 1, raw.byteLength + 1]) {
     const wrong = new StreamedLiterals(read, { ...desc, rawSize })
     t.is(await codeOf(readAll(wrong, rawSize)), 'PATCH_FAILED')

@@ -90,10 +90,10 @@ test('trailing bytes, long integers, unknown types and versions are refused', as
   t.is(await decodeError('4f54414d010100'), 'BAD_TREE', 'an empty tree')
   t.is(await decodeError('4f54414d010102030162030161'), 'BAD_TREE', 'out of order')
   t.is(await decodeError('4f54414d010102030161030161'), 'BAD_TREE', 'twice')
-  t.is(await decodeError('4f54414d0101010302c328'), 'BAD_TREE', 'no UTF-8')
+  t.is(await decodeError('4f54414d0101010302c328'), 'BAD_TREE', 'invalid UTF-8')
 })
 
-test('paths that some platform misreads are refused', async (t) => {
+test('non-portable paths are rejected', async (t) => {
   const bad = [
     '../a', '/a', 'a/../b', './a', 'a//b', 'a/', '', 'a\\b', 'c:a', 'a\u0000', 'a\nb', 'a\u0085',
     'a.', 'a ', 'dir./a', 'CON', 'con.txt', 'x/Lpt9.tar.gz', 'e\u0301', 'x'.repeat(256),

@@ -117,7 +117,7 @@ test('routes are sorted by cost and always include chunks', (t) => {
     ...base,
     items: [{ ...patchFrom(1, 9_000), chunkBytes: 2_000 } as PatchIndexItem]
   }
-  t.is(rankRoutes(costly)[0]?.tag, 'chunks', 'few lacking chunks cost less than a patch')
+  t.is(rankRoutes(costly)[0]?.tag, 'chunks', 'a few missing chunks cost less than a patch')
 })
 
 const step = (n: number) => ({ artifact: artifact(n), items: [patchFrom(n - 1, 1_000 * n)] })

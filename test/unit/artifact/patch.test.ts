@@ -71,7 +71,7 @@ function matchLength(source: Bytes, at: number, target: Bytes, k: number): numbe
   return same
 }
 
-test('ops make the target from the source, whatever the threshold', async (t) => {
+test('ops rebuild the target from the source at any threshold', async (t) => {
   const edited = fc.tuple(
     fc.uint8Array({ maxLength: 400, max: 5 }),
     fc.uint8Array({ minLength: 1, maxLength: 400, max: 5 }),
@@ -105,7 +105,7 @@ test('aligning long runs of zeros is not quadratic', (t) => {
   const target = source.slice()
   for (const at of [3, 9_000, 17_001, 25_500, 39_999]) target[at] = 7
   const matches = new MatchFinder(source, target, suffixArray(source))
-  t.ok(alignTarget(matches, 8).length < 200, 'the parse ends, and with few ops')
+  t.ok(alignTarget(matches, 8).length < 200, 'parsing terminates with few ops')
 })
 
 test('the format example encodes to the expected bytes', async (t) => {
@@ -275,7 +275,7 @@ test('a patch in many windows gives the same tree', async (t) => {
   }
 })
 
-test('S34 a hostile patch is refused, leaves nothing, and never gives another tree', async (t) => {
+test('S34 a malicious patch is rejected, leaves no files and never yields a different tree', async (t) => {
   const [old, now] = [await createTree(t, oldSpec), await createTree(t, newSpec)]
   const patch = await createPatch(old, now)
   const codes = new Map<string, number>()
@@ -324,7 +324,7 @@ test('S34 a corrupt base tree is detected before use', async (t) => {
   }
 })
 
-test('S34 a window that copies from outside, loops or leaves bytes over is refused', async (t) => {
+test('S34 a window with out-of-range copies, loops or trailing bytes is rejected', async (t) => {
   const source = prose(100)
   const none = new Uint8Array(0)
   const cases: [string, Partial<ReturnType<typeof encodeStreams>>][] = [

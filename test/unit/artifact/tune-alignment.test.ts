@@ -35,7 +35,7 @@ test('the sample is drawn from across the changed data', (t) => {
     t.ok((at[1] ?? 0) >= 2 * 240 * KIB, 'it reaches to the end')
     t.is(sampleNewBytes(matches, 512 * KIB), null, 'no sampling when the data fits the limit')
     const same = matches.withTarget(concat([noise(1), old.subarray(1)]), false)
-    t.is(sampleNewBytes(same, 4 * KIB), null, 'a copy has nothing new but its first block')
+    t.is(sampleNewBytes(same, 4 * KIB), null, 'only the first block of a copy is new')
   }
 })
 

@@ -107,7 +107,7 @@ test('a corrupt local chunk is detected and fetched from the core', async (t) =>
   t.ok(equal(await readFile(`${into}/app.js`), changed))
 })
 
-test('a folder that is not empty is refused and stays as it is', async (t) => {
+test('a non-empty folder is rejected and left unchanged', async (t) => {
   const root = await t.tmp()
   const packed = await packFolder(await writeTree(`${root}/from`, spec))
   const into = await writeTree(`${root}/mine`, { precious: 'x' })

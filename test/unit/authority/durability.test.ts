@@ -72,9 +72,9 @@ test('a power cut at any write loses no height, statement or abort', async (t) =
     const height = restarted.authority.height('stable')
     const isLower = observed !== null && (height === null || compareOrder(height, observed) < 0)
     if (isLower) t.fail(`cut ${cut}: heard ${JSON.stringify(observed)}`)
-    const held = [...node.authority.trustState.held].filter(([, item]) => item.settled)
-    const lost = held.filter(([hex]) => !restarted.authority.trustState.held.has(hex))
-    if (lost.length > 0) t.fail(`cut ${cut}: ${lost.length} statements are gone`)
+    const stored = [...node.authority.trustState.held].filter(([, item]) => item.settled)
+    const lost = stored.filter(([hex]) => !restarted.authority.trustState.held.has(hex))
+    if (lost.length > 0) t.fail(`cut ${cut}: ${lost.length} statements were lost`)
     if (fork.length > 0) t.fail('no fork here')
     const was = refusals(node.authority.trustState, idOfStatement(release(3))).aborted.length
     const is = refusals(restarted.authority.trustState, idOfStatement(release(3))).aborted.length
@@ -111,11 +111,7 @@ test('heights outlive the releases that set them', async (t) => {
   await disk.remove(`home/statements/trusted/${toZ32(idOfStatement(release(7)))}`)
   const restarted = await bareNode(network, { disk })
   t.is(restarted.authority.trustState.releases.length, 0)
-  t.alike(
-    restarted.authority.height('stable'),
-    { epoch: 1, seq: 7 },
-    'a store that comes back shorter'
-  )
+  t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 7 }, 'a truncated store')
 })
 
 test('eviction removes files and survives a restart', async (t) => {
@@ -136,7 +132,7 @@ test('eviction removes files and survives a restart', async (t) => {
   t.is(refusals(restarted.authority.trustState, idOfStatement(release(3))).aborted.length, 1)
   const late = await restarted.authority.intake(wire(all[0]!), 'peer')
   t.is(late.tag, 'refused', 'an evicted release is not readmitted')
-  t.alike(restarted.disk.files(), node.disk.files(), 'and costs no write')
+  t.alike(restarted.disk.files(), node.disk.files(), 'no write is needed')
 })
 
 test('protected statements are never evicted', async (t) => {
@@ -152,8 +148,8 @@ test('S40 the last 64 digests are persisted before listeners run', async (t) => 
   const node = await nodeOf(network)
   const digests: Uint8Array[] = [authorityDigest(node.authority.trustState)]
   let early = 0
-  node.authority.onChange((believed) => {
-    const digest = authorityDigest(believed)
+  node.authority.onChange((trustState) => {
+    const digest = authorityDigest(trustState)
     if (!node.authority.hadDigest(digest)) early++
     if (!node.disk.files().includes('home/statements/digests')) early++
     digests.push(digest)
@@ -168,7 +164,7 @@ test('S40 the last 64 digests are persisted before listeners run', async (t) => 
   const disk = node.disk.fork()
   await disk.writeDurable('home/statements/digests', Uint8Array.of(1, 2, 3))
   const damaged = await bareNode(network, { disk })
-  t.ok(damaged.authority.hadDigest(digests.at(-1)!), 'the current one is known in any case')
+  t.ok(damaged.authority.hadDigest(digests.at(-1)!), 'the current one is always known')
   t.absent(damaged.authority.hadDigest(digests.at(-2)!))
   t.ok(damaged.events.some(({ event }) => event === 'authority.damaged'))
 })

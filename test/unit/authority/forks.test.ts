@@ -64,7 +64,10 @@ test('S17 a fork raises one alarm, and both branches are stored and advertised',
   await node.take(right, left)
   t.is(alarms(node), 1, 'raised once')
   t.is(node.authority.trustState.fork.length, 2)
-  t.ok(equal(node.authority.trustState.trust!.id, idOfStatement(left)), 'the adopted one stays')
+  t.ok(
+    equal(node.authority.trustState.trust!.id, idOfStatement(left)),
+    'the adopted trust is retained'
+  )
   t.ok(offers(node, left, right))
   const restarted = await node.restart()
   t.is(restarted.authority.trustState.fork.length, 2)
@@ -84,7 +87,7 @@ test('S17 a new node does not advance past a fork', async (t) => {
   t.is(node.authority.trustState.fork.length, 2)
 })
 
-test('S17 a fork that comes late, after releases and a restart, is a fork as well', async (t) => {
+test('S17 a fork is detected even after later releases and a restart', async (t) => {
   let node = await nodeOf(network)
   await node.take(left)
   const head = headUnder(2, idOfStatement(left))
@@ -97,7 +100,7 @@ test('S17 a fork that comes late, after releases and a restart, is a fork as wel
   t.is(node.authority.trustState.releases.length, 1, 'admitted releases are kept')
 })
 
-test('S17 a later trust signed by both branches heals it, restarted or not', async (t) => {
+test('S17 a later trust signed by both branches resolves the fork, with or without a restart', async (t) => {
   const orders = [
     [left, right, healing],
     [right, left, healing],
@@ -117,11 +120,11 @@ test('S17 a later trust signed by both branches heals it, restarted or not', asy
   const forked = await nodeOf(network)
   await forked.take(left, right)
   const restarted = await forked.restart()
-  t.is(verdictText(await restarted.take(healing)), 'admitted', 'healed after a restart')
+  t.is(verdictText(await restarted.take(healing)), 'admitted', 'resolved after a restart')
   t.is(restarted.authority.trustState.fork.length, 0)
 })
 
-test('S17 a trust of one branch alone heals nothing for those on the other', async (t) => {
+test('S17 a trust signed by one branch does not resolve the fork for the other', async (t) => {
   const onRight = await nodeOf(network)
   await onRight.take(right, left, leftOnly)
   t.ok(equal(onRight.authority.trustState.trust!.id, idOfStatement(right)))
@@ -141,10 +144,10 @@ test('S17 releases from both branches are valid after the fork is resolved', asy
     await node.take(under(left, 1), under(right, 2))
     results.add(node.authority.trustState.releases.map(({ body }) => body.seq).join(' '))
   }
-  t.alike([...results], ['2 1'], 'whichever side a node stood on')
+  t.alike([...results], ['2 1'], 'regardless of the branch a node was on')
 })
 
-test('S93 a checkpoint decides a fork at its version, and is never left', async (t) => {
+test('S93 a checkpoint permanently decides a fork at its version', async (t) => {
   const node = await bareNode(network, {
     checkpoint: { version: 2, id: idOfStatement(right) }
   })

@@ -65,7 +65,7 @@ test('a disk error fails the whole batch', async (t) => {
     b: 0,
     sigs: 2
   }))
-  t.is(node.authority.wants(ids).length, all.length, 'all of it is asked for again')
+  t.is(node.authority.wants(ids).length, all.length, 'everything is requested again')
   node.disk.beforeWrite = () => {}
   for (const item of all)
     t.is(verdictText(await node.authority.intake(wire(item), 'test')), 'admitted')

@@ -67,7 +67,7 @@ const everything = [second, third, old, next, twin, beta, abort, pause, resume, 
 const deliveries: readonly Statement[] = [
   network.first,
   revoke,
-  ...everything.flatMap((one) => one.entries.map((entry) => ({ ...one, entries: [entry] })))
+  ...everything.flatMap((item) => item.entries.map((entry) => ({ ...item, entries: [entry] })))
 ]
 const routineEvents = [
   'authority.admitted',
@@ -109,7 +109,7 @@ test('the trust state survives a restart', async (t) => {
     authorityDigest(restarted.authority.trustState),
     authorityDigest(node.authority.trustState)
   )
-  t.alike(restarted.disk.files(), node.disk.files(), 'nothing is rewritten without need')
+  t.alike(restarted.disk.files(), node.disk.files(), 'no unnecessary rewrites')
   t.is(restarted.events.filter(({ event }) => !routineEvents.includes(event)).length, 0)
 })
 

@@ -80,9 +80,9 @@ test('S91 a signature made before its trust arrives reaches every node', async (
     await third.take(release)
     t.is(third.authority.trustState.releases.length, 1)
     await third.take(second)
-    t.is(third.authority.trustState.releases.length, 0, 'short under the second trust')
+    t.is(third.authority.trustState.releases.length, 0, 'below quorum under the second trust')
     await pull(newcomer, third)
-    t.alike(signersOf(third, release), ['p2', 'p5'], 'and on from node to node')
+    t.alike(signersOf(third, release), ['p2', 'p5'], 'relayed from node to node')
   }
 })
 
@@ -109,7 +109,7 @@ test('S91 signatures beyond the quorum are fetched for later rotations', async (
   t.is(await pull(source, node), 1)
   t.is(await pull(source, node), 0, 'once')
   await node.take(last)
-  t.is(node.authority.trustState.releases.length, 1, 'the publisher need not be there')
+  t.is(node.authority.trustState.releases.length, 1, 'the publisher can be offline')
   t.alike(signersOf(node, release), ['p2', 'p5'])
 })
 
@@ -152,9 +152,9 @@ test('S20 a node 400 trusts behind catches up in bounded steps', slow, async (t)
   })
   const fresh = await nodeOf(network)
   const wanted = fresh.authority.wants(ids)
-  t.is(wanted.length, trustStepsMax, 'no more than a cycle is asked for')
-  t.alike(wanted[0], idOfStatement(chain.at(-1)!), 'the newest first: it may need no walk')
-  t.alike(wanted[1], idOfStatement(chain[0]!), 'then upwards, each a step that holds')
+  t.is(wanted.length, trustStepsMax, 'at most one cycle is requested')
+  t.alike(wanted[0], idOfStatement(chain.at(-1)!), 'newest first, since it may verify directly')
+  t.alike(wanted[1], idOfStatement(chain[0]!), 'then ascending, so that each step verifies')
 })
 
 test('a flood of revocations does not hide a pause', async (t) => {
@@ -171,7 +171,7 @@ test('a flood of revocations does not hide a pause', async (t) => {
   const first = selectIdPage(list, 0)
   t.ok([release, pause].every((item) => first.slice(0, 4).includes(toHex(idOfStatement(item)))))
   const listed = new Set([0, 1, 2].flatMap((turn) => selectIdPage(list, turn)))
-  t.is(listed.size, list.length, 'and three frames tell of all')
+  t.is(listed.size, list.length, 'three frames list them all')
 })
 
 test('aborts are requested before releases', async (t) => {

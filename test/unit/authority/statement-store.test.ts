@@ -45,7 +45,7 @@ test('a statement is persisted before listeners run', async (t) => {
   t.is(seen.length, 2, 'a removed listener is not called')
 })
 
-test('a disk that fails changes nothing, and the next try goes through', async (t) => {
+test('a disk failure changes nothing, and the retry succeeds', async (t) => {
   const node = await nodeOf(network)
   const before = node.authority.trustState
   let notifications = 0
@@ -109,7 +109,7 @@ test('statements are evaluated in arrival order', async (t) => {
   t.alike(verdicts.map(verdictText), ['admitted', 'pending THRESHOLD_NOT_MET', 'admitted', 'known'])
 })
 
-test('a damaged file is set aside and asked of peers again', async (t) => {
+test('a damaged file is set aside and requested from peers again', async (t) => {
   const node = await nodeOf(network)
   await node.take(signed(bare, [1, 2]))
   const disk = node.disk.fork()
@@ -146,7 +146,7 @@ test('requests missing statements and additional signatures', async (t) => {
   const short = signed(bare, [1])
   await node.take(short)
   const id: AuthId = { type: 2, id: releaseId, a: 1, b: 1, sigs: 1 }
-  t.alike(node.authority.wants([id]), [], 'a peer with as many as we have brings nothing')
+  t.alike(node.authority.wants([id]), [], 'nothing is requested from a peer with the same count')
   t.alike(node.authority.wants([{ ...id, sigs: 2 }]), [releaseId])
   const unknown: AuthId = { type: 3, id: idOf(1), a: 0, b: 0, sigs: 2 }
   const trusts = [3, 2, 5].map((version): AuthId => ({
@@ -162,7 +162,7 @@ test('requests missing statements and additional signatures', async (t) => {
     'newest trust first, then the steps towards it'
   )
   await node.take(signed(bare, [2]))
-  t.alike(node.authority.wants([{ ...id, sigs: 2 }]), [], 'as many as here')
+  t.alike(node.authority.wants([{ ...id, sigs: 2 }]), [], 'same count as the local copy')
   t.alike(node.authority.wants([{ ...id, sigs: 9 }]), [releaseId], 'a rotation adds signatures')
 })
 

@@ -49,7 +49,7 @@ test('S53 unlisted siblings of listed paths are reported', (t) => {
   t.is(drift(['vendor/npm/a', 'vendor/one.tgz'])?.path, 'vendor/npm/b')
 })
 
-test('S53 a folder whose links lead out of it is listed file by file', (t) => {
+test('S53 a folder with links pointing outside it is listed file by file', (t) => {
   const entries: TreeEntry[] = [
     { tag: 'link', path: 'node_modules/.bin/run', target: '../run/main.js' },
     file('node_modules/run/main.js')

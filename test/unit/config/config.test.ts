@@ -76,7 +76,7 @@ test('unknown keys and invalid values are reported with their key and origin', a
   t.is(await configError(fine), 'accepted')
 })
 
-test('an operator may ask for more attestations than the trust', async (t) => {
+test('an operator may require more attestations than the trust does', async (t) => {
   const file = await writeConfig(t, '[policy]\nattest = 2\n')
   const { config, origins } = await readConfig({ file, named: true, env: {}, flags: {} })
   t.alike([config.policy.attest, config.policy.tier], [2, 0])

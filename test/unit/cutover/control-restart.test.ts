@@ -11,8 +11,8 @@ import { releaseA, releaseB, type SimulatedHost } from '../../support/cutover/si
 const overlap = { level: 2 } as const
 const exclusive = { handover: 'exclusive', level: 2 } as const
 
-function reportsOf(world: SimulatedHost): readonly Report[] {
-  return world.done.filter((command) => command.tag === 'report')
+function reportsOf(host: SimulatedHost): readonly Report[] {
+  return host.done.filter((command) => command.tag === 'report')
 }
 
 /** Restarts a node on `releaseA`. `before` is the slot that served until then. */
@@ -20,10 +20,10 @@ function restarted(rules: HostBehavior): {
   readonly world: SimulatedHost
   readonly before: string | null
 } {
-  const world = installed(releaseA, rules)
-  const before = world.routed
-  world.dispatch({ tag: 'restart' })
-  return { world, before }
+  const host = installed(releaseA, rules)
+  const before = host.routed
+  host.dispatch({ tag: 'restart' })
+  return { world: host, before }
 }
 
 test('a restart replaces the process in every handover mode', (t) => {
@@ -68,26 +68,26 @@ test('a failed restart returns to the old process without quarantine', (t) => {
 
 test('an app that fails to start after a restart is retried without an alarm', (t) => {
   const start = { [releaseA]: 'exit' } as const
-  const world = installed(releaseA, { plan: { handover: 'exclusive' }, start })
-  world.dispatch({ tag: 'restart' })
-  t.is(world.state.op, null)
-  t.alike(world.commands('alarm'), [])
-  world.rules = {}
-  world.advance(2 * MINUTE)
-  t.is(world.serving, releaseA)
+  const host = installed(releaseA, { plan: { handover: 'exclusive' }, start })
+  host.dispatch({ tag: 'restart' })
+  t.is(host.state.op, null)
+  t.alike(host.commands('alarm'), [])
+  host.rules = {}
+  host.advance(2 * MINUTE)
+  t.is(host.serving, releaseA)
 })
 
 test('a restart displaces a waiting upgrade, which can proceed afterwards', (t) => {
-  const world = installed(releaseA)
-  world.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
-  t.is(world.state.op?.state, 'waiting')
-  world.dispatch({ tag: 'restart' })
-  t.is(world.state.op?.release, releaseA)
-  t.ok(world.placed.has(releaseB), 'its tree stays')
-  world.advance(HOUR)
-  upgrade(world, releaseB)
-  t.is(world.serving, releaseB)
-  t.is(world.pointer?.prev?.release, releaseA)
+  const host = installed(releaseA)
+  host.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  t.is(host.state.op?.state, 'waiting')
+  host.dispatch({ tag: 'restart' })
+  t.is(host.state.op?.release, releaseA)
+  t.ok(host.placed.has(releaseB), 'its tree stays')
+  host.advance(HOUR)
+  upgrade(host, releaseB)
+  t.is(host.serving, releaseB)
+  t.is(host.pointer?.prev?.release, releaseA)
 })
 
 test('no restart begins while held, unhealthy, rolling back or upgrading', (t) => {
@@ -101,11 +101,11 @@ test('no restart begins while held, unhealthy, rolling back or upgrading', (t) =
   upgrade(leaving, releaseB)
   leaving.advance(HOUR)
   leaving.dispatch({ tag: 'undo', release: releaseB, atMs: leaving.nowMs + HOUR, why: 'halted' })
-  for (const world of [held, unhealthy, busy, leaving]) {
-    t.absent(mayRestart(world.state))
-    const starts = world.commands('start').length
-    world.dispatch({ tag: 'restart' })
-    t.is(world.commands('start').length, starts)
+  for (const host of [held, unhealthy, busy, leaving]) {
+    t.absent(mayRestart(host.state))
+    const starts = host.commands('start').length
+    host.dispatch({ tag: 'restart' })
+    t.is(host.commands('start').length, starts)
   }
 })
 
@@ -122,17 +122,17 @@ test('a hold cancels a restart in its shadow run, and a halt does not', (t) => {
 })
 
 test('an undo waits for a restart and keeps its rollback target', (t) => {
-  const world = installed(releaseA)
-  upgrade(world, releaseB)
-  world.advance(HOUR)
-  world.dispatch({ tag: 'restart' })
-  t.is(world.state.op?.state, 'trial')
-  world.dispatch({ tag: 'undo', release: releaseB, atMs: world.nowMs + MINUTE, why: 'halted' })
-  world.advance(2 * MINUTE)
-  t.is(world.serving, releaseB, 'one handover at a time')
-  world.advance(HOUR)
-  t.is(world.serving, releaseA)
-  t.is(world.state.undo, null)
+  const host = installed(releaseA)
+  upgrade(host, releaseB)
+  host.advance(HOUR)
+  host.dispatch({ tag: 'restart' })
+  t.is(host.state.op?.state, 'trial')
+  host.dispatch({ tag: 'undo', release: releaseB, atMs: host.nowMs + MINUTE, why: 'halted' })
+  host.advance(2 * MINUTE)
+  t.is(host.serving, releaseB, 'one handover at a time')
+  host.advance(HOUR)
+  t.is(host.serving, releaseA)
+  t.is(host.state.undo, null)
 })
 
 test('a journal containing a restart replays to the same state', (t) => {

@@ -44,7 +44,7 @@ test('a shadow-only turn is reported and returns to waiting (edge 12)', (t) => {
   const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === null)
   sim.dispatch({ tag: 'go', release: releaseB })
-  t.is(sim.serving, releaseB, 'and rehearses again for its own turn')
+  t.is(sim.serving, releaseB, 'rehearses again before its own upgrade')
   t.is(sim.commands('snapshot').length, 2)
 })
 
@@ -69,7 +69,7 @@ test('an unavailable check is recorded under prefer and blocks under require', (
     sim.rules = { plan }
     sim.advance(HOUR)
     sim.dispatch({ tag: 'go', release: releaseB })
-    t.is(sim.serving, releaseB, 'the machine was set right')
+    t.is(sim.serving, releaseB, 'the machine was repaired')
   }
 })
 
@@ -114,7 +114,7 @@ test('a hook gets three retries, then the failure is attributed to the host', (t
   t.is(sim.state.quarantine[0]?.why, 'host')
 })
 
-test('hold, halt and a newer release end a rehearsal wherever it is', (t) => {
+test('a hold, a halt or a newer release cancels a rehearsal at any step', (t) => {
   const rules = { plan: withShadow, shadow: 'silent' } as const
   const begun = (): SimulatedHost => {
     const sim = installed(releaseA, rules)
@@ -152,7 +152,7 @@ test('level 2 exclusive: the new version loads, the old one releases and can res
   t.is(sim.serving, releaseB)
   sim.exit('b')
   t.is(sim.serving, releaseA)
-  t.is(sim.commands('start').length, 1, 'the old one never stopped')
+  t.is(sim.commands('start').length, 1, 'the old process never stopped')
   t.is(sim.commands('resume').length, 1)
 })
 
@@ -171,7 +171,7 @@ test('a takeover timeout rolls back, and a resume timeout causes a cold start', 
   upgrade(sim, releaseB)
   t.is(sim.state.quarantine[0]?.code, 'start-timeout')
   t.is(sim.serving, releaseA)
-  t.is(sim.commands('start').length, 2, 'the old one had to be started')
+  t.is(sim.commands('start').length, 2, 'the old version had to be started')
 })
 
 test('migration runs after the writer stops and before the flip', (t) => {
@@ -247,7 +247,7 @@ test('there is no rollback to an aborted version below the floor', (t) => {
   t.is(sim.state.op?.state, 'stuck')
   t.alike(sim.commands('alarm').at(-1), { tag: 'alarm', what: 'kept', release: releaseB })
   sim.advance(2_000)
-  t.is(sim.serving, releaseB, 'kept alive all the same')
+  t.is(sim.serving, releaseB, 'the app is still kept running')
   upgrade(sim, releaseC)
   t.is(sim.serving, releaseC, 'the next one ends it')
 })

@@ -3,14 +3,14 @@ import test from 'brittle'
 import { installed, upgrade } from '../../support/cutover/upgrades.ts'
 import { releaseA, releaseB, releaseC } from '../../support/cutover/simulated-host.ts'
 
-test('a parked app ends, is not started again, and the next release takes its place', (t) => {
+test('a parked app exits, is not restarted, and is replaced by the next release', (t) => {
   const sim = installed(releaseA)
   sim.dispatch({ tag: 'park', releases: [releaseA] })
-  t.alike([sim.slots.a, sim.slots.b], [null, null], 'it finished and ended')
+  t.alike([sim.slots.a, sim.slots.b], [null, null], 'the app drained and exited')
   const starts = sim.commands('start').length
   sim.advance(600_000)
   t.is(sim.commands('start').length, starts, 'no restart loop')
-  t.is(sim.pointer?.release, releaseA, 'nothing was undone')
+  t.is(sim.pointer?.release, releaseA, 'nothing was rolled back')
 
   sim.dispatch({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
   upgrade(sim, releaseB)
@@ -42,7 +42,7 @@ test('parking during a trial commits it and then stops the app', (t) => {
   t.is(sim.serving, releaseC)
 })
 
-test('a release that fails while the one before it is parked starts nothing', (t) => {
+test('nothing starts if a release fails while its predecessor is parked', (t) => {
   const sim = installed(releaseA, { start: { [releaseB]: 'exit' } })
   sim.dispatch({ tag: 'park', releases: [releaseA] })
   upgrade(sim, releaseB)

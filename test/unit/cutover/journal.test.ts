@@ -46,7 +46,7 @@ function sample(): Uint8Array {
   return sim.journal
 }
 
-test('a journal cut off anywhere loses its last line at most', (t) => {
+test('a truncated journal loses at most its last line', (t) => {
   const whole = sample()
   const all = decodeJournal(whole)
   t.is(all.fault, null)
@@ -67,7 +67,7 @@ function line(seq: number): Uint8Array {
   return encodeJournalLine({ tag: 'hold', on: true }, seq, 5)
 }
 
-test('damage in the middle, a gap and a newer format are told apart from a torn tail', (t) => {
+test('corruption, a gap and a newer format are distinguished from a truncated last line', (t) => {
   const whole = sample()
   const middle = Uint8Array.from(whole)
   middle[20] = 0

@@ -20,11 +20,11 @@ import {
 import type { HostBehavior } from '../../support/cutover/host-behavior.ts'
 
 /** Drives one upgrade to its end. */
-function drive(sim: SimulatedHost, story: 'good' | 'undo'): void {
+function drive(sim: SimulatedHost, scenario: 'good' | 'undo'): void {
   for (let round = 0; round < 12; round++) {
     const { state } = sim
     const isUpgraded = state.op === null && state.pointer?.release === releaseB
-    if (isUpgraded && story === 'good') return
+    if (isUpgraded && scenario === 'good') return
     if (isQuarantined(state, releaseB)) return
     if (isUpgraded) {
       sim.dispatch({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
@@ -53,7 +53,7 @@ test('replaying the journal reproduces the state', (t) => {
   }
 })
 
-test('a release that takes the machine down three times is given up', (t) => {
+test('a release that crashes the machine three times is abandoned', (t) => {
   const sim = installed(releaseA)
   let kills = 0
   for (let round = 0; round < 8 && !isQuarantined(sim.state, releaseB); round++) {
@@ -135,9 +135,9 @@ const anyEvent: fc.Arbitrary<Event> = fc
 
 /** Every state that the scenarios pass through. */
 function statesSeen(): readonly CutoverState[] {
-  return allStories.flatMap((story) => {
-    const sim = installed(releaseA, story.rules)
-    tellStory(sim, story)
+  return allStories.flatMap((scenario) => {
+    const sim = installed(releaseA, scenario.rules)
+    tellStory(sim, scenario)
     return sim.states
   })
 }

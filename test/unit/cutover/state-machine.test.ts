@@ -29,7 +29,7 @@ test('an overlapping upgrade keeps the old version warm, drains it and commits',
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
   t.is(sim.serving, releaseB)
-  t.is(sim.slots.a?.release, releaseA, 'the old one is warm')
+  t.is(sim.slots.a?.release, releaseA, 'the old process is warm')
   t.alike(sim.commands('arm'), [{ tag: 'arm', on: 'b', to: 'a' }])
   sim.advance(60_000)
   t.is(sim.slots.a, null, 'drained after the warm time')
@@ -37,7 +37,7 @@ test('an overlapping upgrade keeps the old version warm, drains it and commits',
   t.alike(sim.edges, [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18])
   t.alike(sim.pointer?.prev, { release: releaseA, gen: '1-1', back: 'code' })
   const keep = sim.commands('gc').at(-1)
-  t.ok(keep?.tag === 'gc' && keep.keep.includes(releaseA), 'the previous version is spared')
+  t.ok(keep?.tag === 'gc' && keep.keep.includes(releaseA), 'the previous version is kept')
 })
 
 test('an exclusive upgrade stops the old version before it flips and starts the new one', (t) => {
@@ -71,7 +71,7 @@ test('a start timeout fails a release, while a hold only delays it', (t) => {
   const sim = installed(releaseA, { start: { [releaseB]: 'timeout' } })
   upgrade(sim, releaseB)
   t.is(sim.state.quarantine[0]?.code, 'start-timeout')
-  t.is(sim.slots.b, null, 'it was ended')
+  t.is(sim.slots.b, null, 'the process was stopped')
   const held = installed(releaseA)
   held.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
   held.dispatch({ tag: 'hold', on: true })
@@ -92,7 +92,7 @@ test('an exit while the old version is warm rolls back at once', (t) => {
   t.is(sim.pointer?.phase, 'committed')
   t.ok(isQuarantined(sim.state, releaseB))
   t.alike(sim.edges.slice(-2), [31, 33])
-  t.is(sim.commands('start').length, 1, 'the old one was never restarted')
+  t.is(sim.commands('start').length, 1, 'the old process was never restarted')
 })
 
 test('after the warm period a crash loop rolls back, but a single exit does not', (t) => {
@@ -217,12 +217,12 @@ test('a floor blocks a requested rollback but not one after a crash', (t) => {
   t.is(sim.serving, releaseA)
 })
 
-test('a first install that fails in its trial is stuck, until something newer comes', (t) => {
+test('a first install that fails its trial is stuck until a newer release arrives', (t) => {
   const sim = new SimulatedHost()
   upgrade(sim, releaseA)
   sim.dispatch({ tag: 'unhealthy', slot: 'a' })
   t.is(sim.state.op?.state, 'stuck')
-  t.is(sim.serving, releaseA, 'it runs as well as it can')
+  t.is(sim.serving, releaseA, 'the app keeps running on a best-effort basis')
   upgrade(sim, releaseB)
   t.is(sim.serving, releaseB)
   sim.advance(700_000)
@@ -249,7 +249,7 @@ test('an operator may keep a stuck release and roll back a good one', (t) => {
   t.absent(isQuarantined(sim.state, releaseB))
 })
 
-test('S111 the previous version stays a day from when the fleet is done, however late', (t) => {
+test('S111 the previous version is kept for a day after the rollout ends, however late', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
   sim.advance(9 * DAY)
@@ -299,7 +299,7 @@ test('host failures are retried three times, release failures once after complet
   t.ok(isQuarantined(own.state, releaseC), 'a second failure is final')
 })
 
-test('a quarantined release offered a thousand times leaves no line (S78)', (t) => {
+test('a quarantined release offered a thousand times writes no journal entry (S78)', (t) => {
   const sim = installed(releaseA)
   sim.dispatch({ tag: 'halted', release: releaseB, why: 'halted' })
   const { writes } = sim
@@ -310,7 +310,7 @@ test('a quarantined release offered a thousand times leaves no line (S78)', (t) 
   t.is(sim.writes, writes)
 })
 
-test('a halted, aborted or superseded release is dropped wherever it waits', (t) => {
+test('a halted, aborted or superseded release is dropped in every waiting state', (t) => {
   for (const event of [
     { tag: 'halted', release: releaseB, why: 'aborted' },
     { tag: 'superseded', release: releaseB }
@@ -353,7 +353,7 @@ test('a damaged journal keeps the app running and blocks upgrades', (t) => {
   t.is(sim.state.op, null)
   sim.exit('a')
   sim.advance(2_000)
-  t.is(sim.serving, releaseA, 'kept alive all the same')
+  t.is(sim.serving, releaseA, 'the app is still kept running')
 })
 
 test('failure reasons map to a blame category and an error code', (t) => {
@@ -373,14 +373,14 @@ test('failure reasons map to a blame category and an error code', (t) => {
   t.is(reasonCode('baseline-bad'), 'QUARANTINED')
 })
 
-test('a clock set ten years back or forth leaves nothing waiting for years', (t) => {
+test('a ten-year clock jump in either direction does not stall timers', (t) => {
   const years = 10 * 365 * DAY
   const ahead = installed(releaseA)
   ahead.nowMs += years
   upgrade(ahead, releaseB)
   ahead.nowMs -= years
   ahead.advance(800_000)
-  t.is(ahead.state.op, null, 'the trial ended in its time')
+  t.is(ahead.state.op, null, 'the trial ended on schedule')
   t.is(ahead.serving, releaseB)
   const down = installed(releaseA)
   down.nowMs += years
@@ -388,7 +388,7 @@ test('a clock set ten years back or forth leaves nothing waiting for years', (t)
   t.is(down.serving, null)
   down.nowMs -= years
   down.advance(2 * MINUTE)
-  t.is(down.serving, releaseA, 'started again in a minute')
+  t.is(down.serving, releaseA, 'restarted within a minute')
   const behind = installed(releaseA)
   upgrade(behind, releaseB)
   behind.nowMs += years

@@ -102,7 +102,7 @@ const table: Readonly<Record<StateName, readonly string[]>> = {
   stuck: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'want']
 }
 
-test('each state takes the events of its edges and ignores every other one', (t) => {
+test('each state accepts the events of its edges and ignores all others', (t) => {
   let pairs = 0
   let ignored = 0
   for (const [name, states] of statesByName()) {
@@ -118,7 +118,7 @@ test('each state takes the events of its edges and ignores every other one', (t)
         ignored++
         const isUnchanged = result.state === state
         if (!isUnchanged || result.lines.length + result.commands.length > 0) {
-          t.fail(`${event.tag} in ${name} is ignored and does something`)
+          t.fail(`${event.tag} in ${name} is ignored but has an effect`)
         }
       }
     }

@@ -100,7 +100,7 @@ test('check fetches and lists new statements', async (t) => {
   t.alike(asked, [true, false], 'the search is started and stopped')
 })
 
-test('nothing new is NOTHING_TO_DO, and no peer is NO_PEERS', async (t) => {
+test('reports NOTHING_TO_DO without updates and NO_PEERS without peers', async (t) => {
   t.is(await codeOf((await setUp({ peers: 1 })).run()), 'NOTHING_TO_DO')
   const same = await setUp({ peers: 1, theirs: [release], running: { epoch: 1, seq: 1 } })
   t.is((await same.run()).newest, null, 'the received release is already running')

@@ -131,7 +131,7 @@ test('isolation, limits, service, open files and rollback are checked', (t) => {
 
 const network = foundNetwork()
 const found = admit(emptyTrustState(network.id), network.first, testNowMs)
-const believed = 'trustState' in found && found.trustState ? found.trustState : null
+const trustState = 'trustState' in found && found.trustState ? found.trustState : null
 const status = {
   daemon: VERSION,
   clockSkewMs: 0,
@@ -143,13 +143,13 @@ const status = {
 async function networkFindings(t: { tmp(): Promise<string> }, change: Partial<NetworkFacts> = {}) {
   const file = join(await t.tmp(), 'x.toml')
   const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
-  const expiresMs = believed?.trust?.body.expiresMs ?? 0
+  const expiresMs = trustState?.trust?.body.expiresMs ?? 0
   const nowMs = expiresMs - 61 * DAY
   return diagnoseNetwork({
     nowMs,
     status,
     ...feeds('reading'),
-    trustState: believed,
+    trustState,
     config,
     ...change
   })
@@ -164,7 +164,7 @@ test('a connected node passes; some checks are omitted without a daemon', async 
 test('a trust that expires within sixty days and a wrong clock are reported', async (t) => {
   const state = async (id: string, change: Partial<NetworkFacts>) =>
     (await networkFindings(t, change)).find((finding) => finding.id === id)?.state
-  const expiresMs = believed?.trust?.body.expiresMs ?? 0
+  const expiresMs = trustState?.trust?.body.expiresMs ?? 0
   t.is(await state('trust', { nowMs: expiresMs - 59 * DAY }), 'fail')
   t.is(await state('trust', { nowMs: expiresMs + 1 }), 'fail')
   t.is(await state('trust', { trustState: null }), 'warn')

@@ -20,48 +20,45 @@ const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
 const identity = { pair: nodePair(1), membership: membership.wire }
 
 function trustStateWith(...statements: readonly Parameters<typeof admit>[1][]): TrustState {
-  let believed = emptyTrustState(network.id)
+  let trustState = emptyTrustState(network.id)
   for (const statement of [network.first, ...statements]) {
-    const verdict = admit(believed, statement, testNowMs)
+    const verdict = admit(trustState, statement, testNowMs)
     if (!('trustState' in verdict) || verdict.trustState === null) throw new Error(verdict.tag)
-    believed = verdict.trustState
+    trustState = verdict.trustState
   }
-  return believed
+  return trustState
 }
 
-function stateOf(believed: TrustState, pool: Pool): string | undefined {
-  return inviteSlotStatus(identity, { trustState: believed, pool }, testNowMs)?.state
+function stateOf(trustState: TrustState, pool: Pool): string | undefined {
+  return inviteSlotStatus(identity, { trustState, pool }, testNowMs)?.state
 }
 
 test('a slot is held once the membership is in the pool', (t) => {
-  const believed = trustStateWith()
-  const pool = new Pool(believed)
-  t.is(stateOf(believed, pool), 'waiting')
+  const trustState = trustStateWith()
+  const pool = new Pool(trustState)
+  t.is(stateOf(trustState, pool), 'waiting')
   pool.offer(membership.wire, testNowMs)
-  t.is(stateOf(believed, pool), 'held')
-  const view = inviteSlotStatus(identity, { trustState: believed, pool }, testNowMs)
+  t.is(stateOf(trustState, pool), 'held')
+  const view = inviteSlotStatus(identity, { trustState, pool }, testNowMs)
   t.alike([view?.slot, view?.invite], [3, toZ32(membership.invite.invite)])
 })
 
 test('S103 a slot claimed by a second node is doubled', (t) => {
-  const believed = trustStateWith()
-  const pool = new Pool(believed)
+  const trustState = trustStateWith()
+  const pool = new Pool(trustState)
   pool.offer(membership.wire, testNowMs)
   pool.offer(makeMembership({ network: network.id, slot: 3, node: 2 }).wire, testNowMs)
-  t.is(stateOf(believed, pool), 'doubled')
+  t.is(stateOf(trustState, pool), 'doubled')
   pool.offer(makeMembership({ network: network.id, slot: 4, node: 2 }).wire, testNowMs)
-  t.is(stateOf(believed, pool), 'doubled', 'until it is revoked')
+  t.is(stateOf(trustState, pool), 'doubled', 'until it is revoked')
 })
 
 test('a revoked slot is refused; without a trust it waits; without a slot it is null', (t) => {
   const revoke = makeRevoke(network.id, membership.invite.invite, { slots: [3] })
-  const believed = trustStateWith(signRevoke(network.id, revoke))
-  t.is(stateOf(believed, new Pool(believed)), 'refused')
+  const trustState = trustStateWith(signRevoke(network.id, revoke))
+  t.is(stateOf(trustState, new Pool(trustState)), 'refused')
   const empty = emptyTrustState(network.id)
   t.is(stateOf(empty, new Pool(empty)), 'waiting')
   const nonMember = { ...identity, membership: null }
-  t.is(
-    inviteSlotStatus(nonMember, { trustState: believed, pool: new Pool(believed) }, testNowMs),
-    null
-  )
+  t.is(inviteSlotStatus(nonMember, { trustState, pool: new Pool(trustState) }, testNowMs), null)
 })

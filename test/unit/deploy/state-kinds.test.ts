@@ -38,7 +38,7 @@ function result(counts: Counts, schema: number): CheckResult {
 const noneRetired = (): boolean => false
 const users = { users: {} }
 
-test('a check has to count every durable kind, no other, and find its own schema', (t) => {
+test('a check must count exactly the durable kinds and report its own schema', (t) => {
   t.is(checkResultProblem(side(users, { users: 3 })), null)
   t.is(checkResultProblem(side(users, null)), null, 'there is no check')
   t.is(checkResultProblem(side({ cache: { is: 'ephemeral' } }, {})), null)

@@ -53,7 +53,7 @@ const cappedFailures = (
   return [sum('treated', treated), sum('controls', controls)]
 }
 
-test('the draws of node 0 are the published ones', (t) => {
+test('the draws of node 0 match the published vectors', (t) => {
   const lottery = { seed: none, resume: 0 }
   t.is(toHex(none), '3d5d3f23de86f63f00aed59f882090477b6c479e6e51a3cf273be837a73508dc')
   t.is(toHex(nodeKey(0)).slice(0, 16), '11da6d1f761ddf9b')
@@ -139,7 +139,7 @@ test('the census draws its published tickets and sizes', (t) => {
   t.is(estimateSize(tickets.slice(0, 20)), 20, 'a fleet of twenty is counted')
 })
 
-test('an operator counts for 1 % of an arm, unless the typical one sees the failures too', (t) => {
+test('an operator is capped at 1 % of an arm unless the typical operator also sees failures', (t) => {
   t.alike(cappedFailures([12, 1, 0, 1, 0], [3, 2, 1, 0, 0], [200, 600]), [4, 6])
   t.alike(cappedFailures([40, 40, 39, 40, 40], [3, 2, 1, 0, 0], [200, 600]), [199, 6])
   t.alike(cappedFailures([9, 1, 0, 1, 0], [20, 2, 1, 0, 0], [50, 600]), [3, 15])

@@ -36,7 +36,7 @@ const releases = (['stable', 'stable', 'beta'] as const).map((channel, number) =
 })
 const [older, newer, otherChannel] = releases.map(idOfStatement) as [Bytes, Bytes, Bytes]
 
-function believed(): TrustState {
+function trustState(): TrustState {
   let all = emptyTrustState(network.id)
   for (const statement of [network.first, ...releases]) {
     const verdict = admit(all, statement, nowMs)
@@ -70,29 +70,29 @@ const enrolled = (pool: Pool, release: Bytes): number => pool.fold(toHex(release
 const options = { verify: () => true, seatOf: () => seat, channel: 'stable', bytesMax: 2 * MIB }
 
 test('S114 a full pool evicts finished rollouts and keeps the active one', (t) => {
-  const pool = new Pool(believed(), options)
+  const pool = new Pool(trustState(), options)
   const [gone = 0] = flood(pool, older, 2_000)
   t.ok(flood(pool, otherChannel, 2_000).length > 800)
   const live = flood(pool, newer, 2_000).length
-  t.is(enrolled(pool, newer), live, 'nothing is lost of the rollout that goes on')
-  t.is(enrolled(pool, older), 0, 'the one before it is over')
-  t.is(pool.add(report(older, gone, 0), nowMs).answer, 'ignored', 'and does not come back')
+  t.is(enrolled(pool, newer), live, 'evidence for the active rollout is kept')
+  t.is(enrolled(pool, older), 0, 'the previous rollout has ended')
+  t.is(
+    pool.add(report(older, gone, 0), nowMs).answer,
+    'ignored',
+    'evicted evidence is not accepted again'
+  )
   flood(pool, newer, 9_000)
   t.is(enrolled(pool, otherChannel), 0, 'other channels are evicted next')
   const full = enrolled(pool, newer)
-  t.ok(full >= live && full < 2_600, `${full} are held, and no more are taken in`)
+  t.ok(full >= live && full < 2_600, `${full} are stored, and no more are accepted`)
   t.is(flood(pool, newer, 9_000).length, 0)
 })
 
 test('a full pool evicts superseded reports first', (t) => {
-  const pool = new Pool(believed(), { ...options, bytesMax: 1.4 * MIB })
+  const pool = new Pool(trustState(), { ...options, bytesMax: 1.4 * MIB })
   const [node = 0, ...others] = flood(pool, newer, 2_500)
   flood(pool, newer, 2_500, 1)
   t.is(enrolled(pool, newer), others.length + 1, 'every reporter still counts')
-  t.is(
-    pool.add(report(newer, node, 0), nowMs).answer,
-    'ignored',
-    'the enrolment is not held any more'
-  )
-  t.is(pool.add(report(newer, node, 1), nowMs).answer, 'duplicate', 'the outcome is')
+  t.is(pool.add(report(newer, node, 0), nowMs).answer, 'ignored', 'the enrolment was evicted')
+  t.is(pool.add(report(newer, node, 1), nowMs).answer, 'duplicate', 'the outcome is kept')
 })

@@ -16,7 +16,7 @@ const node = (running: Uint8Array, more: Partial<typeof plain> = {}): SampledNod
   return { census: { running, protoLow: 1, migratable: true, ...rest }, weight }
 }
 
-test('a fleet that was heard whole is counted, by heads and by weight', (t) => {
+test('a fully reported fleet is summarised by count and by weight', (t) => {
   const sample = [
     node(fresh, { weight: 6, eraBits: 1 }),
     node(old, { eraBits: 1, flags: 9 }),
@@ -42,23 +42,23 @@ test('a fleet that was heard whole is counted, by heads and by weight', (t) => {
   t.ok(lines.some((line) => /linux-arm64 +25\.0 %/.test(line)))
   t.ok(
     lines.some((line) => /gossip up to 2 +25\.0 %/.test(line)),
-    'who could do without 1'
+    'nodes that do not need version 1'
   )
   t.ok(
     lines.some((line) => /^waits +held +50\.0 %/.test(line)),
-    'what keeps nodes back'
+    'reasons that nodes are blocked'
   )
   t.ok(lines.some((line) => /cannot build +25\.0 %/.test(line)))
 })
 
-test('a sample says how far it may be off, and is right nineteen times in twenty', (t) => {
-  const dice = new SeededRandom(7)
+test('a sample reports a margin of error with 95 % confidence', (t) => {
+  const random = new SeededRandom(7)
   const [rounds, nodes, share] = [100, 50_000, 0.3]
   let [count, weight] = [0, 0]
   for (let round = 0; round < rounds; round++) {
     const sample = Array.from({ length: censusMax }, () => {
-      const isNew = dice.next() < share
-      return node(isNew ? fresh : old, { weight: dice.next() < 0.1 ? 20 : 1 })
+      const isNew = random.next() < share
+      return node(isNew ? fresh : old, { weight: random.next() < 0.1 ? 20 : 1 })
     })
     const fleet = summariseSample(sample, { nodes, before: 0 })
     const part = fleet.versions.find(({ name }) => name.startsWith('02'))!
@@ -72,7 +72,7 @@ test('a sample says how far it may be off, and is right nineteen times in twenty
   t.ok(weight >= 0.9 * rounds && weight < rounds, `by weight ${weight} of ${rounds}`)
 })
 
-test('without a census nothing is claimed', (t) => {
+test('no estimate without a census', (t) => {
   const fleet = summariseSample([], { nodes: 0, before: 0 })
   t.alike(fleet.versions, [])
   t.is(formatFleet(labelFleet(fleet, emptyTrustState(alloc(32)))).length, 1)

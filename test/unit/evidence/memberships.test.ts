@@ -14,7 +14,7 @@ import { foundNetwork, makeMembership, nodePair, testNowMs } from '../../support
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR
 const first = admit(emptyTrustState(network.id), network.first, nowMs)
-const believed = first.tag === 'admitted' ? first.trustState : emptyTrustState(network.id)
+const trustState = first.tag === 'admitted' ? first.trustState : emptyTrustState(network.id)
 const places = { common: 5, others: 12 }
 const numbers = Array.from({ length: 40 }, (_, n) => n)
 const slots = numbers.map((n) => makeMembership({ network: network.id, slot: n, node: n }).wire)
@@ -40,7 +40,7 @@ function census(n: number): Bytes {
 }
 
 test('a small fleet needs no attached membership proofs', (t) => {
-  const pool = new Pool(believed, { places })
+  const pool = new Pool(trustState, { places })
   const answers = slots.slice(0, 5).map((slot) => pool.offer(slot, nowMs))
   t.ok(answers.every(({ answer, spread }) => answer === 'accepted' && spread === 'eager'))
   t.is(commonOf(pool).length, 5)
@@ -48,19 +48,19 @@ test('a small fleet needs no attached membership proofs', (t) => {
 })
 
 test('nodes of a large fleet keep the same slots regardless of arrival order', (t) => {
-  const [one, two] = [new Pool(believed, { places }), new Pool(believed, { places })]
+  const [one, two] = [new Pool(trustState, { places }), new Pool(trustState, { places })]
   for (const slot of slots) one.offer(slot, nowMs)
   for (const slot of slots.toReversed()) two.offer(slot, nowMs)
   t.is(commonOf(one).length, 5)
   t.alike(commonOf(one), commonOf(two))
-  const again = new Pool(believed, { places })
-  const news = slots.map((slot) => again.offer(slot, nowMs).spread)
-  t.ok(news.filter((spread) => spread === 'none').length > 20, 'most are not forwarded')
+  const again = new Pool(trustState, { places })
+  const results = slots.map((slot) => again.offer(slot, nowMs).spread)
+  t.ok(results.filter((spread) => spread === 'none').length > 20, 'most are not forwarded')
 })
 
 test('memberships of reporters are attached and survive eviction', (t) => {
-  const author = new Pool(believed, { places, own: keyOf(0) })
-  const reader = new Pool(believed, { places, own: keyOf(39) })
+  const author = new Pool(trustState, { places, own: keyOf(0) })
+  const reader = new Pool(trustState, { places, own: keyOf(39) })
   reader.offer(slots[39]!, nowMs)
   const reporters = [1, 2, 3, 4, 5, 6, 7, 8]
   for (const n of numbers.slice(9, 20)) author.offer(slots[n]!, nowMs)
@@ -79,6 +79,6 @@ test('memberships of reporters are attached and survive eviction', (t) => {
     'reporters are kept'
   )
   t.ok(reader.seatOf(keyOf(39)) !== null, 'the local node is kept')
-  t.ok(seats(numbers).includes(null), 'of the others some had to go')
+  t.ok(seats(numbers).includes(null), 'some of the others were evicted')
   t.is(reader.members(nowMs).length, reporters.length)
 })

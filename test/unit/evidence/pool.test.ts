@@ -38,12 +38,12 @@ const nowMs = testNowMs + HOUR
 function believing(policy: Policy): { trustState: TrustState; release: Bytes } {
   const head = headUnder(1, network.id, testNowMs)
   const statement = signRelease(network.id, makeRelease(network.id, { head, policy }))
-  let believed = emptyTrustState(network.id)
+  let state = emptyTrustState(network.id)
   for (const item of [network.first, statement]) {
-    const verdict = admit(believed, item, nowMs)
-    if (verdict.tag === 'admitted') believed = verdict.trustState
+    const verdict = admit(state, item, nowMs)
+    if (verdict.tag === 'admitted') state = verdict.trustState
   }
-  return { trustState: believed, release: idOfStatement(statement) }
+  return { trustState: state, release: idOfStatement(statement) }
 }
 
 const { trustState, release } = believing(compilePlan('standard', { nodes: 3_000 }))
@@ -171,12 +171,12 @@ test('an equivocating node is excluded, and the proof is forwarded', (t) => {
   t.is(pool.add(other, nowMs).answer, 'accepted', 'the conflict is accepted as proof')
   const after = pool.fold(hex)
   t.alike([after.failed, after.n], [treated.length - 1, treated.length - 1])
-  const held = pool.sets().flatMap(({ members }) => members)
-  t.is(held.length, treated.length + 1, 'both reports are advertised')
+  const stored = pool.sets().flatMap(({ members }) => members)
+  t.is(stored.length, treated.length + 1, 'both reports are advertised')
   t.is(pool.add(other, nowMs).answer, 'duplicate')
 })
 
-test('an ok above a failure is a contradiction, in either order of arrival', (t) => {
+test('an ok after a failure is a contradiction, in either order of arrival', (t) => {
   const key = keys.find((item) => armIn(item, 1) === 'treated')!
   const fail = makeReport({ key, stage: 1, checkpoint: 0, fails: true })
   const ok = makeReport({ key, stage: 1, checkpoint: 2 })
@@ -219,7 +219,7 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
   const answers = records.map((item) => pool.add(item, nowMs).answer)
   t.ok(answers.includes('ignored'))
   const fold = pool.fold(toHex(setup.release))
-  t.ok(fold.controlsEnrolled <= 50, 'the k that were signed, and as many called up')
+  t.ok(fold.controlsEnrolled <= 50, 'the signed k plus an equal number of reserves')
   t.is(verified, answers.filter((answer) => answer === 'accepted').length)
   const [view] = pool.sets()
   t.unlike(toHex(view!.kthRank), 'ffffffffffffffff', 'a full set advertises its last rank')
@@ -232,7 +232,7 @@ test('rejects malformed or unsigned reports and ignores unknown releases', (t) =
   t.is(pool.offer(unsigned.wire, nowMs).answer, 'rejected', 'a signature of zeros')
   t.is(pool.offer(unsigned.wire.slice(0, 50), nowMs).answer, 'rejected', 'cut off')
   const ahead = makeReport({ key, stage: 1, checkpoint: -1, tsS: Math.floor(nowMs / 1_000) + 400 })
-  t.is(pool.offer(ahead.wire, nowMs).answer, 'ignored', 'dated ahead of the clock')
+  t.is(pool.offer(ahead.wire, nowMs).answer, 'ignored', 'dated in the future')
   const bare = encodeEvidence(network.id, key, unsigned.tsS, {
     ...unsigned,
     subject: alloc(16).fill(5)
@@ -242,7 +242,7 @@ test('rejects malformed or unsigned reports and ignores unknown releases', (t) =
   t.is(pool.offer(sealEvidence(resumed, alloc(64)).wire, nowMs).answer, 'ignored', 'no such resume')
 })
 
-test('S60 only keys with a slot report; a report before its membership waits for it', (t) => {
+test('S60 only keys with a slot may report; a report is deferred until its membership arrives', (t) => {
   const policy = compilePlan('small', { nodes: 20 })
   const setup = believing(policy)
   const pool = new Pool(setup.trustState)
@@ -284,10 +284,14 @@ test('a revoked slot is removed from the pool', (t) => {
   t.is(pool.seatOf(pair.key), null)
 })
 
-test('only keys older than the release report, but for small plans and young networks', (t) => {
+test('only keys older than the release may report, except in small plans and new networks', (t) => {
   t.is(answer(compilePlan('standard', { nodes: 3_000 }), testNowMs - DAY), 'ignored', 'a day old')
   t.is(answer(compilePlan('standard', { nodes: 3_000 }), testNowMs - 8 * DAY), 'accepted')
-  t.is(answer(compilePlan('small', { nodes: 20 }), testNowMs), 'accepted', 'waived in small')
+  t.is(
+    answer(compilePlan('small', { nodes: 20 }), testNowMs),
+    'accepted',
+    'waived in the small plan'
+  )
 })
 
 test('hiding failed controls changes the statistic and lowers coverage', (t) => {
@@ -314,7 +318,7 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
   )
 })
 
-/** The answer to an enrolment in stage 1 under a certificate of this date. */
+/** Returns the result of a stage 1 enrolment with a certificate of this date. */
 const answer = (policy: Policy, issuedMs: number) => {
   const setup = believing(policy)
   const pool = new Pool(setup.trustState, {

@@ -36,7 +36,7 @@ const releases = [1, 2].map((seq) =>
   signRelease(network.id, makeRelease(network.id, { seq, artifacts }))
 )
 const ids = releases.map(idOfStatement)
-const believed = trustStateWith(network, ...releases)
+const trustState = trustStateWith(network, ...releases)
 const nowMs = testNowMs + HOUR
 const base = { network: network.id, atMs: nowMs }
 
@@ -59,13 +59,13 @@ const beacons = product(product([21, 22, 23], [1, 2, 3, 4, 5, 6]), [1, 2, 3]).ma
   ([[by, seq], form]) => {
     const digest = form > 1 ? { digest: idOf(seq) } : {}
     const atMs = nowMs - (60 - 9 * seq - form) * MINUTE
-    return beacon({ ...base, trustState: believed, by, seq, atMs, ...digest })
+    return beacon({ ...base, trustState, by, seq, atMs, ...digest })
   }
 )
 const all: readonly Evidence[] = [...brakes, ...attests, ...beacons]
 
 const open = (options: ConstructorParameters<typeof Pool>[1] = { verify: () => true }) =>
-  new Pool(believed, options)
+  new Pool(trustState, options)
 
 function poolWith(list: readonly Evidence[]): Pool {
   const pool = open()
@@ -102,9 +102,9 @@ const some = fc.shuffledSubarray(all as Evidence[], { minLength: 1, maxLength: 9
 
 test('results are independent of order, repetition and merging', (t) => {
   fc.assert(
-    fc.property(some, fc.infiniteStream(fc.nat()), (list, dice) => {
+    fc.property(some, fc.infiniteStream(fc.nat()), (list, random) => {
       const straight = answersOf(poolWith(list))
-      const keyed = list.map((record) => ({ one: record, at: dice.next().value as number }))
+      const keyed = list.map((record) => ({ one: record, at: random.next().value as number }))
       const shuffled = keyed.toSorted((a, b) => a.at - b.at).map(({ one: record }) => record)
       if (answersOf(poolWith([...shuffled, ...list.slice(0, 9)])) !== straight) return false
       const left = poolWith(list.filter((_, i) => i % 2 === 0))
@@ -139,9 +139,9 @@ test('the number of advertised records is bounded', (t) => {
       .sets()
       .filter(({ ref }) => ref.type === type)
       .reduce((sum, view) => sum + view.count, 0)
-  t.is(count(50), 3 * 3 * 2, 'three brakes of a key and epoch, two wordings each')
-  t.ok(count(48) <= 3 * 2 * 3, 'three statements of a builder and artifact')
-  t.is(count(51), 3 * 2, 'the newest of a key, and its contradiction')
+  t.is(count(50), 3 * 3 * 2, 'three brakes per key and epoch, two variants each')
+  t.ok(count(48) <= 3 * 2 * 3, 'three statements per builder and artifact')
+  t.is(count(51), 3 * 2, 'the newest per key, plus a conflicting one')
   t.ok(wiresOf(pool).length <= 18 + 18 + 3 * 4 * 2)
 })
 
@@ -181,9 +181,9 @@ test('the signature is checked last, and once', (t) => {
   const [first] = attests
   pool.offer(first!.wire, nowMs)
   pool.offer(first!.wire, nowMs)
-  t.is(verified, 1, 'a duplicate costs none')
+  t.is(verified, 1, 'a duplicate needs no verification')
   const stranger = brake({ ...base, by: 50, release: ids[0]! })
-  const stale = beacon({ ...base, trustState: believed, by: 21, atMs: nowMs - 3 * DAY })
+  const stale = beacon({ ...base, trustState, by: 21, atMs: nowMs - 3 * DAY })
   const old = attest({ ...base, by: 11, release: ids[0]!, treeDigest: idOf(1), ttlMs: MINUTE })
   for (const record of [stranger, stale]) pool.offer(record.wire, nowMs)
   pool.offer(old.wire, nowMs + HOUR)
@@ -221,13 +221,13 @@ test('keeps records for a release awaiting re-signing, but not for a draft', (t)
   pool.add(brakes[0]!, nowMs)
   const roles = { release: { members: [2, 3, 31], threshold: 3 } }
   const second = signTrust(network.id, trustWith(roles), [1, 2])
-  const waiting = applyStatement(believed, second)
+  const waiting = applyStatement(trustState, second)
   t.is(waiting.releases.length, 0, 'it has two of three signatures')
   pool.setContext({ trustState: waiting })
   t.ok(pool.brakes(toHex(ids[0]!), nowMs).acts)
   const draft = signRelease(network.id, makeRelease(network.id, { seq: 9 }), [1])
   const drafting = open()
-  drafting.setContext({ trustState: applyStatement(believed, draft) })
+  drafting.setContext({ trustState: applyStatement(trustState, draft) })
   const early = brake({ ...base, by: 1, release: idOfStatement(draft) })
   t.is(drafting.offer(early.wire, nowMs).answer, 'ignored')
 })

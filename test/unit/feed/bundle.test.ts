@@ -30,11 +30,11 @@ async function* each(blocks: readonly Bytes[]): AsyncGenerator<Bytes> {
 
 const blocks = [noise(300, 1), noise(200, 2), noise(17, 3)]
 const small = coreSource(blocks)
-const papers = [wire(release), wire(network.first)]
+const statements = [wire(release), wire(network.first)]
 
 async function write(t: TestContext, cores: readonly CoreSource[] = [small]): Promise<string> {
   const file = join(await t.tmp(), 'file.bundle')
-  await writeBundle(disk, file, { network: network.id, papers, cores })
+  await writeBundle(disk, file, { network: network.id, papers: statements, cores })
   return file
 }
 
@@ -45,7 +45,7 @@ async function read(file: string, own: Bytes | null = network.id): Promise<Bundl
 test('a bundle round-trips, sorted and deduplicated', async (t) => {
   const other = coreSource([noise(40, 9)])
   const file = join(await t.tmp(), 'file.bundle')
-  const twice = [...papers, ...papers]
+  const twice = [...statements, ...statements]
   const cores = [small, other, small]
   await writeBundle(disk, file, { network: network.id, papers: twice, cores })
   const bundle = await read(file)
@@ -60,8 +60,8 @@ test('a bundle round-trips, sorted and deduplicated', async (t) => {
   for await (const block of found!.blocks()) back.push(toHex(block))
   t.alike(back, blocks.map(toHex))
   const before = readFileSync(file)
-  await writeBundle(disk, file, { network: network.id, papers, cores: [other, small] })
-  t.ok(before.equals(readFileSync(file)), 'the same content is the same file')
+  await writeBundle(disk, file, { network: network.id, papers: statements, cores: [other, small] })
+  t.ok(before.equals(readFileSync(file)), 'equal content produces identical files')
 })
 
 test('a file truncated at any offset is rejected with a code', async (t) => {
@@ -112,7 +112,7 @@ test('a file whose contents disagree with its header is rejected', async (t) => 
   const [b0 = one, b1 = one, b2 = one] = all
   const good = [headOf(2), frame(one), frame(two), ...all]
   t.is(await codeFor(...good), null, 'valid file')
-  t.is(await codeFor(...good, noise(1)), 'LENGTH_EXCEEDED', 'a byte behind the end')
+  t.is(await codeFor(...good, noise(1)), 'LENGTH_EXCEEDED', 'a trailing byte')
   t.is(await codeFor(headOf(2), frame(two), frame(one), ...all), 'NOT_CANONICAL', 'unsorted')
   t.is(await codeFor(headOf(2), frame(one), frame(one), ...all), 'NOT_CANONICAL', 'one twice')
   t.is(await codeFor(headOf(1), frame(one), b1, b0, b2), 'HASH_MISMATCH', 'swapped blocks')
@@ -124,7 +124,7 @@ test('a file whose contents disagree with its header is rejected', async (t) => 
   const huge = { ...small.core, bytes: Number.MAX_SAFE_INTEGER }
   t.is(await codeFor(headOf(1, [huge]), frame(one), ...all), 'INCOMPLETE', 'a core of petabytes')
   const long = [headOf(0), encodeFrameHead(coreBlockBytesMax + 1), noise(525)]
-  t.is(await codeFor(...long), 'LENGTH_EXCEEDED', 'a block above its bound')
+  t.is(await codeFor(...long), 'LENGTH_EXCEEDED', 'an oversized block')
   const over = [headOf(0), encodeFrameHead(400), noise(400), encodeFrameHead(200), noise(121)]
   t.is(await codeFor(...over), 'LENGTH_EXCEEDED', 'more than the core has left')
   const other = new Uint8Array(32).fill(9)
@@ -132,7 +132,7 @@ test('a file whose contents disagree with its header is rejected', async (t) => 
   writeFileSync(file, rawBundle(good).subarray(0, -32))
   writeFileSync(file, Buffer.concat([rawBundle(good).subarray(0, -32), noise(32)]))
   t.is(await codeOf(read(file)), 'HASH_MISMATCH', 'another hash')
-  t.is(await codeOf(read(join(file, '..'))), 'USAGE', 'a folder is no file')
+  t.is(await codeOf(read(join(file, '..'))), 'USAGE', 'a folder is not a file')
 })
 
 test('a failed write leaves the existing file intact', async (t) => {
@@ -142,11 +142,11 @@ test('a failed write leaves the existing file intact', async (t) => {
     core: small.core,
     blocks: () => each([noise(300, 4), noise(200), noise(17)])
   }
-  const parts = { network: network.id, papers }
+  const parts = { network: network.id, papers: statements }
   t.is(await codeOf(writeBundle(disk, file, { ...parts, cores: [mismatched] })), 'HASH_MISMATCH')
   const signal = AbortSignal.abort(new Error('stopped'))
   await t.exception(async () => await writeBundle(disk, file, { ...parts, cores: [small], signal }))
-  t.ok(before.equals(readFileSync(file)), 'the old file is as it was')
+  t.ok(before.equals(readFileSync(file)), 'the old file is unchanged')
   t.alike(readdirSync(join(file, '..')), ['file.bundle'], 'no temporary file remains')
 })
 
@@ -160,7 +160,7 @@ test('a large core is streamed in bounded memory', async (t) => {
     }
   }
   const hasher = new CoreHasher()
-  for await (const one of many()) hasher.push(one)
+  for await (const item of many()) hasher.push(item)
   let peak = 0
   const sampleMemory = (): void => {
     peak = Math.max(peak, process.memoryUsage().arrayBuffers)
@@ -168,7 +168,12 @@ test('a large core is streamed in bounded memory', async (t) => {
   const start = process.memoryUsage().arrayBuffers
   const file = join(await t.tmp(), 'large.bundle')
   const cores = [{ core: hasher.core(), blocks: many }]
-  await writeBundle(disk, file, { network: network.id, papers, cores, onBytes: sampleMemory })
+  await writeBundle(disk, file, {
+    network: network.id,
+    papers: statements,
+    cores,
+    onBytes: sampleMemory
+  })
   const bundle = await readBundle(disk, file, { network: network.id, onBytes: sampleMemory })
   t.is(bundle.cores[0]?.core.blocks, count)
   t.comment(`${Math.round((peak - start) / MIB)} MiB for a core of ${count / 4} MiB`)
@@ -183,6 +188,6 @@ test('a file truncated while being read gives INCOMPLETE', async (t) => {
     for await (const block of bundle.cores[0]!.blocks()) t.ok(block)
     t.fail('the file is shorter now')
   } catch (error) {
-    t.ok(isOtaError(error, 'INCOMPLETE'), 'a file that changed under its reader')
+    t.ok(isOtaError(error, 'INCOMPLETE'), 'a file modified while being read')
   }
 })

@@ -46,12 +46,16 @@ test('no step is skipped after a long sleep', (t) => {
   const woken = advanceSearch({ rung: 1, dueMs: 5 * MINUTE }, 9 * HOUR)
   t.is(woken.rung, 2)
   t.alike(woken.ladder, { rung: 2, dueMs: 9 * HOUR + 5 * MINUTE })
-  t.is(advanceSearch(woken.ladder, 9 * HOUR).rung, null, 'not twice at one moment')
+  t.is(advanceSearch(woken.ladder, 9 * HOUR).rung, null, 'not repeated at the same instant')
 })
 
 test('an idle search does not escalate, and a running one is not restarted', (t) => {
   t.alike(advanceSearch(idleSearch, HOUR), { ladder: idleSearch, rung: null })
   const { ladder } = advanceSearch(beginSearch(idleSearch, 7), 7)
   t.is(beginSearch(ladder, 8), ladder)
-  t.alike(beginSearch(idleSearch, 9), { rung: 0, dueMs: 9 }, 'the next search starts at the bottom')
+  t.alike(
+    beginSearch(idleSearch, 9),
+    { rung: 0, dueMs: 9 },
+    'the next search starts at the first step'
+  )
 })

@@ -64,7 +64,7 @@ function sendEvidence(harness: NodeHarness, evidence: Evidence): void {
 const alarmsOf = (harness: NodeHarness): readonly unknown[] =>
   harness.logged.filter(({ event }) => event === 'alarm').map(({ facts }) => facts['code'])
 
-test('S37 stale, then frozen: alarm, search and status; one beacon ends both', async (t) => {
+test('S37 stale and frozen states drive alarm, search and status; a beacon clears both', async (t) => {
   const harness = await upgradable(t)
   t.alike((await harness.node.status()).freshness.state, 'fresh')
   t.absent(harness.wire.searching)
@@ -78,7 +78,7 @@ test('S37 stale, then frozen: alarm, search and status; one beacon ends both', a
   t.alike([frozen.freshness.state, frozen.worst], ['frozen', 'FROZEN'])
   t.ok((frozen.freshness.ageMs ?? 0) >= DAY)
   t.alike(alarmsOf(harness), ['STALE', 'FROZEN'], 'each is raised once')
-  t.is(harness.node.runs(), nameOf(first), 'and the app runs on')
+  t.is(harness.node.runs(), nameOf(first), 'the app keeps running')
   sendBeacon(harness, 22, 1)
   await harness.run(MINUTE)
   const fresh = await harness.node.status()
@@ -103,7 +103,7 @@ test('S37 a frozen node starts no upgrade but finishes one in progress', async (
     if (i % 20 === 0) sendBeacon(harness, 21, 10 + i)
     await harness.run(2 * MINUTE)
   }
-  t.ok(isOnTrial(), 'it goes on with the next beacon')
+  t.ok(isOnTrial(), 'resumes with the next beacon')
   await harness.run(2 * DAY)
   t.is((await harness.node.status()).freshness.state, 'frozen')
   t.is(harness.node.runs(), nameOf(second))

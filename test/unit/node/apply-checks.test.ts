@@ -25,11 +25,11 @@ const noTraffic = { connections: 0, lost: 0 } as never
 
 /** Three nodes on the first of two releases. */
 function fleet(): { readonly world: TestFleet; readonly first: Bytes; readonly next: Bytes } {
-  const world = new TestFleet({ nodes: 3 })
-  const first = world.release(1, policy)
-  world.installed(first)
-  world.run(5 * SECOND)
-  return { world, first, next: world.release(2, policy) }
+  const testFleet = new TestFleet({ nodes: 3 })
+  const first = testFleet.release(1, policy)
+  testFleet.installed(first)
+  testFleet.run(5 * SECOND)
+  return { world: testFleet, first, next: testFleet.release(2, policy) }
 }
 
 interface Overrides {
@@ -42,8 +42,8 @@ interface Overrides {
 }
 
 /** The status snapshot of the first node. */
-function snapshotOf(world: TestFleet, overrides: Overrides = {}): NodeSnapshot {
-  const base = world.inputOf(world.nodes[0]!)
+function snapshotOf(testFleet: TestFleet, overrides: Overrides = {}): NodeSnapshot {
+  const base = testFleet.inputOf(testFleet.nodes[0]!)
   const nowMs = overrides.nowMs ?? base.nowMs
   const self = { ...base.self, ...overrides.self }
   const node = { ...base.node, ...overrides.node }
@@ -52,7 +52,7 @@ function snapshotOf(world: TestFleet, overrides: Overrides = {}): NodeSnapshot {
   const pointer = running === null ? null : { release: toZ32(running), prev: null }
   return {
     options: {
-      network: world.network.id,
+      network: testFleet.network.id,
       pair: nodePair(1),
       membership: null,
       platform: self.platform,
@@ -63,8 +63,8 @@ function snapshotOf(world: TestFleet, overrides: Overrides = {}): NodeSnapshot {
       pids: { daemon: 1, launcher: 1 }
     },
     moment: {
-      trustState: world.trustState,
-      pool: world.pool,
+      trustState: testFleet.trustState,
+      pool: testFleet.pool,
       nowMs,
       clockSkewMs: network.clockSkewMs,
       platform: self.platform,
@@ -128,7 +128,7 @@ test('a release that is only waiting for its turn is not refused', (t) => {
   const { world, next } = fleet()
   const snapshot = snapshotOf(world)
   t.is(codeFor(snapshot, next), null)
-  t.ok(explainRelease(snapshot, next).first !== null, 'although it waits')
+  t.ok(explainRelease(snapshot, next).first !== null, 'even though it is waiting')
   t.is(codeFor(snapshotOf(world, { self: { level: 'stage' } }), next), null, 'level stage')
 })
 
@@ -143,7 +143,7 @@ test('a blocked release is refused with the code of the reason', (t) => {
   t.is(codeFor(snapshotOf(world, { nowMs: expiresMs + 1 }), next), 'TRUST_EXPIRED')
   const fast = snapshotOf(world, { network: { clockSkewMs: 2 * HOUR } })
   t.is(codeFor(fast, next), 'CLOCK_SKEW')
-  t.ok(buildStatus(fast).alarms.includes('CLOCK_SKEW'), 'and status shows it')
+  t.ok(buildStatus(fast).alarms.includes('CLOCK_SKEW'), 'shown in the status')
   const raisesAlarm = (clockSkewMs: number): boolean =>
     buildStatus(snapshotOf(world, { network: { clockSkewMs } })).alarms.includes('CLOCK_SKEW')
   t.ok(raisesAlarm(-6 * MINUTE), 'a clock ahead of its peers raises the alarm')
@@ -154,9 +154,9 @@ test('a blocked release is refused with the code of the reason', (t) => {
 
 test('S79 a daemon outside the protocol range of its network is blocked', (t) => {
   const gone = wireVersions.high + 1
-  const world = new TestFleet({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
-  const next = world.release(1, policy)
-  const snapshot = snapshotOf(world)
+  const testFleet = new TestFleet({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
+  const next = testFleet.release(1, policy)
+  const snapshot = snapshotOf(testFleet)
   t.is(codeFor(snapshot, next), 'PROTOCOL_RANGE')
   t.ok(explainRelease(snapshot, next).conditions[0]?.text.includes(`gossip protocol ${gone}`))
   const { alarms, worst } = buildStatus(snapshot)
@@ -165,14 +165,14 @@ test('S79 a daemon outside the protocol range of its network is blocked', (t) =>
 })
 
 test('a first install waits until sources agree on the newest trust (TRUST_UNSETTLED)', (t) => {
-  const world = new TestFleet({ nodes: 3 })
-  const next = world.release(1, policy)
+  const testFleet = new TestFleet({ nodes: 3 })
+  const next = testFleet.release(1, policy)
   const fresh = { node: { running: null }, network: { trustSettled: false } }
-  t.is(codeFor(snapshotOf(world, fresh), next), 'TRUST_UNSETTLED')
-  t.is(codeFor(snapshotOf(world, { node: { running: null } }), next), null)
+  t.is(codeFor(snapshotOf(testFleet, fresh), next), 'TRUST_UNSETTLED')
+  t.is(codeFor(snapshotOf(testFleet, { node: { running: null } }), next), null)
 })
 
-test('a pause, an abort and an unfinished rollout before it refuse by code', (t) => {
+test('a pause, an abort and an unfinished earlier rollout each fail with their error code', (t) => {
   const { world, next } = fleet()
   world.run(30 * SECOND)
   const later = world.release(3, policy)
@@ -189,7 +189,7 @@ test('a pause, an abort and an unfinished rollout before it refuse by code', (t)
   t.is(codeFor(snapshotOf(world), next), 'HALTED')
 })
 
-test('a slot that two keys claim is an alarm of the node (SLOT_CLASH)', (t) => {
+test('a slot claimed by two keys raises an alarm (SLOT_CLASH)', (t) => {
   const { world } = fleet()
   t.absent(buildStatus(snapshotOf(world)).alarms.includes('SLOT_CLASH'))
   t.ok(buildStatus(snapshotOf(world, { doubled: 1 })).alarms.includes('SLOT_CLASH'))

@@ -39,14 +39,14 @@ function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, may
     makeRelease(network.id, { policy: policy({ need: 50, within: '1d' }) })
   )
   const other = signRelease(network.id, makeRelease(network.id, { seq: 2, policy: policy({}) }))
-  const believed = trustStateWith(network, asked, other)
-  const pool = new Pool(believed, { seatOf: () => seat })
-  const said: Evidence[] = []
+  const trustState = trustStateWith(network, asked, other)
+  const pool = new Pool(trustState, { seatOf: () => seat })
+  const published: Evidence[] = []
   const voter: Voter = {
-    trustState: believed,
+    trustState,
     pool,
     nodeKey: node.key,
-    said,
+    said: published,
     nowMs: testNowMs + SECOND
   }
   const vote = (ballot: Partial<VoteRequest> = {}, nowMs = voter.nowMs) => {
@@ -54,7 +54,7 @@ function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, may
     const draft = draftVote({ ...voter, nowMs }, whole)
     if (draft === null) return null
     const evidence = signEvidence(network.id, node, draft, Math.floor(nowMs / SECOND))
-    said.push(evidence)
+    published.push(evidence)
     return evidence
   }
   return { pool, vote, asked: idOfStatement(asked), other: idOfStatement(other) }

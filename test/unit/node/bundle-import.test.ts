@@ -31,7 +31,7 @@ test('an import triggers the fetch of a release that no peer had', async (t) => 
 
   await harness.node.onImported([toZ32(idOf(9))])
   await harness.run(SECOND)
-  t.is(harness.store.fetched, tries, 'another release is no reason to try again')
+  t.is(harness.store.fetched, tries, 'an unrelated release does not trigger a retry')
   harness.store.whileFetching = () => Promise.resolve()
   await harness.node.onImported([name])
   await harness.run(MINUTE)

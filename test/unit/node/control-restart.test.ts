@@ -76,7 +76,7 @@ test('a control enrols in its journal before it restarts, and keeps its version'
   t.alike(harness.failures, [])
 })
 
-test('a daemon that dies at any edge of a restart leaves the app as it was', async (t) => {
+test('a daemon crash at any edge of a restart leaves the app unchanged', async (t) => {
   for (const edge of [4, 6, 13, 14, 15, 16, 17]) {
     const before = await control(t)
     before.machine.beforeAppend = (lines) => {

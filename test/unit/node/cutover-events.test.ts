@@ -100,7 +100,7 @@ test('waiting, fetching the running release or undoing another emits nothing', (
   t.alike(eventsFor({ act: { tag: 'undo', release: idB, atMs: 0, why: 'halted' } }, sim.state), [])
 })
 
-test('fetch asks for the release once', (t) => {
+test('the release is requested once', (t) => {
   const sim = installed(nameA)
   const act: RolloutAction = { tag: 'fetch', release: idB }
   t.alike(eventsFor({ act }, sim.state), [{ tag: 'want', release: nameB, kind: 'code' }])
@@ -227,7 +227,7 @@ test('a superseded release is dropped if waiting, or keeps its predecessor if ru
   t.alike(apply(waiting(), {}, trustStateOf(fix)), ['superseded'])
   const sim = upgraded()
   t.alike(apply(sim, {}, trustStateOf(fix)), ['superseded'])
-  t.ok(sim.state.gcAt !== null, 'the predecessor stays a day')
+  t.ok(sim.state.gcAt !== null, 'the previous version is kept for a day')
   t.alike(apply(sim, {}, trustStateOf(fix)), [])
 })
 

@@ -97,7 +97,7 @@ const phaseOf = async (harness: NodeHarness): Promise<string | undefined> =>
 const serves = (harness: NodeHarness): boolean =>
   Object.values(harness.machine.slots).some((slot) => slot !== null)
 
-test('a node that supports the era switches at its date, and tells its app', async (t) => {
+test('a node that supports the era switches on its date and notifies its app', async (t) => {
   const apps = new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] })
   const harness = await running(t, apps)
   await harness.deliver(announced)
@@ -121,11 +121,11 @@ test('S80: an unsupported node is warned, stops at the date and catches up', asy
   await harness.run(5 * HOUR)
   const warnings = harness.logged.filter(({ event }) => event === 'era-unsupported')
   t.ok(warnings.length >= 5 && warnings.length <= 7, `${warnings.length} warnings in five hours`)
-  t.is((await harness.node.status()).worst, null, 'a warning is no failure')
+  t.is((await harness.node.status()).worst, null, 'a warning is not a failure')
   await runTo(harness, atMs - SECOND)
   t.ok(serves(harness))
   await runTo(harness, atMs + 2 * SECOND)
-  t.absent(serves(harness), 'its app ended at the date')
+  t.absent(serves(harness), 'the app stopped on the date')
   t.is((await harness.node.status()).worst, 'ERA_UNSUPPORTED')
   const starts = (): number => harness.actions.filter((action) => action === 'do start').length
   const before = starts()
@@ -174,7 +174,7 @@ test('a release runs only if it supports the active era', async (t) => {
     harness.machine.recover(true)
     const after = await NodeHarness.open(network, { before: harness, eras: apps, startMs: atMs })
     t.teardown(() => after.close())
-    t.is(serves(after), runs, `${supports?.join() ?? 'unknown'} at ${says.length} words`)
+    t.is(serves(after), runs, `${supports?.join() ?? 'unknown'} with ${says.length} statements`)
     const alarm = after.logged.find(({ event }) => event === 'alarm')
     t.is(alarm?.facts['code'], runs ? undefined : 'ERA_UNSUPPORTED')
     if (!runs) t.ok(String(alarm?.facts['text']).includes('support the era mesh-2'))

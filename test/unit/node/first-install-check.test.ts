@@ -61,7 +61,7 @@ test('S93 an unmet checkpoint never settles', (t) => {
 test('S93 with a bare network id four peers must agree for a minute', (t) => {
   const check = new FirstInstallCheck()
   t.is(check.leftMs(bare, peers(3), 0), null)
-  t.is(check.leftMs(bare, peers(3), 10 * MINUTE), null, 'three are not enough, ever')
+  t.is(check.leftMs(bare, peers(3), 10 * MINUTE), null, 'three peers are never enough')
   t.is(check.leftMs(bare, peers(4), 11 * MINUTE), MINUTE)
   t.is(check.leftMs(bare, peers(4), 11 * MINUTE + 40 * SECOND), 20 * SECOND)
   t.is(check.leftMs(bare, peers(4), 12 * MINUTE), 0)
@@ -89,7 +89,7 @@ test('S93 two distinct feeds can replace four peers', (t) => {
   check.fromFeed(idOf(1), idOfFirst)
   t.is(check.leftMs(bare, alone, 0), null)
   check.fromFeed(idOf(2), idOfStatement(second))
-  t.is(check.leftMs(bare, alone, 0), null, 'the other one brought another trust')
+  t.is(check.leftMs(bare, alone, 0), null, 'the other peer supplied a different trust')
   check.fromFeed(idOf(2), idOfFirst)
   t.is(check.leftMs(bare, alone, 0), MINUTE)
   t.is(check.leftMs(bare, alone, MINUTE), 0)

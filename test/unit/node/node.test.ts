@@ -93,7 +93,7 @@ test('no command runs when the journal cannot be written', async (t) => {
   }
   await harness.node.attach()
   await harness.run(HOUR)
-  t.alike(harness.actions, [], 'no command without its line')
+  t.alike(harness.actions, [], 'every command has a journal entry')
   t.is(harness.failures.length, 1)
   t.ok(isOtaError(harness.failures[0], 'NO_SPACE'))
 })
@@ -112,7 +112,7 @@ test('a journal failure stops the upgrade and leaves the app running', async (t)
       .map((line) => line.edge)
     if (harness.failures.length !== 1) t.fail(`${harness.failures.length} failures at edge ${edge}`)
     if (edges.lastIndexOf(edge) > edges.lastIndexOf(18)) t.fail(`edge ${edge} was passed`)
-    if (harness.machine.slots.a?.release !== nameOf(first)) t.fail(`the app ended at edge ${edge}`)
+    if (harness.machine.slots.a?.release !== nameOf(first)) t.fail(`the app exited at edge ${edge}`)
     const flips = harness.actions.filter((action) => action === 'do flip').length
     if (flips !== (edge === 15 ? 1 : 0)) t.fail(`${flips} flips at edge ${edge}`)
     await harness.close()
@@ -186,7 +186,7 @@ test('S19 removing a signer just before the cutover prevents it', async (t) => {
   }
   await harness.deliver(second)
   await harness.run(HOUR)
-  t.ok(harness.actions.includes('do confirm'), 'it had its turn')
+  t.ok(harness.actions.includes('do confirm'), 'the node was due to upgrade')
   const guards = harness.logged.findLast(({ event }) => event === 'guards')
   t.is(guards?.facts['why'], '1 of 2 signatures (p1) under trust 2')
   t.absent(harness.actions.includes('do start'))

@@ -81,7 +81,7 @@ test('a timed hold shows its reason and expires', async (t) => {
   t.is((await harness.node.status()).hold, null)
 })
 
-test('a hold that ended while the daemon was off ends at its next start', async (t) => {
+test('a hold that expired while the daemon was stopped is lifted at the next start', async (t) => {
   const harness = await running(t)
   await harness.node.hold({ untilMs: testNowMs + 30 * MINUTE, reason: 'x' })
   await harness.deliver(second)

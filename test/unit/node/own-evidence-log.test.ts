@@ -90,7 +90,7 @@ test('evidence is returned only once it is durable', async (t) => {
   const [late] = await log.signOnce([draft()], tsS + 60)
   t.is(late?.tsS, tsS + 60)
   const again = await (await open(disk.fork())).signOnce([draft()], tsS + 120)
-  t.alike(again[0]?.wire, late?.wire, 'one number, one statement')
+  t.alike(again[0]?.wire, late?.wire, 'one statement per sequence number')
   t.alike(disk.journal, [`write ${path}`], 'rewritten, in case the append was partial')
 })
 

@@ -129,7 +129,7 @@ function respond(command: Command, rules: HostBehavior): readonly Event[] {
   }
 }
 
-test('a good upgrade is a treatment that goes on after the commit', (t) => {
+test('the treatment of a successful upgrade continues after the commit', (t) => {
   const scenario = new Scenario()
   scenario.resume = 3
   scenario.upgrade(releaseB)
@@ -180,7 +180,7 @@ test('a retry continues the failure count', (t) => {
   scenario.world.rules = {}
   scenario.tell({ tag: 'retry', release: releaseB })
   scenario.upgrade(releaseB)
-  t.is(scenario.treatment, 'b running 1 none', 'the first failure is not forgotten')
+  t.is(scenario.treatment, 'b running 1 none', 'the first failure is retained')
   t.alike(scenario.remembered.attempts, { [releaseB]: 2 })
   scenario.tell({ tag: 'unhealthy', slot: 'b' })
   t.is(scenario.treatment, 'b failed 2 health')
@@ -196,7 +196,7 @@ test('a host failure is not recorded against the release', (t) => {
   const bad = new Scenario({ start: { [releaseB]: 'exit' } })
   bad.tell({ tag: 'unhealthy', slot: 'a' })
   bad.upgrade(releaseB)
-  t.is(bad.treatment, 'none', 'the old version was bad before (S76)')
+  t.is(bad.treatment, 'none', 'the old version was already failing (S76)')
   t.alike(bad.remembered.attempts, { [releaseB]: 1 })
 })
 
@@ -227,7 +227,7 @@ test('a retry rolled back for a host reason is no longer running', (t) => {
   t.is(scenario.treatment, 'b failed 1 taken-back')
 })
 
-test('an undo by the fleet ends the treatment and is no failure', (t) => {
+test('a fleet rollback ends the treatment without counting as a failure', (t) => {
   const scenario = new Scenario()
   scenario.upgrade(releaseB)
   scenario.pass(HOUR)

@@ -12,7 +12,7 @@ const [first, second, third, fourth] = [1, 2, 3, 4].map((seq) =>
   signRelease(network.id, makeRelease(network.id, { seq, label: `${seq}.0.0`, policy }))
 ) as [never, never, never, never]
 
-test('S69 status and why name the release that waits behind a rollout', async (t) => {
+test('S69 status and why show the release queued behind a rollout', async (t) => {
   const harness = await NodeHarness.open(network)
   t.teardown(() => harness.close())
   await harness.deliver(network.first, first)
@@ -27,7 +27,7 @@ test('S69 status and why name the release that waits behind a rollout', async (t
   await harness.run(SECOND)
   const { queued } = await harness.node.status()
   const release = toZ32(idOfStatement(fourth))
-  t.alike([queued?.release, queued?.label], [release, '4.0.0'], 'the third is passed over')
+  t.alike([queued?.release, queued?.label], [release, '4.0.0'], 'the third is skipped')
   t.ok(/^queued behind 2\.0\.0 for at least .+$/.test(queued?.text ?? ''), queued?.text)
   const why = await harness.node.why(null)
   t.alike([why.label, why.queued], ['2.0.0', queued], 'shown with the active rollout')

@@ -157,7 +157,7 @@ test('an abort takes precedence over a pause or a halt', (t) => {
   t.is(verdict(both, { halted: true }), 'halted: aborted')
   t.is(verdict(trustStateOf(...base), { halted: true }), 'halted: halted', 'by the fleet alone')
   const lone = control({ action: 'pause' }, idOfStatement(first))
-  t.is(verdict(trustStateOf(...base, lone)), 'confirmed', 'of another release')
+  t.is(verdict(trustStateOf(...base, lone)), 'confirmed', 'for a different release')
 })
 
 test('a pause lifted by a quorum no longer blocks (S65)', (t) => {

@@ -40,20 +40,20 @@ test('an undo without a rollback target raises NOTHING_PERMITTED', (t) => {
 })
 
 test('a stage, a halt and a completion are each published once', (t) => {
-  const world = new TestFleet({ nodes: 3 })
+  const fleet = new TestFleet({ nodes: 3 })
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 3 })
-  const first = world.release(1, policy)
-  world.installed(first)
-  const next = world.release(2, policy)
-  const node = world.nodes[0]!
-  const before = world.step(node)
+  const first = fleet.release(1, policy)
+  fleet.installed(first)
+  const next = fleet.release(2, policy)
+  const node = fleet.nodes[0]!
+  const before = fleet.step(node)
   t.alike(decisionEvents(before, before), [])
   t.alike(events(null, before), [
     ['rollout', toZ32(next)],
     ['completed', toZ32(first)]
   ])
-  world.control(next, { action: 'abort' })
-  const after = world.step(node)
+  fleet.control(next, { action: 'abort' })
+  const after = fleet.step(node)
   t.ok(events(before, after).some(([event, id]) => event === 'halted' && id === toZ32(next)))
-  t.alike(decisionEvents(after, world.step(node)), [])
+  t.alike(decisionEvents(after, fleet.step(node)), [])
 })

@@ -10,19 +10,19 @@ import { memoryContext } from '../../support/cli/publisher-context.ts'
 
 /** Waits for peers with these clock skews. Returns the peer count or the error text. */
 async function publishWithSkews(skewsMs: readonly number[]): Promise<number | string> {
-  const desk = memoryContext(new MemoryDisk())
+  const publisherContext = memoryContext(new MemoryDisk())
   const wire = {
     peers: () => skewsMs.map((skewMs) => ({ ready: true, skewMs })),
     settled: () => true,
     walk: () => undefined
   }
   // Only these members are used.
-  const station = { wire } as unknown as PublisherPeer
+  const peer = { wire } as unknown as PublisherPeer
   const signal = new AbortController().signal
   const context = { out: { progress: () => undefined }, timeoutMs: null, signal }
-  const since = { what: 'brake x', reach: 1, sinceSteadyMs: desk.clock.steadyMs() }
+  const since = { what: 'brake x', reach: 1, sinceSteadyMs: publisherContext.clock.steadyMs() }
   try {
-    return await waitForPeers(context as unknown as CommandContext, desk, station, since)
+    return await waitForPeers(context as unknown as CommandContext, publisherContext, peer, since)
   } catch (error) {
     if (!isOtaError(error)) throw error
     return `${error.code}: ${error.message}; ${error.hint}`

@@ -25,12 +25,12 @@ const makeLabels = (count: number, value: string) =>
 
 test('slots or a whole invite can be revoked, but only once', async (t) => {
   const network = foundNetwork()
-  const believed = trustStateWith(network)
+  const trustState = trustStateWith(network)
   const invite = nodePair(1_000_001).key
-  const { body } = draftRevoke(believed, { invite, slots: [300, 2, 2] }, testNowMs)
+  const { body } = draftRevoke(trustState, { invite, slots: [300, 2, 2] }, testNowMs)
   t.ok(body.tag === 'revoke' && body.revoke.slots.length === 2)
   const many = Array.from({ length: 257 }, (_, slot) => slot)
-  t.is(await codeOf(() => draftRevoke(believed, { invite, slots: many }, testNowMs)), 'USAGE')
+  t.is(await codeOf(() => draftRevoke(trustState, { invite, slots: many }, testNowMs)), 'USAGE')
   const revoked = trustStateWith(
     network,
     signRevoke(network.id, makeRevoke(network.id, invite, { slots: [2] }))
@@ -40,7 +40,7 @@ test('slots or a whole invite can be revoked, but only once', async (t) => {
   t.is(await codeOf(() => draftRevoke(revoked, { invite, slots: [] }, testNowMs)), null)
   const seatOf = (slot: number) => {
     const membership = makeMembership({ network: network.id, slot, node: slot })
-    const draft = draftRevoke(believed, { invite, slots: [2] }, testNowMs)
+    const draft = draftRevoke(trustState, { invite, slots: [2] }, testNowMs)
     const after = trustStateWith(network, signed(draft.statement, [4]))
     return verifyMembership(after, membership, testNowMs).tag
   }
@@ -51,18 +51,18 @@ test('slots or a whole invite can be revoked, but only once', async (t) => {
 
 test('an unusable invite is not created', async (t) => {
   const context = memoryContext(new MemoryDisk())
-  const believed = trustStateWith(foundNetwork())
+  const trustState = trustStateWith(foundNetwork())
   const unlocked = { ...testSigningKey(4), pair: person(4), feed: idOf(1), drawRoot: idOf(2) }
   const key = { ...unlocked, drawSecret: alloc(32), isElsewhere: false }
   const create = (labels: readonly { name: string; value: string }[], notAfterMs = 0) =>
-    makeInvite(context, believed, {
+    makeInvite(context, trustState, {
       key,
       options: { slots: 3, labels, notAfterMs, nowMs: testNowMs }
     })
   const { invite } = decodeInviteFile(await create([{ name: 'operator', value: 'demo' }]))
   t.alike([invite.slots, invite.weight, invite.labels.length], [3, 1, 1])
   const options = { slots: 1, labels: [], notAfterMs: 0, nowMs: testNowMs, weight: 40 }
-  t.is(decodeInviteFile(await makeInvite(context, believed, { key, options })).invite.weight, 40)
+  t.is(decodeInviteFile(await makeInvite(context, trustState, { key, options })).invite.weight, 40)
   t.is(await codeOf(() => create(makeLabels(17, 'x'))), 'USAGE', 'at most 16 labels')
   t.is(
     await codeOf(() => create(makeLabels(16, 'x'.repeat(64)))),

@@ -145,7 +145,7 @@ test('a passphrase is read only from a descriptor or a terminal', async (t) => {
   const init = ['init', '--name', 'x', '--solo', '--open', '-y']
   t.is((await other.run(...init)).exit, 30, 'environment variables are ignored')
   t.is((await typed.run(...init)).exit, 0)
-  t.ok(typed.typed.length >= 3, 'a new one was asked for twice')
+  t.ok(typed.typed.length >= 3, 'a new passphrase was prompted for twice')
   t.ok(
     typed.typed.every((chunk) => chunk.every((byte) => byte === 0)),
     'input buffers are zeroed'

@@ -155,7 +155,7 @@ test('an index of a mirror has one encoding', (t) => {
   })
   const index: fc.Arbitrary<MirrorIndex> = fc.record({
     network: bytes32,
-    statements: fc.uniqueArray(id, { maxLength: 6, selector: (one) => toHex(one.id) }),
+    statements: fc.uniqueArray(id, { maxLength: 6, selector: (item) => toHex(item.id) }),
     evidence: fc.uniqueArray(bytes32, { maxLength: 4, selector: toHex }),
     cores
   })

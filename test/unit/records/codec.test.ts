@@ -117,7 +117,7 @@ test('texts are UTF-8 in NFC without control characters, names are plain', (t) =
   )
 })
 
-test('a list is sorted by its bytes when written and refused unsorted when read', (t) => {
+test('lists are sorted bytewise on encode, and unsorted lists are rejected on decode', (t) => {
   const numbers = list(4, uint)
   t.is(hexOf(numbers, [300, 2, 253]), '0302fd2c01fdfd00', 'by bytes, not by number')
   t.alike(read(numbers, '0302fd2c01fdfd00'), [2, 300, 253])
@@ -137,7 +137,7 @@ test('a list is sorted by its bytes when written and refused unsorted when read'
     refusalOf(() => hexOf(list(4, uint, 'BAD_TRUST'), [1, 1])),
     'BAD_TRUST'
   )
-  t.alike(read(inOrder(4, uint), '020201'), [2, 1], 'in order keeps the order')
+  t.alike(read(inOrder(4, uint), '020201'), [2, 1], 'an ordered list keeps its order')
 })
 
 test('a count above its limit is refused before anything is read for it', (t) => {
@@ -243,7 +243,7 @@ test('values round-trip', (t) => {
     fc.property(fc.uniqueArray(fc.nat(70_000), { maxLength: 30 }), (values) => {
       const numbers = list(30, uint)
       const back = read(numbers, hexOf(numbers, values))
-      return back.length === values.length && values.every((one) => back.includes(one))
+      return back.length === values.length && values.every((value) => back.includes(value))
     }),
     { numRuns: 200 }
   )

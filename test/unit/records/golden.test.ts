@@ -126,7 +126,7 @@ test('invite and certificate read back alone and together, and fit 1,024 bytes',
     certificate: second,
     wire: together
   })
-  t.is(together[0], 0x75, 'told from evidence by its first byte')
+  t.is(together[0], 0x75, 'distinguished from evidence by its first byte')
   t.is(toHex(hash([d])), findGolden('membership', 'certificate').id, 'id of the certificate')
 })
 

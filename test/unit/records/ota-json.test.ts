@@ -231,7 +231,7 @@ test('every wrong type or range is refused with its path', (t) => {
   for (const [path, change] of cases) t.is(refusedAt({ ...minimal, ...change }), path, path)
 })
 
-test('reserved environment is refused from a release, whatever its case', (t) => {
+test('a release cannot set reserved environment variables, in any letter case', (t) => {
   const names = [
     'NODE_OPTIONS',
     'LD_PRELOAD',
@@ -321,7 +321,7 @@ test('check output is parsed strictly', (t) => {
   t.is(read('{"schema":2}').kinds.size, 0)
   const wrong = ['', '[]', '{}', '{"schema":"2"}', '{"schema":-1}', '{"schema":2,"more":1}']
   const kind = ['{}', '{"count":-1}', '{"count":1.5}', '{"count":1,"hash":2}', '{"count":1,"is":2}']
-  for (const text of [...wrong, ...kind.map((one) => `{"schema":2,"kinds":{"users":${one}}}`)]) {
+  for (const text of [...wrong, ...kind.map((item) => `{"schema":2,"kinds":{"users":${item}}}`)]) {
     try {
       read(text)
       t.fail(text)
@@ -331,7 +331,7 @@ test('check output is parsed strictly', (t) => {
   }
 })
 
-test('it is strict JSON: no comment, no trailing comma, no key twice, UTF-8, bounded', (t) => {
+test('ota.json is strict JSON: no comments, trailing commas or duplicate keys; UTF-8; bounded', (t) => {
   const texts = [
     '',
     '{',
@@ -356,7 +356,7 @@ test('it is strict JSON: no comment, no trailing comma, no key twice, UTF-8, bou
   ]) {
     try {
       decodeOtaJson(Uint8Array.from(bytes))
-      t.fail('bad UTF-8 taken')
+      t.fail('invalid UTF-8 was accepted')
     } catch (error) {
       t.ok(isOtaError(error, 'BAD_TREE'))
     }

@@ -81,10 +81,10 @@ test('parameters round-trip, one per line', (t) => {
 })
 
 test('a release without values inherits those that its schema defines', async (t) => {
-  const held = encodeParams(decodeParams(json({ rate: 7, name: 'old', mode: 'fast' }), params))
+  const encoded = encodeParams(decodeParams(json({ rate: 7, name: 'old', mode: 'fast' }), params))
   const next = otaOf({ rate: schema.rate, mode: schema.mode, more: { type: 'text', default: 'x' } })
   t.alike(
-    [...keepParams(held, next.params)],
+    [...keepParams(encoded, next.params)],
     [
       ['rate', 7],
       ['mode', 'fast'],
@@ -92,7 +92,7 @@ test('a release without values inherits those that its schema defines', async (t
     ]
   )
   const narrow = otaOf({ rate: { ...schema.rate, max: 5 } })
-  await t.exception(() => keepParams(held, narrow.params), /rate: expected 1 to 5, got 7/)
+  await t.exception(() => keepParams(encoded, narrow.params), /rate: expected 1 to 5, got 7/)
   t.is(keepParams(null, otaOf({ mode: schema.mode }).params).get('mode'), 'safe')
 })
 

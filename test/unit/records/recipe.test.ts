@@ -102,10 +102,13 @@ test('an invalid recipe is rejected with the field path', (t) => {
     [path({ network: true }), 'unknown key "network"']
   ]
   for (const [value, says] of cases) {
-    const said = refusal(value)
-    if (says === null) t.is(said, null, 'what a step is told beside paths is its own affair')
+    const message = refusal(value)
+    if (says === null) t.is(message, null, 'step arguments other than paths are not restricted')
     else
-      t.ok(said?.startsWith(`${recipeFile}: `) === true && said.includes(says), `${says}: ${said}`)
+      t.ok(
+        message?.startsWith(`${recipeFile}: `) === true && message.includes(says),
+        `${says}: ${message}`
+      )
   }
   t.is(refusal({ ...minimal, ...vendored, vendor: ['vendor', 'vendor'] }) === null, false)
 })

@@ -84,7 +84,7 @@ test('an unknown role is ignored from 128 up and critical below', (t) => {
   t.ok(hasUnknownCritical(decodeBody(decodeStatement(wire(role(8))))))
 })
 
-test('a statement of an unknown type from 128 up is kept as it came', (t) => {
+test('a statement of an unknown type from 128 up is preserved unchanged', (t) => {
   const body = fromHex('c0ffee')
   const bytes = encodeStatement({ network, type: 200, body, entries: [] })
   const statement = decodeStatement(bytes)
@@ -106,8 +106,8 @@ test('unsorted, repeated and unknown entries do not change the id', (t) => {
   const entries = [signed(7, 1), foreign, signed(5, 1), signed(5, 1), short]
   const read = decodeStatement(wire(bodies['control, pause']!, entries))
   t.alike(plain(read.entries), plain(entries))
-  t.is(decodeEntry(foreign), null, 'another algorithm counts for nothing (S11)')
-  t.is(decodeEntry(short), null, 'another length counts for nothing (S5)')
+  t.is(decodeEntry(foreign), null, 'a signature with another algorithm is not counted (S11)')
+  t.is(decodeEntry(short), null, 'a signature of the wrong length is not counted (S5)')
   const bare = decodeStatement(wire(bodies['control, pause']!))
   t.is(toHex(bare.canonical), toHex(read.canonical))
 })
@@ -115,11 +115,7 @@ test('unsorted, repeated and unknown entries do not change the id', (t) => {
 test('normalising keeps one entry per key, preferring one with a proof', (t) => {
   const entries = [signed(7, 2), signed(5, 1), signed(7, 1), signed(5, 9, 3), signed(5, 1)]
   const kept = normaliseEntries([...entries, { alg: 2, bytes: filled(1, 96) }])
-  t.alike(
-    plain(kept),
-    plain([signed(7, 1), signed(5, 9, 3)]),
-    'by their bytes: the short one first'
-  )
+  t.alike(plain(kept), plain([signed(7, 1), signed(5, 9, 3)]), 'sorted bytewise, shorter first')
   t.alike(plain(parseEntry(entryBytes(signed(7, 2)))), plain(signed(7, 2)))
   fc.assert(
     fc.property(fc.shuffledSubarray(entries), (some) => {
@@ -131,7 +127,7 @@ test('normalising keeps one entry per key, preferring one with a proof', (t) => 
   )
 })
 
-test('a statement above its size is refused, with and without signatures', (t) => {
+test('an oversized statement is rejected, with and without signatures', (t) => {
   const control = bodies['control, pause']!
   const proofs = Array.from({ length: 120 }, (_, n) => signed(n, 1, 2))
   t.is(
@@ -194,7 +190,7 @@ test('an encoder refuses what its decoder would refuse', (t) => {
   t.is(
     refusalOf(() => encodeTrust({ ...firstTrust, roles: twice })),
     'BAD_TRUST',
-    'a key twice (S3)'
+    'a duplicate key (S3)'
   )
 })
 
@@ -210,14 +206,14 @@ test('releases round-trip', (t) => {
   })
   fc.assert(
     fc.property(fields, (some) => {
-      const drawers = [...new Map(some.drawers.map((one) => [toHex(one), one])).values()]
+      const drawers = [...new Map(some.drawers.map((drawer) => [toHex(drawer), drawer])).values()]
       const drawNumber = drawers.length > 0 ? some.seq : null
       const release = { ...plainRelease, ...some, drawers, drawNumber } as Release
       const bytes = wire({ tag: 'release', release })
       const read = decodeBody(decodeStatement(bytes))
       if (read.tag !== 'release') return false
-      const sorted = drawers.map((one) => toHex(one)).toSorted()
-      const same = { ...release, drawers: sorted.map((one) => fromHex(one)) }
+      const sorted = drawers.map((drawer) => toHex(drawer)).toSorted()
+      const same = { ...release, drawers: sorted.map((item) => fromHex(item)) }
       return (
         JSON.stringify(plain(read.release)) === JSON.stringify(plain(same)) &&
         equal(wire(read), bytes)

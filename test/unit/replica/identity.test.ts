@@ -76,7 +76,7 @@ test('without an invite a node has a key and no slot', async (t) => {
   t.is(membership, null)
   t.alike(disk.files(), [`${folder}/node`])
   const again = await identity({ disk: disk.fork(), random: fixedRandom(0, 6) })
-  t.alike(again.pair.key, pair.key, 'the key is made once')
+  t.alike(again.pair.key, pair.key, 'the key is generated once')
   const other = await identity({ random: fixedRandom(0, 6) })
   t.unlike(other.pair.key, pair.key)
 })
@@ -133,7 +133,7 @@ test('membership persists across restarts, regardless of later options', async (
   t.alike((await identity(later)).membership, first.membership, 'also without the invite')
 })
 
-test('a certificate is never older than its invite, whatever the clock says', async (t) => {
+test('a certificate never predates its invite, regardless of the clock', async (t) => {
   const behind = await identity({ invite: makeInviteFile(2, testNowMs), nowMs: testNowMs - 9 })
   t.is(decodeMembership(behind.membership!).certificate.issuedMs, testNowMs)
   const ahead = await identity({ invite: makeInviteFile(2, testNowMs), nowMs: testNowMs + 9 })

@@ -31,11 +31,11 @@ const signer = { network: network.id, pair: person(30) }
 const nowMs = testNowMs + SECOND
 
 async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Promise<boolean>> {
-  const believed = trustStateWith(network, statement)
+  const trustState = trustStateWith(network, statement)
   const seat = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true } as const
-  const pool = new Pool(believed, { seatOf: () => seat })
+  const pool = new Pool(trustState, { seatOf: () => seat })
   const participant = new Participant({
-    authority: { trustState: believed },
+    authority: { trustState },
     pool,
     said: await OwnEvidenceLog.open(disk, 'said', signer),
     wire: { publish: (bytes) => pool.offer(bytes, nowMs) },
@@ -46,8 +46,8 @@ async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Prom
 }
 
 async function storedNumbers(disk: MemoryDisk): Promise<number[]> {
-  const said = await OwnEvidenceLog.open(disk.fork(), 'said', signer)
-  return said.all().map(({ seq }) => seq)
+  const ownEvidence = await OwnEvidenceLog.open(disk.fork(), 'said', signer)
+  return ownEvidence.all().map(({ seq }) => seq)
 }
 
 test('concurrent votes are numbered in order', async (t) => {

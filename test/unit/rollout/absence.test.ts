@@ -6,8 +6,8 @@ import type { RolloutMemory } from '../../../lib/rollout/decide/memory.ts'
 import { absentFor, absenceStateAt, reportsFromMs } from '../../../lib/rollout/reporting/absence.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
-const world = new TestFleet({ nodes: 1 })
-const base = world.inputOf(world.nodes[0]!)
+const fleet = new TestFleet({ nodes: 1 })
+const base = fleet.inputOf(fleet.nodes[0]!)
 const start = Math.ceil(base.nowMs / HOUR) * HOUR
 
 /** Records a census at each offset from `start` and returns the absence state after each. */
@@ -37,11 +37,7 @@ test('S45 a node offline for over a week withholds reports for two censuses', (t
 
 test('S47 correcting a clock that started in the past is not an absence', (t) => {
   t.alike(silent([0, -90 * DAY, HOUR, 2 * HOUR]), [false, false, false, false])
-  t.alike(
-    silent([0, -90 * DAY, HOUR], 0),
-    [false, false, true],
-    'peers agreed with the earlier time: it was right'
-  )
+  t.alike(silent([0, -90 * DAY, HOUR], 0), [false, false, true], 'peers confirmed the earlier time')
 })
 
 test('S47 a node reports again once a clock that was a year ahead is corrected', (t) => {

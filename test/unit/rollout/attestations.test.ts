@@ -31,36 +31,36 @@ function fleet(
   options: Partial<TestFleetOptions> = { roles: build },
   overrides: object = {}
 ): Fleet {
-  const world = new TestFleet({ nodes: 3, ...options })
-  const first = world.release(1, policy(), { artifacts })
-  world.installed(first)
-  world.run(5 * SECOND)
-  const next = world.release(2, policy(overrides), { artifacts })
-  return { world, first, next, node: world.nodes[0]! }
+  const testFleet = new TestFleet({ nodes: 3, ...options })
+  const first = testFleet.release(1, policy(), { artifacts })
+  testFleet.installed(first)
+  testFleet.run(5 * SECOND)
+  const next = testFleet.release(2, policy(overrides), { artifacts })
+  return { world: testFleet, first, next, node: testFleet.nodes[0]! }
 }
 
 /** Publishes builder `by`'s attestation for an artifact. Index 0 is the nodes' platform. */
 function publishAttestation(
-  world: TestFleet,
+  testFleet: TestFleet,
   release: Bytes,
   by: number,
   { index = 0, tree }: { readonly index?: number; readonly tree?: Bytes } = {}
 ): Bytes {
   const evidence = attest({
-    network: world.network.id,
+    network: testFleet.network.id,
     release,
     by,
     index,
-    atMs: world.nowMs,
+    atMs: testFleet.nowMs,
     treeDigest: tree ?? artifacts[index]!.treeDigest
   })
-  world.deliver(evidence)
-  return evidenceIdOf(world, release, index)
+  testFleet.deliver(evidence)
+  return evidenceIdOf(testFleet, release, index)
 }
 
 /** Id of the dispute about an artifact, if there is one. */
-function evidenceIdOf(world: TestFleet, release: Bytes, index: number): Bytes {
-  const { conflicts } = world.pool.attestations(toHex(release), index, world.nowMs)
+function evidenceIdOf(testFleet: TestFleet, release: Bytes, index: number): Bytes {
+  const { conflicts } = testFleet.pool.attestations(toHex(release), index, testFleet.nowMs)
   return conflicts[0]?.id ?? idOf(0)
 }
 
@@ -115,8 +115,8 @@ test('the required count is the maximum of the trust, policy and operator settin
     const input = world.inputOf(node)
     return attestCondition(world.decide({ ...input, self: { ...input.self, attest: own } })).need
   }
-  t.is(needOf(0), 3, 'the policy asks for more than the trust')
-  t.is(needOf(5), 5, 'the operator for more than both')
+  t.is(needOf(0), 3, 'the policy requires more than the trust')
+  t.is(needOf(5), 5, 'the operator requires more than both')
   for (const by of [11, 12, 13]) publishAttestation(world, next, by)
   world.run(5 * MINUTE)
   t.is(attestCondition(node.decision).text, '3 of 3 organisations attest (org-11, org-12, org-13)')
@@ -129,8 +129,11 @@ test('the required count is the maximum of the trust, policy and operator settin
 })
 
 /** The release that a node with nothing installed would fetch. */
-function firstInstallChoice(world: TestFleet, node: TestFleetNode): string | null {
-  const decision = world.decide({ ...world.inputOf(node), memory: world.nodes[0]!.memory })
+function firstInstallChoice(testFleet: TestFleet, node: TestFleetNode): string | null {
+  const decision = testFleet.decide({
+    ...testFleet.inputOf(node),
+    memory: testFleet.nodes[0]!.memory
+  })
   return decision.act.tag === 'fetch' ? toHex(decision.act.release) : null
 }
 
@@ -140,9 +143,9 @@ test('S46 S104 a first install skips a braked release', (t) => {
   const fresh = world.addNode()
   t.is(firstInstallChoice(world, fresh), toHex(next), 'the newest completed')
   world.brake(next, DAY)
-  t.is(firstInstallChoice(world, fresh), toHex(first), 'the one before it')
+  t.is(firstInstallChoice(world, fresh), toHex(first), 'the previous release')
   world.brake(first, DAY)
-  t.is(firstInstallChoice(world, fresh), null, 'both are braked: it waits')
+  t.is(firstInstallChoice(world, fresh), null, 'the node waits while both are braked')
   const decision = world.decide({ ...world.inputOf(fresh), memory: world.nodes[0]!.memory })
   t.alike(decision.about, next)
   t.is(decision.conditions.find(({ ok }) => ok === false)?.id, 'brake')

@@ -28,25 +28,25 @@ const eValue = (node: TestFleetNode | undefined) => node?.decision?.view.e ?? 0
 
 /** Runs 60 nodes until the first stage has upgraded. */
 function startFirstStage(): { world: TestFleet; release: Bytes; watcher: TestFleetNode } {
-  const world = new TestFleet({ nodes: 60, latencyMs: 30_000 })
-  world.installed(world.release(1, plan(60)))
-  world.run(MINUTE)
-  const release = world.release(2, plan(60))
-  world.run(3 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'baking'))
+  const fleet = new TestFleet({ nodes: 60, latencyMs: 30_000 })
+  fleet.installed(fleet.release(1, plan(60)))
+  fleet.run(MINUTE)
+  const release = fleet.release(2, plan(60))
+  fleet.run(3 * HOUR, () => fleet.nodes.every((node) => phaseOf(node) === 'baking'))
   // Upgrades are spread over a quarter of the bake.
-  world.run(8 * MINUTE)
+  fleet.run(8 * MINUTE)
   const hex = toHex(release)
-  const watcher = world.nodes.find(({ running }) => toHex(running!) !== hex)!
-  return { world, release, watcher }
+  const watcher = fleet.nodes.find(({ running }) => toHex(running!) !== hex)!
+  return { world: fleet, release, watcher }
 }
 
 /** Makes `count` upgraded nodes fail. */
-function fail(world: TestFleet, release: Bytes, count: number): void {
+function fail(fleet: TestFleet, release: Bytes, count: number): void {
   const hex = toHex(release)
-  const treated = world.nodes.filter(({ running }) => toHex(running!) === hex)
+  const treated = fleet.nodes.filter(({ running }) => toHex(running!) === hex)
   for (const node of treated.slice(0, count)) {
-    node.failsAtMs = world.nowMs
-    node.nextMs = world.nowMs
+    node.failsAtMs = fleet.nowMs
+    node.nextMs = fleet.nowMs
   }
 }
 
@@ -56,7 +56,7 @@ test('without failures, the stage bakes again after expiry and the rollout compl
   t.is(world.brake(release, DAY), 'accepted')
   world.run(DAY - 1)
   t.is(world.running(release), upgraded, 'no upgrades while braked')
-  t.alike(watcher.decision?.halted, [], 'a brake halts nothing')
+  t.alike(watcher.decision?.halted, [], 'a brake does not halt the rollout')
   world.brake(release, DAY)
   world.run(20 * MINUTE)
   t.is(stageOf(watcher), 1, 'the bake restarts after expiry')

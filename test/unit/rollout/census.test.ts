@@ -12,10 +12,10 @@ const runCensus = (input: DecideInput) =>
   takeCensus(input, null, { alarm: new NextWakeup(input.nowMs), newest: null })
 
 test('when the fleet size is unknown, nodes with the lowest tickets report first', (t) => {
-  const world = new TestFleet({ nodes: 2_000 })
-  const delays = world.nodes.map((node) => {
-    const { memory } = runCensus(world.inputOf(node))
-    return memory!.dueMs - world.nowMs
+  const fleet = new TestFleet({ nodes: 2_000 })
+  const delays = fleet.nodes.map((node) => {
+    const { memory } = runCensus(fleet.inputOf(node))
+    return memory!.dueMs - fleet.nowMs
   })
   t.ok(delays.every((delayMs) => delayMs >= 0 && delayMs <= MINUTE))
   const early = (share: number): number => delays.filter((ms) => ms < share * MINUTE).length
@@ -26,20 +26,20 @@ test('when the fleet size is unknown, nodes with the lowest tickets report first
 
 const censusCounts = (nodes: number): readonly number[] => {
   const policy = compilePlan('standard', { nodes })
-  const world = new TestFleet({ nodes: 30 })
-  world.installed(world.release(1, policy))
-  world.run(2 * MINUTE)
-  for (const node of world.nodes) node.off = true
-  world.nowMs += 5 * HOUR
-  for (const node of world.nodes) {
+  const fleet = new TestFleet({ nodes: 30 })
+  fleet.installed(fleet.release(1, policy))
+  fleet.run(2 * MINUTE)
+  for (const node of fleet.nodes) node.off = true
+  fleet.nowMs += 5 * HOUR
+  for (const node of fleet.nodes) {
     node.off = false
-    world.step(node)
+    fleet.step(node)
   }
   return [0, 1, 2].map(() => {
-    const before = world.published.length
-    world.wake()
-    world.run(HOUR - (world.nowMs % HOUR))
-    return world.published.slice(before).filter(({ draft }) => draft.body.tag === 'census').length
+    const before = fleet.published.length
+    fleet.wake()
+    fleet.run(HOUR - (fleet.nowMs % HOUR))
+    return fleet.published.slice(before).filter(({ draft }) => draft.body.tag === 'census').length
   })
 }
 
@@ -54,23 +54,23 @@ test('S45 returning nodes skip two censuses, except in a small fleet', (t) => {
 test('a census reports whether the node can migrate its state to the release', (t) => {
   const plan = compilePlan('small', { nodes: 3 })
   const requires = { ...plan.who.requires, schemas: [3, 5] }
-  const world = new TestFleet({ nodes: 3 })
-  world.installed(world.release(1, plan))
-  world.run(MINUTE)
-  const id = world.release(2, { ...plan, who: { ...plan.who, requires } })
-  const [node] = world.nodes
+  const fleet = new TestFleet({ nodes: 3 })
+  fleet.installed(fleet.release(1, plan))
+  fleet.run(MINUTE)
+  const id = fleet.release(2, { ...plan, who: { ...plan.who, requires } })
+  const [node] = fleet.nodes
   const reportFor = (schema: number | null): readonly unknown[] => {
-    const base = world.inputOf(node!)
+    const base = fleet.inputOf(node!)
     const input = { ...base, node: { ...base.node, schema } }
-    const due = world.decide(input).memory
-    const decision = world.decide({ ...input, nowMs: base.nowMs + 2 * MINUTE, memory: due })
+    const due = fleet.decide(input).memory
+    const decision = fleet.decide({ ...input, nowMs: base.nowMs + 2 * MINUTE, memory: due })
     const migratable = decision.say.flatMap(({ body }) =>
       body.tag === 'census' ? [body.census.migratable] : []
     )
     const line = decision.conditions.find((condition) => condition.id === 'requirements')
     return [...migratable, line?.ok]
   }
-  t.ok(world.pool.rollout(toHex(id)) !== null)
+  t.ok(fleet.pool.rollout(toHex(id)) !== null)
   t.alike(
     [3, 5, 6, null].map(reportFor),
     [3, 5, 6, null].map(() => [true, true])

@@ -18,22 +18,22 @@ const file = {
 }
 
 /** Runs 40 nodes until the first stage of the second release opens. */
-function startRollout(prepare: (world: TestFleet) => void = () => undefined) {
-  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+function startRollout(prepare: (fleet: TestFleet) => void = () => undefined) {
+  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
-  world.installed(world.release(1, policy))
-  prepare(world)
-  const release = world.release(2, policy)
-  world.run(10 * MINUTE, () => world.nodes.some((node) => isControl(node, release)))
-  return { world, release }
+  fleet.installed(fleet.release(1, policy))
+  prepare(fleet)
+  const release = fleet.release(2, policy)
+  fleet.run(10 * MINUTE, () => fleet.nodes.some((node) => isControl(node, release)))
+  return { world: fleet, release }
 }
 
 const enrolments = ({ memory }: TestFleetNode, release: Bytes) =>
   memory.runs[toHex(release)]?.mine ?? []
 const isControl = (node: TestFleetNode, release: Bytes) =>
   enrolments(node, release).some(({ arm }) => arm === 'control')
-const reportsBy = (world: TestFleet, { index }: TestFleetNode) =>
-  world.published.flatMap(({ node, atMs, draft: { body, stage } }) =>
+const reportsBy = (fleet: TestFleet, { index }: TestFleetNode) =>
+  fleet.published.flatMap(({ node, atMs, draft: { body, stage } }) =>
     node === index && stage === 1 && (body.tag === 'enrol' || body.tag === 'outcome')
       ? [{ atMs, word: body.tag === 'enrol' ? 'enrol' : body.outcome.result }]
       : []
@@ -118,8 +118,8 @@ test('a hold, pin, window or pause prevents the restart', (t) => {
   t.is(acts({ level: 'notify' }), 'wait')
   const windows = [{ days: 127, startMinute: 0, lengthMs: 10 * MINUTE, tz: 'UTC' }]
   const quiet = { urgentWaits: false, skipWindow: [], consent: 'none', jitterMs: 0 } as const
-  const wishes = { ...quiet, windows, zone: () => 0, holdText: '', unfit: [] }
-  t.is(acts({ wishes }), 'wait')
+  const settings = { ...quiet, windows, zone: () => 0, holdText: '', unfit: [] }
+  t.is(acts({ wishes: settings }), 'wait')
   world.control(release, { action: 'pause' })
   t.is(acts({}), 'wait')
 })

@@ -11,10 +11,10 @@ function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): {
   world: TestFleet
   next: Bytes
 } {
-  const world = new TestFleet({ nodes: 4, behaves })
-  world.installed(world.release(1, small))
-  world.run(5 * SECOND)
-  return { world, next: world.release(2, small) }
+  const fleet = new TestFleet({ nodes: 4, behaves })
+  fleet.installed(fleet.release(1, small))
+  fleet.run(5 * SECOND)
+  return { world: fleet, next: fleet.release(2, small) }
 }
 
 const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
@@ -28,7 +28,7 @@ test('S104 small plan: a brake stops upgrades, and the step bakes again afterwar
   t.is(world.running(next), 1)
   t.ok(
     world.nodes.every((node) => phaseOf(node) === 'hold'),
-    'and it never stalls'
+    'the rollout never stalls'
   )
   world.run(endMs + 14 * MINUTE - world.nowMs)
   t.is(world.running(next), 1, 'another 15-minute bake')

@@ -26,26 +26,26 @@ interface EndorseOptions {
 }
 
 function setup() {
-  const world = new TestFleet({ nodes: 3 })
-  const first = world.release(1, policy(null))
-  world.installed(first)
-  world.run(5 * SECOND)
-  const release = world.release(2, policy(auditor))
+  const fleet = new TestFleet({ nodes: 3 })
+  const first = fleet.release(1, policy(null))
+  fleet.installed(first)
+  fleet.run(5 * SECOND)
+  const release = fleet.release(2, policy(auditor))
   const endorse = (about: Bytes, options: EndorseOptions = {}) => {
-    const { by = auditor, network = world.network.id, given = true, seq = 1, ttlMs = 0 } = options
+    const { by = auditor, network = fleet.network.id, given = true, seq = 1, ttlMs = 0 } = options
     const body = { tag: 'endorse', endorse: { release: about, given } } as const
     const place = { subject: about.slice(0, 16), stage: 0, interval: 0, seq, ttlS: ttlMs / SECOND }
-    const tsS = Math.floor(world.nowMs / SECOND)
+    const tsS = Math.floor(fleet.nowMs / SECOND)
     return signEvidence(network, person(by), { ...place, body }, tsS)
   }
   const condition = () =>
-    world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'endorsement') ?? null
-  return { world, first, release, endorse, line: condition }
+    fleet.nodes[0]?.decision?.conditions.find(({ id }) => id === 'endorsement') ?? null
+  return { world: fleet, first, release, endorse, line: condition }
 }
 
 /** A pool that verifies signatures. */
-function verifyingPool(believed: TrustState): Pool {
-  return new Pool(believed)
+function verifyingPool(trustState: TrustState): Pool {
+  return new Pool(trustState)
 }
 
 test('no node upgrades until the named key endorses the release', (t) => {

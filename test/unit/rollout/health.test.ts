@@ -20,17 +20,17 @@ const armOf = ({ memory }: TestFleetNode, release: Bytes) =>
 
 /** Twenty minutes into the first stage, with one node of either arm. */
 function setupArms() {
-  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
-  world.installed(world.release(1, policy))
-  const release = world.release(2, policy)
-  world.run(20 * MINUTE)
-  const of = (arm: string) => world.nodes.find((node) => armOf(node, release) === arm)!
-  return { world, pair: [of('treated'), of('control')] }
+  fleet.installed(fleet.release(1, policy))
+  const release = fleet.release(2, policy)
+  fleet.run(20 * MINUTE)
+  const of = (arm: string) => fleet.nodes.find((node) => armOf(node, release) === arm)!
+  return { world: fleet, pair: [of('treated'), of('control')] }
 }
 
-const lastOutcome = (world: TestFleet, { index }: TestFleetNode) => {
-  const sent = world.published.findLast(
+const lastOutcome = (fleet: TestFleet, { index }: TestFleetNode) => {
+  const sent = fleet.published.findLast(
     ({ node, draft }) => node === index && draft.body.tag === 'outcome'
   )
   const body = sent?.draft.body
@@ -78,25 +78,25 @@ test('bad health is reported only if it persists until the next checkpoint', (t)
 })
 
 test('a crash loop from before the stage is not reported', (t) => {
-  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
-  world.installed(world.release(1, policy))
-  for (const node of world.nodes) node.health = { loopedMs: world.nowMs, isBad: false }
-  world.release(2, policy)
-  world.run(30 * MINUTE)
-  const failed = world.nodes.filter((node) => lastOutcome(world, node)?.result === 'fail')
+  fleet.installed(fleet.release(1, policy))
+  for (const node of fleet.nodes) node.health = { loopedMs: fleet.nowMs, isBad: false }
+  fleet.release(2, policy)
+  fleet.run(30 * MINUTE)
+  const failed = fleet.nodes.filter((node) => lastOutcome(fleet, node)?.result === 'fail')
   t.is(failed.length, 0)
 })
 
 test('an already unhealthy node upgrades but joins neither arm', (t) => {
-  const world = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
-  world.installed(world.release(1, policy))
-  const unhealthy = world.nodes.filter(({ index }) => index % 8 === 0)
+  fleet.installed(fleet.release(1, policy))
+  const unhealthy = fleet.nodes.filter(({ index }) => index % 8 === 0)
   for (const node of unhealthy) node.health = { loopedMs: null, isBad: true }
-  const release = world.release(2, policy)
-  world.run(2 * HOUR)
-  const sent = world.published.filter(
+  const release = fleet.release(2, policy)
+  fleet.run(2 * HOUR)
+  const sent = fleet.published.filter(
     ({ draft: { body } }) => body.tag === 'enrol' || body.tag === 'outcome'
   )
   t.ok(sent.length > 30)

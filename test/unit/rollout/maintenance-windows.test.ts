@@ -19,7 +19,7 @@ const next = (window: Window, text: string): string => {
   return `${open ? 'open until' : 'closed until'} ${when}`
 }
 
-test('without windows it is always open', (t) => {
+test('upgrades are always allowed when no windows are set', (t) => {
   const none = { open: true, changesMs: null, unknownZone: null }
   t.alike(windowsAt([], at('2026-01-01T00:00:00Z'), zoneOffset), none)
 })
@@ -33,7 +33,7 @@ test('a window opens at its wall time and stays open for its length', (t) => {
   t.is(next(window, '2026-07-12T00:00:00Z'), 'open until 2026-07-12T03:00:00.000Z')
 })
 
-test('a window goes across midnight, and belongs to the day on which it began', (t) => {
+test('a window can span midnight and belongs to the day on which it starts', (t) => {
   const window = berlin(sunday, '23:00', 4 * HOUR)
   t.is(next(window, '2026-01-12T01:30:00Z'), 'open until 2026-01-12T02:00:00.000Z')
   t.is(next(window, '2026-01-11T01:30:00Z'), 'closed until 2026-01-11T22:00:00.000Z')

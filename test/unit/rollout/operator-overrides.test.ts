@@ -19,11 +19,11 @@ function plan(nodes: number, overrides: object = {}): Policy {
 }
 
 function fleet(nodes = 100): { readonly world: TestFleet; readonly first: Bytes } {
-  const world = new TestFleet({ nodes, latencyMs: 10_000 })
-  const first = world.release(1, plan(nodes))
-  world.installed(first)
-  world.run(MINUTE)
-  return { world, first }
+  const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  const first = testFleet.release(1, plan(nodes))
+  testFleet.installed(first)
+  testFleet.run(MINUTE)
+  return { world: testFleet, first }
 }
 
 const runs = (node: TestFleetNode, release: Bytes): boolean =>
@@ -34,9 +34,9 @@ const enrolments = (node: TestFleetNode, release: Bytes) =>
   node.memory.runs[toHex(release)]?.mine ?? []
 
 /** Finds a node whose stage has not opened yet. */
-function findWaitingNode(world: TestFleet, release: Bytes): TestFleetNode {
-  world.run(2 * HOUR, () => world.running(release) > 5)
-  const found = world.nodes.find((node) => conditionOf(node, 'place')?.ok === false)
+function findWaitingNode(testFleet: TestFleet, release: Bytes): TestFleetNode {
+  testFleet.run(2 * HOUR, () => testFleet.running(release) > 5)
+  const found = testFleet.nodes.find((node) => conditionOf(node, 'place')?.ok === false)
   if (found === undefined) throw new Error('no waiting node')
   return found
 }
@@ -125,7 +125,7 @@ test('a node that skips ahead manually neither blocks nor counts in the earlier 
     node.self = { appliedNow: [third] }
     node.nextMs = world.nowMs
     world.run(2 * MINUTE)
-    t.ok(runs(node, third), 'it does not wait for the rollout before')
+    t.ok(runs(node, third), 'does not wait for the previous rollout')
     node.self = {}
     world.run(6 * DAY, () => world.running(third) === nodes)
     t.is(world.running(third), nodes, 'both rollouts complete')
@@ -161,7 +161,7 @@ test('an upgrade waits for the maintenance window unless it is urgent', (t) => {
   t.ok(world.nodes.slice(0, 50).some((node) => runs(node, urgent)))
 })
 
-test('with urgent = "no" windows hold for urgent releases as well', (t) => {
+test('with urgent = "no", windows also apply to urgent releases', (t) => {
   const { world } = fleet(1)
   const [node] = world.nodes
   if (node === undefined) return t.fail('no node')
@@ -208,24 +208,24 @@ test('windows and holds are checked again before the handover', (t) => {
 })
 
 test('S50 a returning node installs the barrier release before later ones', (t) => {
-  const world = new TestFleet({ nodes: 3, latencyMs: 10_000 })
+  const testFleet = new TestFleet({ nodes: 3, latencyMs: 10_000 })
   const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
-  const first = world.release(1, small)
-  world.installed(first)
-  world.run(MINUTE)
-  const everywhere = (release: Bytes) => () => world.running(release) === 3
-  const barrier = world.release(2, small)
-  world.run(9 * DAY)
+  const first = testFleet.release(1, small)
+  testFleet.installed(first)
+  testFleet.run(MINUTE)
+  const everywhere = (release: Bytes) => () => testFleet.running(release) === 3
+  const barrier = testFleet.release(2, small)
+  testFleet.run(9 * DAY)
   t.ok(everywhere(barrier)())
   const barriers = [{ release: barrier, reason: 'state' }]
-  const third = world.release(3, { ...small, who: { ...small.who, barriers } })
-  world.run(9 * DAY)
+  const third = testFleet.release(3, { ...small, who: { ...small.who, barriers } })
+  testFleet.run(9 * DAY)
   t.ok(everywhere(third)(), 'nodes past the barrier upgrade directly')
-  const away = world.addNode()
+  const away = testFleet.addNode()
   away.running = first
-  away.nextMs = world.nowMs
+  away.nextMs = testFleet.nowMs
   const order = [toHex(first)]
-  world.run(9 * DAY, () => {
+  testFleet.run(9 * DAY, () => {
     const hex = away.running === null ? '' : toHex(away.running)
     if (order.at(-1) !== hex) order.push(hex)
     return hex === toHex(third)

@@ -24,15 +24,15 @@ const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
 function fleet(
   nodes: number,
   overrides: object,
-  prepare: (world: TestFleet) => void = () => undefined
+  prepare: (testFleet: TestFleet) => void = () => undefined
 ) {
-  const world = new TestFleet({ nodes, latencyMs: 10_000 })
-  const first = world.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
-  world.installed(first)
-  prepare(world)
-  world.run(MINUTE)
+  const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  const first = testFleet.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
+  testFleet.installed(first)
+  prepare(testFleet)
+  testFleet.run(MINUTE)
   const file = { ...fastPlan, stages, ...overrides }
-  return { world, release: world.release(2, readPolicyFile(file, { nodes }).policy) }
+  return { world: testFleet, release: testFleet.release(2, readPolicyFile(file, { nodes }).policy) }
 }
 
 const runs = ({ running }: TestFleetNode, release: Bytes) =>
@@ -133,33 +133,33 @@ test('canaries ignore the release window', (t) => {
 test('a release waits for its start time and stops blocking the queue at its end time', (t) => {
   const [startMs, endMs] = [testNowMs + 2 * HOUR, testNowMs + 2 * HOUR + 20 * MINUTE]
   const times: Readonly<Record<string, number>> = { noon: startMs, later: endMs }
-  const world = new TestFleet({ nodes: 16, latencyMs: 10_000 })
+  const testFleet = new TestFleet({ nodes: 16, latencyMs: 10_000 })
   const planned = (overrides: object) =>
     readPolicyFile({ ...fastPlan, stages, ...overrides }, { nodes: 16 }, undefined, (text) => {
       return times[text] ?? null
     }).policy
-  world.installed(world.release(1, planned({})))
-  const second = world.release(2, planned({ start: 'noon', end: 'later' }))
-  world.run(50 * MINUTE)
-  t.is(world.running(second), 0)
-  t.ok(conditionText(world.nodes[0], 'gate')?.startsWith('waiting: it starts in '))
-  const third = world.release(3, planned({}))
-  world.run(endMs - world.nowMs)
-  const had = world.running(second)
-  t.ok(had > 0 && had < 16 && world.running(third) === 0, `${had} had started it`)
-  world.run(DAY, () => world.running(third) === 16)
-  t.is(world.running(third), 16)
+  testFleet.installed(testFleet.release(1, planned({})))
+  const second = testFleet.release(2, planned({ start: 'noon', end: 'later' }))
+  testFleet.run(50 * MINUTE)
+  t.is(testFleet.running(second), 0)
+  t.ok(conditionText(testFleet.nodes[0], 'gate')?.startsWith('waiting: it starts in '))
+  const third = testFleet.release(3, planned({}))
+  testFleet.run(endMs - testFleet.nowMs)
+  const had = testFleet.running(second)
+  t.ok(had > 0 && had < 16 && testFleet.running(third) === 0, `${had} had started it`)
+  testFleet.run(DAY, () => testFleet.running(third) === 16)
+  t.is(testFleet.running(third), 16)
 })
 
 test('a notify-only release does not block later ones', (t) => {
-  const world = new TestFleet({ nodes: 5, latencyMs: 10_000 })
+  const testFleet = new TestFleet({ nodes: 5, latencyMs: 10_000 })
   const planned = readPolicyFile({ ...fastPlan, plan: 'small' }, { nodes: 5 }).policy
-  world.installed(world.release(1, planned))
-  const notifyOnly = world.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })
-  world.run(HOUR)
-  const next = world.release(3, planned)
-  world.run(DAY, () => world.running(next) === 5)
-  t.alike([world.running(notifyOnly), world.running(next)], [0, 5])
+  testFleet.installed(testFleet.release(1, planned))
+  const notifyOnly = testFleet.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })
+  testFleet.run(HOUR)
+  const next = testFleet.release(3, planned)
+  testFleet.run(DAY, () => testFleet.running(next) === 5)
+  t.alike([testFleet.running(notifyOnly), testFleet.running(next)], [0, 5])
 })
 
 test('a manual stage waits for each operator to approve', (t) => {

@@ -154,7 +154,7 @@ test('S57 a policy that is missing, NaN, ambiguous or out of range is refused', 
   t.is(read({ gate: { alpha: Number.NaN } }), 'POLICY_INVALID gate.alpha')
   t.is(read({ gate: { alpha: 0.9 } }), 'POLICY_INVALID gate.alpha')
   t.is(read({ attest: 2 }), 'accepted', 'organisations that must attest')
-  t.is(read({ attest: 'trust' }), 'accepted', 'as many as the trust asks for')
+  t.is(read({ attest: 'trust' }), 'accepted', 'as many as the trust requires')
   t.is(read({ attest: -1 }), 'POLICY_INVALID attest')
   t.is(read({ attest: 'all' }), 'POLICY_INVALID attest')
   t.is(read({ votes: { need: 50 } }), 'accepted')

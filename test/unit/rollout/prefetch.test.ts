@@ -8,18 +8,18 @@ import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 test('a lagging node does not alternate between fetching two releases', longTimeout, (t) => {
   const nodes = 60
-  const world = new TestFleet({ nodes, latencyMs: 10_000 })
-  world.installed(world.release(1, fiveMinutePlan(nodes)))
-  world.run(MINUTE)
-  const second = world.release(2, fiveMinutePlan(nodes))
+  const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  fleet.installed(fleet.release(1, fiveMinutePlan(nodes)))
+  fleet.run(MINUTE)
+  const second = fleet.release(2, fiveMinutePlan(nodes))
   const isCompleted = () =>
-    world.nodes.every(({ memory }) => memory.runs[toHex(second)]?.phase === 'completed')
-  world.run(6 * HOUR, isCompleted)
-  const late = world.nodes.filter(({ running }) => toHex(running!) !== toHex(second))
+    fleet.nodes.every(({ memory }) => memory.runs[toHex(second)]?.phase === 'completed')
+  fleet.run(6 * HOUR, isCompleted)
+  const late = fleet.nodes.filter(({ running }) => toHex(running!) !== toHex(second))
   t.ok(isCompleted() && late.length > 0, `${late.length} nodes are held back until the end`)
-  world.release(3, fiveMinutePlan(nodes))
+  fleet.release(3, fiveMinutePlan(nodes))
   const fetched = new Map(late.map((node) => [node, ['']]))
-  world.run(10 * MINUTE, () => {
+  fleet.run(10 * MINUTE, () => {
     for (const [{ decision }, names] of fetched) {
       const name = decision?.act.tag === 'fetch' ? toHex(decision.act.release) : null
       if (name !== null && name !== names.at(-1)) names.push(name)

@@ -8,26 +8,26 @@ import { fiveMinutePlan } from './quick-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
 
 function fleet(nodes: number): TestFleet {
-  const world = new TestFleet({ nodes, latencyMs: 10_000 })
-  world.installed(world.release(1, fiveMinutePlan(nodes)))
-  world.run(MINUTE)
-  return world
+  const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  testFleet.installed(testFleet.release(1, fiveMinutePlan(nodes)))
+  testFleet.run(MINUTE)
+  return testFleet
 }
 
 /** Simulates `forMs` of downtime for all nodes except those matching `stays`. */
 function goOffline(
-  world: TestFleet,
+  testFleet: TestFleet,
   forMs: number,
   stays: (node: TestFleetNode) => boolean = () => false
 ) {
-  world.nowMs += forMs
-  for (const node of world.nodes) {
+  testFleet.nowMs += forMs
+  for (const node of testFleet.nodes) {
     const { census } = node.memory
     if (census === null || !stays(node)) continue
-    const interval = Math.floor(world.nowMs / HOUR)
+    const interval = Math.floor(testFleet.nowMs / HOUR)
     node.memory = { ...node.memory, census: { ...census, interval } }
   }
-  world.wake()
+  testFleet.wake()
 }
 
 const isUp = ({ index }: TestFleetNode) => index % 2 === 0
@@ -47,62 +47,62 @@ const isCompleted =
     nodes.every(({ memory }) => memory.runs[toHex(release)]?.phase === 'completed')
 
 test('S45 after nine days offline a node reports only after two censuses', longTimeout, (t) => {
-  const world = fleet(80)
-  goOffline(world, 9 * DAY, isUp)
-  const sinceMs = world.nowMs
-  const release = world.release(2, fiveMinutePlan(80))
+  const host = fleet(80)
+  goOffline(host, 9 * DAY, isUp)
+  const sinceMs = host.nowMs
+  const release = host.release(2, fiveMinutePlan(80))
   const quietMs = 2 * HOUR - (sinceMs % HOUR)
-  world.run(quietMs - 1)
-  const first = [...enrolled(world, sinceMs).keys()]
+  host.run(quietMs - 1)
+  const first = [...enrolled(host, sinceMs).keys()]
   t.ok(first.length > 10, `${first.length} nodes that stayed online report at once`)
   t.ok(first.every((index) => index % 2 === 0))
-  const waiting = world.nodes.flatMap(({ decision }) => decision?.conditions ?? [])
+  const waiting = host.nodes.flatMap(({ decision }) => decision?.conditions ?? [])
   t.ok(
     waiting.some(({ ok, text }) => ok === false && text.startsWith('offline for more than a week'))
   )
   // The absence survives a daemon restart.
-  for (const node of world.nodes) node.memory = JSON.parse(JSON.stringify(node.memory))
-  world.run(12 * HOUR, isCompleted(world, release))
-  t.ok(isCompleted(world, release)(), 'the rollout completes')
-  const later = [...enrolled(world, sinceMs)].filter(([index]) => index % 2 === 1)
+  for (const node of host.nodes) node.memory = JSON.parse(JSON.stringify(node.memory))
+  host.run(12 * HOUR, isCompleted(host, release))
+  t.ok(isCompleted(host, release)(), 'the rollout completes')
+  const later = [...enrolled(host, sinceMs)].filter(([index]) => index % 2 === 1)
   t.ok(later.length > 0, `${later.length} returning nodes report later`)
   t.ok(later.every(([, afterMs]) => afterMs >= quietMs))
 })
 
 test('S45 nights, weekends and a first start do not count as absence', longTimeout, (t) => {
   for (const hours of [0, 14, 6 * 24]) {
-    const world = fleet(60)
-    goOffline(world, hours * HOUR)
-    const sinceMs = world.nowMs
-    const release = world.release(2, fiveMinutePlan(60))
-    world.run(HOUR, isCompleted(world, release))
-    t.ok(isCompleted(world, release)(), `${hours} hours: over after ${world.nowMs - sinceMs} ms`)
+    const host = fleet(60)
+    goOffline(host, hours * HOUR)
+    const sinceMs = host.nowMs
+    const release = host.release(2, fiveMinutePlan(60))
+    host.run(HOUR, isCompleted(host, release))
+    t.ok(isCompleted(host, release)(), `${hours} hours: over after ${host.nowMs - sinceMs} ms`)
   }
 })
 
 test('S45 a fleet that was offline for a month still completes a rollout', longTimeout, (t) => {
-  const world = fleet(60)
-  goOffline(world, 30 * DAY)
-  const release = world.release(2, fiveMinutePlan(60))
-  const sinceMs = world.nowMs
-  world.run(12 * HOUR, isCompleted(world, release))
-  t.ok(isCompleted(world, release)())
-  t.ok(Math.min(...enrolled(world, sinceMs).values()) > HOUR)
-  const next = world.release(3, fiveMinutePlan(60))
-  world.run(12 * HOUR, () => world.running(next) > 0)
-  goOffline(world, 30 * DAY)
-  world.run(12 * HOUR, isCompleted(world, next))
-  t.ok(isCompleted(world, next)(), 'also after an outage during a stage')
+  const host = fleet(60)
+  goOffline(host, 30 * DAY)
+  const release = host.release(2, fiveMinutePlan(60))
+  const sinceMs = host.nowMs
+  host.run(12 * HOUR, isCompleted(host, release))
+  t.ok(isCompleted(host, release)())
+  t.ok(Math.min(...enrolled(host, sinceMs).values()) > HOUR)
+  const next = host.release(3, fiveMinutePlan(60))
+  host.run(12 * HOUR, () => host.running(next) > 0)
+  goOffline(host, 30 * DAY)
+  host.run(12 * HOUR, isCompleted(host, next))
+  t.ok(isCompleted(host, next)(), 'also after an outage during a stage')
 })
 
 test('S45 in a small fleet a returning node reports immediately', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-  const world = new TestFleet({ nodes: 1 })
-  world.installed(world.release(1, policy))
-  world.run(MINUTE)
-  goOffline(world, 300 * DAY)
-  const release = world.release(2, policy)
-  world.run(HOUR)
-  t.is(world.running(release), 1)
-  t.is(enrolled(world, 0).size, 1)
+  const testFleet = new TestFleet({ nodes: 1 })
+  testFleet.installed(testFleet.release(1, policy))
+  testFleet.run(MINUTE)
+  goOffline(testFleet, 300 * DAY)
+  const release = testFleet.release(2, policy)
+  testFleet.run(HOUR)
+  t.is(testFleet.running(release), 1)
+  t.is(enrolled(testFleet, 0).size, 1)
 })

@@ -35,10 +35,10 @@ interface Fixture {
 
 /** Creates a fleet on the first release and publishes the second. */
 function setup(shadow: object, options: Partial<TestFleetOptions> = {}): Fixture {
-  const world = new TestFleet({ latencyMs: 1_000, nodes, ...options })
-  world.installed(world.release(1, policyWith({ policy: 'off' })))
-  world.run(MINUTE)
-  return { world, release: world.release(2, policyWith(shadow)) }
+  const fleet = new TestFleet({ latencyMs: 1_000, nodes, ...options })
+  fleet.installed(fleet.release(1, policyWith({ policy: 'off' })))
+  fleet.run(MINUTE)
+  return { world: fleet, release: fleet.release(2, policyWith(shadow)) }
 }
 
 const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
@@ -98,15 +98,15 @@ test('S115 if no node can run a shadow, a solo canary goes first', (t) => {
   t.is(phaseOf(world.nodes[0]), 'shadow', 'not before the wait is over')
   t.is(cutOver(fixture).length, 0)
   world.run(3 * MINUTE)
-  t.is(cutOver(fixture).length, 1, 'one alone, until it has reported')
+  t.is(cutOver(fixture).length, 1, 'only one node until it has reported')
   t.ok(shadowLine(fixture).startsWith('unchecked, no shadow passed: 0 passed'), shadowLine(fixture))
   world.run(20 * MINUTE)
   t.ok(cutOver(fixture).length > 1)
   t.ok(shadowLine(fixture).startsWith('unchecked'), 'still marked unchecked')
 })
 
-const tries = (world: TestFleet): number =>
-  world.nodes.reduce((all, { attempts }) => all + attempts.length, 0)
+const tries = (fleet: TestFleet): number =>
+  fleet.nodes.reduce((all, { attempts }) => all + attempts.length, 0)
 
 /** Makes a node go silent after upgrading. */
 function goSilent(node: TestFleetNode): 'good' {

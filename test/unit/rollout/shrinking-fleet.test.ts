@@ -22,20 +22,20 @@ const { policy } = readPolicyFile(
 )
 
 test('S63 losing 40 % of the fleet holds the rollout until the nodes return', (t) => {
-  const world = new TestFleet({ latencyMs: 10_000, nodes })
-  world.installed(world.release(1, policy))
-  world.run(MINUTE)
-  world.release(2, policy)
-  const reasons = (): readonly string[] => world.nodes[0]?.decision?.view.reasons ?? []
+  const fleet = new TestFleet({ latencyMs: 10_000, nodes })
+  fleet.installed(fleet.release(1, policy))
+  fleet.run(MINUTE)
+  fleet.release(2, policy)
+  const reasons = (): readonly string[] => fleet.nodes[0]?.decision?.view.reasons ?? []
   const isShrunk = (): boolean => reasons().some((text) => text.startsWith('the fleet has shrunk'))
-  world.run(3 * HOUR)
+  fleet.run(3 * HOUR)
   t.absent(isShrunk(), 'three quiet hours')
-  const gone = world.nodes.slice(-48)
+  const gone = fleet.nodes.slice(-48)
   for (const node of gone) node.mute = true
   // The nodes must miss two censuses, since the current one may be incomplete.
-  world.run(3 * HOUR, isShrunk)
+  fleet.run(3 * HOUR, isShrunk)
   t.ok(reasons().includes('the fleet has shrunk from 120 to 72 nodes'), reasons().join('; '))
   for (const node of gone) node.mute = false
-  world.run(2 * HOUR, () => !isShrunk())
+  fleet.run(2 * HOUR, () => !isShrunk())
   t.absent(isShrunk())
 })

@@ -13,26 +13,26 @@ function quickPlan(nodes: number): Policy {
 }
 
 /** The nodes that would upgrade now if the release were staged. */
-function wouldUpgrade(world: TestFleet, release: Bytes): readonly number[] {
-  return world.nodes.flatMap((node) => {
-    const input = world.inputOf(node)
-    const { act } = world.decide({ ...input, node: { ...input.node, staged: release } })
+function wouldUpgrade(fleet: TestFleet, release: Bytes): readonly number[] {
+  return fleet.nodes.flatMap((node) => {
+    const input = fleet.inputOf(node)
+    const { act } = fleet.decide({ ...input, node: { ...input.node, staged: release } })
     return act.tag === 'upgrade' ? [node.index] : []
   })
 }
 
 test('S112 two nodes never have their turn at once, even with slow downloads', (t) => {
-  const world = new TestFleet({ nodes: 4 })
-  world.installed(world.release(1, quickPlan(4)))
-  world.run(5 * SECOND)
-  const release = world.release(2, quickPlan(4))
+  const fleet = new TestFleet({ nodes: 4 })
+  fleet.installed(fleet.release(1, quickPlan(4)))
+  fleet.run(5 * SECOND)
+  const release = fleet.release(2, quickPlan(4))
   const went = new Set<number>()
   for (let i = 0; i < 250; i += 1) {
-    world.run(200, () => {
-      for (const node of world.nodes) node.staged = null
+    fleet.run(200, () => {
+      for (const node of fleet.nodes) node.staged = null
       return false
     })
-    const now = wouldUpgrade(world, release)
+    const now = wouldUpgrade(fleet, release)
     for (const index of now) went.add(index)
     if (now.length > 1) return t.fail(`${now.join(' and ')} after ${(i * 200) / SECOND} s`)
   }
@@ -41,21 +41,21 @@ test('S112 two nodes never have their turn at once, even with slow downloads', (
 
 test('S112 nodes whose last census showed no release keep their place in the order', (t) => {
   const alone = [0, 1, 2, 3, 4].filter((index) => {
-    const world = new TestFleet({ nodes: 5 })
-    world.run(2 * MINUTE)
-    t.is(world.pool.members(world.nowMs).length, 5)
-    for (const node of world.nodes) node.mute = true
-    world.installed(world.release(1, quickPlan(5)))
-    world.run(5 * SECOND)
+    const fleet = new TestFleet({ nodes: 5 })
+    fleet.run(2 * MINUTE)
+    t.is(fleet.pool.members(fleet.nowMs).length, 5)
+    for (const node of fleet.nodes) node.mute = true
+    fleet.installed(fleet.release(1, quickPlan(5)))
+    fleet.run(5 * SECOND)
     // One node learns of the release before the others have sent a new census.
-    for (const node of world.nodes) node.off = node.index !== index
-    const [node] = world.nodes.filter(({ off }) => !off)
+    for (const node of fleet.nodes) node.off = node.index !== index
+    const [node] = fleet.nodes.filter(({ off }) => !off)
     if (node === undefined) return false
     node.mute = false
-    world.release(2, quickPlan(5))
+    fleet.release(2, quickPlan(5))
     for (let i = 0; i < 14; i += 1) {
-      world.wake()
-      world.run(SECOND / 2)
+      fleet.wake()
+      fleet.run(SECOND / 2)
     }
     return node.attempts.length > 0
   })

@@ -25,11 +25,11 @@ function fleet(options: TestFleetOptions): {
   world: TestFleet
   first: ReturnType<TestFleet['release']>
 } {
-  const world = new TestFleet(options)
-  const first = world.release(1, quickPlan(options.nodes))
-  world.installed(first)
-  world.run(5 * SECOND)
-  return { world, first }
+  const testFleet = new TestFleet(options)
+  const first = testFleet.release(1, quickPlan(options.nodes))
+  testFleet.installed(first)
+  testFleet.run(5 * SECOND)
+  return { world: testFleet, first }
 }
 
 test('S112 twenty nodes upgrade singly, in pairs, then in quarters, without delay', (t) => {
@@ -197,7 +197,7 @@ test('a rollout never halts below 90 % coverage', (t) => {
   world.release(2, quickPlan(20))
   world.run(2 * MINUTE)
   t.alike(world.nodes[0]?.decision?.halted, [])
-  t.is(world.nodes[0]?.decision?.view.phase, 'stalled', 'but nothing new starts either')
+  t.is(world.nodes[0]?.decision?.view.phase, 'stalled', 'no new upgrade starts')
   t.is(world.nodes.filter(({ attempts }) => attempts.length > 0).length, 1)
 })
 
@@ -235,7 +235,11 @@ test('a first install takes the newest completed release and does not enrol', (t
   const fresh = world.addNode()
   fresh.nextMs = world.nowMs
   world.run(2 * SECOND)
-  t.is(toHex(fresh.running ?? new Uint8Array()), toHex(first), 'r1, not the one in its rollout')
+  t.is(
+    toHex(fresh.running ?? new Uint8Array()),
+    toHex(first),
+    'r1, not the release still rolling out'
+  )
   const enrolled = world.published.filter(
     ({ node, draft }) => node === fresh.index && draft.body.tag === 'enrol'
   )
@@ -243,14 +247,14 @@ test('a first install takes the newest completed release and does not enrol', (t
 })
 
 test('the very first release of a network installs everywhere without a rollout', (t) => {
-  const world = new TestFleet({ nodes: 3 })
-  const first = world.release(1, quickPlan(3))
-  world.run(2 * SECOND)
-  t.is(world.running(first), 3)
-  t.alike(world.nodes[0]?.decision?.completed, [first])
+  const testFleet = new TestFleet({ nodes: 3 })
+  const first = testFleet.release(1, quickPlan(3))
+  testFleet.run(2 * SECOND)
+  t.is(testFleet.running(first), 3)
+  t.alike(testFleet.nodes[0]?.decision?.completed, [first])
 })
 
-test('S46 after a halted release a fresh node takes the one before', (t) => {
+test('S46 after a halted release a new node installs the previous one', (t) => {
   const { world, first } = fleet({ nodes: 20, behaves: () => 'crash' })
   world.release(2, quickPlan(20))
   world.run(MINUTE)
@@ -263,7 +267,7 @@ test('S46 after a halted release a fresh node takes the one before', (t) => {
   t.is(fresh.decision?.halted.length, 1, 'learned from the majority of verdicts')
 })
 
-test('S45 S105 a node that was away follows the majority and upgrades', (t) => {
+test('S45 S105 a node that was offline follows the majority and upgrades', (t) => {
   const { world } = fleet({ nodes: 20 })
   const away = world.nodes[7]!
   away.off = true

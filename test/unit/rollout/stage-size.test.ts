@@ -11,21 +11,21 @@ import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 test('the stage size is known unless the census misses too many nodes', longTimeout, (t) => {
   const policy = compilePlan('short', { nodes: 100 })
-  const world = new TestFleet({ nodes: 100 })
-  world.installed(world.release(1, policy))
-  world.run(5 * MINUTE)
-  const rollout = world.pool.rollout(toHex(world.release(2, policy)))!
+  const fleet = new TestFleet({ nodes: 100 })
+  fleet.installed(fleet.release(1, policy))
+  fleet.run(5 * MINUTE)
+  const rollout = fleet.pool.rollout(toHex(fleet.release(2, policy)))!
   const { bands, lottery } = rollout
-  const at = { pool: world.pool, nowMs: world.nowMs }
+  const at = { pool: fleet.pool, nowMs: fleet.nowMs }
   const counts = bands.list.map(({ stage }) => countAssignedNodes(at, rollout, stage))
   const expected = bands.list.map(
     ({ stage }) =>
-      world.nodes.filter(
+      fleet.nodes.filter(
         ({ key }) =>
           armOf(bands, stage, { u: drawPosition(lottery.seed, key), who: 0, lag: 0 }) === 'treated'
       ).length
   )
-  t.is(world.pool.members(world.nowMs).length, 100, 'the census is complete')
+  t.is(fleet.pool.members(fleet.nowMs).length, 100, 'the census is complete')
   t.alike(counts, expected)
   const larger = { ...rollout, bands: { ...bands, nodes: 112 } }
   t.is(countAssignedNodes(at, larger, 1), null, 'a tenth of the fleet is missing')

@@ -35,11 +35,11 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 }
 
 function fleet(options: TestFleetOptions): { world: TestFleet; first: Bytes } {
-  const world = new TestFleet({ latencyMs: 10_000, ...options })
-  const first = world.release(1, quickPlan(options.nodes))
-  world.installed(first)
-  world.run(MINUTE)
-  return { world, first }
+  const testFleet = new TestFleet({ latencyMs: 10_000, ...options })
+  const first = testFleet.release(1, quickPlan(options.nodes))
+  testFleet.installed(first)
+  testFleet.run(MINUTE)
+  return { world: testFleet, first }
 }
 
 /** The first `count` starts succeed and all later ones crash. */
@@ -71,7 +71,7 @@ test('two hundred nodes widen stage by stage and complete, the hold-back last', 
   t.alike([...tags].toSorted(), ['census', 'enrol', 'outcome', 'verdict'])
 })
 
-test('S68 a crashing release is halted in its first stage and undone', (t) => {
+test('S68 a crashing release is halted in its first stage and rolled back', (t) => {
   const { world, first } = fleet({ nodes: 200, behaves: () => 'crash' })
   const release = world.release(2, quickPlan(200))
   world.run(HOUR)
@@ -130,7 +130,7 @@ test('S62 a stage does not advance without its quota of reports', (t) => {
   t.ok(world.running(release) < 30)
 })
 
-test('S69 a newer release waits; `supersedes` ends the live one where it is', (t) => {
+test('S69 a newer release waits; `supersedes` ends the active rollout at its current stage', (t) => {
   const { world } = fleet({ nodes: 200 })
   const second = world.release(2, quickPlan(200))
   world.run(10 * MINUTE)

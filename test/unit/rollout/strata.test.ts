@@ -54,32 +54,32 @@ test('strata are signed as label selectors, and invalid ones are rejected', (t) 
 })
 
 test('each stratum is counted separately, with unlabelled nodes in their own', longTimeout, (t) => {
-  const world = new TestFleet({ nodes: 60, latencyMs: 10_000 })
-  world.installed(world.release(1, read([])))
-  for (const node of world.nodes) {
+  const fleet = new TestFleet({ nodes: 60, latencyMs: 10_000 })
+  fleet.installed(fleet.release(1, read([])))
+  for (const node of fleet.nodes) {
     const site = ['a', 'b', 'c'][node.index % 3]
     node.self = { labels: site === 'c' ? {} : { site: site ?? '' } }
   }
-  world.run(MINUTE)
-  const release = world.release(2, read(['site = a', 'site = b']))
-  world.run(30 * MINUTE)
-  const { strata } = world.pool.fold(toHex(release))
+  fleet.run(MINUTE)
+  const release = fleet.release(2, read(['site = a', 'site = b']))
+  fleet.run(30 * MINUTE)
+  const { strata } = fleet.pool.fold(toHex(release))
   t.alike(
     strata.map(({ stratum }) => stratum >> 4),
     [0, 1, 2]
   )
   t.ok(strata.every(({ n }) => n >= 10 && n <= 20))
-  const enrolled = world.published.flatMap(({ node, draft: { body } }) =>
+  const enrolled = fleet.published.flatMap(({ node, draft: { body } }) =>
     body.tag === 'enrol' ? [{ node, part: body.enrol.stratum >> 4 }] : []
   )
   t.ok(enrolled.every(({ node, part }) => part === (node % 3 === 2 ? 0 : 1 + (node % 3))))
 })
 
 function strataFor(platforms: number): number | undefined {
-  const world = new TestFleet({ nodes: 1 })
+  const fleet = new TestFleet({ nodes: 1 })
   const artifacts = Array.from({ length: platforms }, (_, i) => makeArtifact(i + 1, `os-${i}`))
-  const id = world.release(1, read(['a = 1', 'a = 2', 'a = 3']), { artifacts })
-  return rolloutsOf(world.trustState).get(toHex(id))?.strata.length
+  const id = fleet.release(1, read(['a = 1', 'a = 2', 'a = 3']), { artifacts })
+  return rolloutsOf(fleet.trustState).get(toHex(id))?.strata.length
 }
 
 test('label strata are dropped if they do not fit in four bits with the platforms', (t) => {

@@ -34,12 +34,12 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 const beacons = { beacon: { members: [21, 22, 23], threshold: 1 } }
 
 function fleet(options: Partial<TestFleetOptions> = {}): { world: TestFleet; first: Bytes } {
-  const world = new TestFleet({ nodes: 100, latencyMs: 10_000, ...options })
-  const first = world.release(1, quickPlan(world.nodes.length))
-  world.installed(first)
-  if (options.roles?.beacon !== undefined) world.beacon(21, 1)
-  world.run(MINUTE)
-  return { world, first }
+  const testFleet = new TestFleet({ nodes: 100, latencyMs: 10_000, ...options })
+  const first = testFleet.release(1, quickPlan(testFleet.nodes.length))
+  testFleet.installed(first)
+  if (options.roles?.beacon !== undefined) testFleet.beacon(21, 1)
+  testFleet.run(MINUTE)
+  return { world: testFleet, first }
 }
 
 const runOf = (node: TestFleetNode | undefined, release: Bytes) => node?.memory.runs[toHex(release)]
@@ -54,20 +54,20 @@ function conditionOf(
 }
 
 /** A node that has not switched yet. */
-function waitingNode(world: TestFleet, release: Bytes): TestFleetNode {
+function waitingNode(testFleet: TestFleet, release: Bytes): TestFleetNode {
   const hex = toHex(release)
-  return world.nodes.find(({ running }) => running === null || toHex(running) !== hex)!
+  return testFleet.nodes.find(({ running }) => running === null || toHex(running) !== hex)!
 }
 
 /** Runs until the first stage is baking on every node. */
-function runUntilBaking(world: TestFleet, release: Bytes): void {
-  world.run(2 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'baking'))
-  if (stageOf(world.nodes[0]) !== 1) throw new Error(`${phaseOf(world.nodes[0])}`)
-  if (world.running(release) === 0) throw new Error('no node upgraded')
+function runUntilBaking(testFleet: TestFleet, release: Bytes): void {
+  testFleet.run(2 * HOUR, () => testFleet.nodes.every((node) => phaseOf(node) === 'baking'))
+  if (stageOf(testFleet.nodes[0]) !== 1) throw new Error(`${phaseOf(testFleet.nodes[0])}`)
+  if (testFleet.running(release) === 0) throw new Error('no node upgraded')
 }
 
-const isCompleted = (world: TestFleet) => () =>
-  world.nodes.every((node) => phaseOf(node) === 'completed')
+const isCompleted = (testFleet: TestFleet) => () =>
+  testFleet.nodes.every((node) => phaseOf(node) === 'completed')
 
 test('S104 a brake suspends a stage without stalling, and the bake then restarts', (t) => {
   const { world } = fleet()
@@ -88,7 +88,7 @@ test('S104 a brake suspends a stage without stalling, and the bake then restarts
   t.is(conditionOf(node, 'brake')?.text, 'no brake')
   t.is(runOf(node, release)?.bakeMs, endMs, 'the bake counts from its end')
   world.run(endMs + 8 * MINUTE - 1 - world.nowMs)
-  t.is(stageOf(node), 1, 'a whole bake more')
+  t.is(stageOf(node), 1, 'one more full bake')
   world.run(MINUTE)
   t.is(stageOf(node), 2)
   world.run(6 * HOUR, isCompleted(world))
@@ -176,7 +176,7 @@ test('S37 stale beacons pause the bake, and the next beacon resumes it', (t) => 
   t.is(world.running(release), upgraded, 'no upgrades')
   t.is(stageOf(node), 1)
   t.is(conditionOf(node, 'trust')?.code, 'STALE')
-  t.is(phaseOf(node), 'hold', 'and not stalled')
+  t.is(phaseOf(node), 'hold', 'the rollout is not stalled')
   world.beacon(21, 3)
   const backMs = world.nowMs
   world.run(SECOND)
@@ -198,7 +198,7 @@ test('S37 a first install proceeds when stale but not when frozen', (t) => {
   t.is(frozen.act.tag, 'wait', 'frozen')
   t.is(frozen.conditions.find(({ ok }) => ok === false)?.code, 'FROZEN')
   world.beacon(21, 2)
-  t.is(world.step(fresh).act.tag, 'upgrade', 'one newer beacon ends it')
+  t.is(world.step(fresh).act.tag, 'upgrade', 'a newer beacon ends the suspension')
 })
 
 test('S39 S40 upgrades stop when most beacons name unavailable statements', (t) => {

@@ -21,19 +21,19 @@ function plan(overrides: object = {}) {
 }
 
 function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
-  const world = new TestFleet({ nodes: 80, latencyMs: 10_000, lags })
-  world.installed(world.release(1, plan()))
-  world.run(MINUTE)
-  const release = world.release(2, plan(overrides))
+  const testFleet = new TestFleet({ nodes: 80, latencyMs: 10_000, lags })
+  testFleet.installed(testFleet.release(1, plan()))
+  testFleet.run(MINUTE)
+  const release = testFleet.release(2, plan(overrides))
   const first = new Map<number, number>()
-  world.run(2 * DAY, () => {
-    for (const { index, memory } of world.nodes) {
+  testFleet.run(2 * DAY, () => {
+    for (const { index, memory } of testFleet.nodes) {
       const enrolment = memory.runs[toHex(release)]?.mine.find(({ arm }) => arm === 'treated')
       if (enrolment !== undefined && !first.has(index)) first.set(index, enrolment.stage)
     }
-    return world.running(release) === 80
+    return testFleet.running(release) === 80
   })
-  return { done: world.running(release), first }
+  return { done: testFleet.running(release), first }
 }
 
 test('arm sizes depend on the tier distribution', (t) => {

@@ -28,11 +28,11 @@ interface Fixture {
 
 /** Five nodes with a vote each run the first release; the second one asks for their votes. */
 function setup(terms: object = { votes }, options: Partial<TestFleetOptions> = {}): Fixture {
-  const world = new TestFleet({ nodes: 0, ...options })
-  for (let i = 0; i < 5; i++) world.addNode({ mayVote: true, operator: `o${i % 2}` })
-  world.installed(world.release(1, policy({})))
-  world.run(5 * SECOND)
-  return { world, release: world.release(2, policy(terms)) }
+  const fleet = new TestFleet({ nodes: 0, ...options })
+  for (let i = 0; i < 5; i++) fleet.addNode({ mayVote: true, operator: `o${i % 2}` })
+  fleet.installed(fleet.release(1, policy({})))
+  fleet.run(5 * SECOND)
+  return { world: fleet, release: fleet.release(2, policy(terms)) }
 }
 
 type Choice = Vote['choice']
@@ -136,7 +136,7 @@ test('S60 only established members with voting rights count, once each', (t) => 
   t.alike([yes, no], [0, 0], 'conflicting votes cancel out')
   const late = world.pool.votes(hex)!.endMs + 2 * SECOND
   world.nowMs = late
-  t.is(world.deliver(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'it has closed')
+  t.is(world.deliver(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'the vote has closed')
   t.is(
     world.deliver(ballot(fixture, b!, 1, { seq: 17 })),
     'ignored',
@@ -145,18 +145,18 @@ test('S60 only established members with voting rights count, once each', (t) => 
 })
 
 test('S60 with five voting operators, each is capped at a fifth', (t) => {
-  const world = new TestFleet({ nodes: 0 })
+  const fleet = new TestFleet({ nodes: 0 })
   for (let i = 0; i < 14; i++) {
-    world.addNode({ mayVote: true, operator: i < 10 ? 'big' : `small${i}` })
+    fleet.addNode({ mayVote: true, operator: i < 10 ? 'big' : `small${i}` })
   }
-  world.installed(world.release(1, policy({})))
-  const release = world.release(2, policy({ votes: { ...votes, of: 20 } }))
-  const fixture = { world, release }
+  fleet.installed(fleet.release(1, policy({})))
+  const release = fleet.release(2, policy({ votes: { ...votes, of: 20 } }))
+  const fixture = { world: fleet, release }
   const hex = toHex(release)
-  for (const node of world.nodes.slice(0, 13)) world.deliver(ballot(fixture, node, 1))
-  t.is(world.pool.votes(hex)?.yes, 13, 'four operators')
-  world.deliver(ballot(fixture, world.nodes[13]!, -1))
-  const counted = world.pool.votes(hex)!
+  for (const node of fleet.nodes.slice(0, 13)) fleet.deliver(ballot(fixture, node, 1))
+  t.is(fleet.pool.votes(hex)?.yes, 13, 'four operators')
+  fleet.deliver(ballot(fixture, fleet.nodes[13]!, -1))
+  const counted = fleet.pool.votes(hex)!
   t.alike([counted.yes, counted.no], [4 + 3, 1], 'the fifth')
 })
 

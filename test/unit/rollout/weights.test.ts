@@ -31,9 +31,9 @@ const plan = readPolicyFile(
 ).policy
 
 function rolloutOf(): Rollout {
-  const world = new TestFleet({ nodes: 1 })
-  const id = world.release(1, compilePlan('standard', { nodes: 400 }))
-  const rollout = rolloutsOf(world.trustState).get(toHex(id))
+  const fleet = new TestFleet({ nodes: 1 })
+  const id = fleet.release(1, compilePlan('standard', { nodes: 400 }))
+  const rollout = rolloutsOf(fleet.trustState).get(toHex(id))
   if (rollout === undefined) throw new Error('a release has a rollout')
   return rollout
 }
@@ -103,14 +103,14 @@ test('equal weights defer no node, and input order does not matter', (t) => {
 
 test('nodes with half of the fleet weight are deferred and report the reason', longTimeout, (t) => {
   const weights = Array.from({ length: 20 }, (_, i) => (i === 5 ? 19 : 1))
-  const world = new TestFleet({ nodes: 80, latencyMs: 10_000, weights })
-  world.installed(world.release(1, plan))
-  world.run(MINUTE)
-  const release = world.release(2, plan)
-  const heavies = world.nodes.filter(({ index }) => index % 20 === 5)
+  const fleet = new TestFleet({ nodes: 80, latencyMs: 10_000, weights })
+  fleet.installed(fleet.release(1, plan))
+  fleet.run(MINUTE)
+  const release = fleet.release(2, plan)
+  const heavies = fleet.nodes.filter(({ index }) => index % 20 === 5)
   const texts = new Map<number, string>()
   const stages = new Map<number, number>()
-  world.run(2 * DAY, () => {
+  fleet.run(2 * DAY, () => {
     for (const { index, decision, attempts } of heavies) {
       const line = decision?.conditions.find(({ id }) => id === 'weight')
       if (line?.ok === false) texts.set(index, line.text)
@@ -118,10 +118,10 @@ test('nodes with half of the fleet weight are deferred and report the reason', l
       if (hasStarted)
         stages.set(index, decision?.view.phase === 'completed' ? 5 : decision!.view.stage)
     }
-    return world.running(release) === 80
+    return fleet.running(release) === 80
   })
-  t.is(world.running(release), 80, 'all nodes upgrade')
-  const deferred = world.pool.heldByWeight(toHex(release))
+  t.is(fleet.running(release), 80, 'all nodes upgrade')
+  const deferred = fleet.pool.heldByWeight(toHex(release))
   t.ok(deferred.size > 0, 'the draw put some of them too early')
   for (const { index, hex } of heavies) {
     const stage = deferred.get(hex)

@@ -4,7 +4,7 @@ import { HOUR, PPM } from '../../../lib/base/units.ts'
 import { simEpochMs } from '../../../lib/sim/network.ts'
 import { longTimeout, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
 
-test('S45 a whole fleet back from a month away reports after two censuses', longTimeout, (t) => {
+test('S45 a fleet that was offline for a month reports after two censuses', longTimeout, (t) => {
   const seed = seedFor(3)
   const enrolled: number[] = []
   const nodes = 300

@@ -11,15 +11,15 @@ import { idOf } from '../../support/statements.ts'
 
 const silent = (): void => {}
 const raw = { format: 'raw' } as const
-const dice = realRandom()
+const random = realRandom()
 const release = toZ32(idOf(1))
 
 test('a subscription keeps its key across a restart', async (t) => {
   const disk = new MemoryDisk()
-  const first = await openIdentity({ disk, random: dice, nowMs: 0 }, 'home', raw)
-  const second = await openIdentity({ disk: disk.fork(), random: dice, nowMs: 0 }, 'home', raw)
+  const first = await openIdentity({ disk, random, nowMs: 0 }, 'home', raw)
+  const second = await openIdentity({ disk: disk.fork(), random, nowMs: 0 }, 'home', raw)
   t.ok(equal(first.pair.key, second.pair.key), 'the same key')
-  const other = await openIdentity({ disk: new MemoryDisk(), random: dice, nowMs: 0 }, 'home', raw)
+  const other = await openIdentity({ disk: new MemoryDisk(), random, nowMs: 0 }, 'home', raw)
   t.absent(equal(first.pair.key, other.pair.key), 'another home gets a different key')
 })
 
@@ -27,7 +27,7 @@ test('a key file of the wrong length is rejected and left intact', async (t) => 
   const disk = new MemoryDisk()
   await disk.writeDurable('home/node.key', fromText('short'))
   await t.exception(
-    openIdentity({ disk, random: dice, nowMs: 0 }, 'home', raw),
+    openIdentity({ disk, random, nowMs: 0 }, 'home', raw),
     /CONFIG_INVALID|has 5 bytes/
   )
   t.is(toText((await disk.read('home/node.key'))!), 'short')

@@ -138,9 +138,9 @@ function ids(list: readonly { readonly id: Uint8Array }[]): string {
 }
 
 /** Serializes a trust state, ignoring insertion order. */
-function snapshot(believed: TrustState): string {
-  const { trust, trusts, fork, adopted, releases, controls, eras, revokes, lifted } = believed
-  const held = [...believed.held]
+function snapshot(trustState: TrustState): string {
+  const { trust, trusts, fork, adopted, releases, controls, eras, revokes, lifted } = trustState
+  const stored = [...trustState.held]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([hex, item]) => {
       const { signers } = item.parsed.known
@@ -150,8 +150,8 @@ function snapshot(believed: TrustState): string {
     `${trust === null ? '-' : ids([trust])} ${adopted === null ? '-' : ids([adopted])}`,
     ...[trusts, fork, releases, controls, eras, revokes].map(ids),
     [...lifted].toSorted().join(' '),
-    toHex(authorityDigest(believed)),
-    ...held
+    toHex(authorityDigest(trustState)),
+    ...stored
   ].join('\n')
 }
 
@@ -166,16 +166,16 @@ test('incremental admission matches full derivation at every step', (t) => {
   const tags = new Set<string>()
   assert(
     property(shuffledSubarray(places), (order) => {
-      let believed = start()
+      let trustState = start()
       for (const place of order) {
-        const verdict = admit(believed, deliveries[place]!, testNowMs)
+        const verdict = admit(trustState, deliveries[place]!, testNowMs)
         tags.add('code' in verdict ? `${verdict.tag} ${verdict.code}` : verdict.tag)
         if (!('trustState' in verdict) || verdict.trustState === null) continue
-        believed = verdict.trustState
+        trustState = verdict.trustState
         steps++
-        const whole = snapshot(deriveTrustState(toStateInput(believed)))
-        if (snapshot(believed) !== whole) {
-          throw new Error(`after ${place}:\n${snapshot(believed)}\n---\n${whole}`)
+        const whole = snapshot(deriveTrustState(toStateInput(trustState)))
+        if (snapshot(trustState) !== whole) {
+          throw new Error(`after ${place}:\n${snapshot(trustState)}\n---\n${whole}`)
         }
       }
     }),
@@ -212,20 +212,20 @@ test('the result is independent of batch size', (t) => {
 })
 
 function inBatches(order: readonly number[], size: number): TrustState {
-  let believed = start()
+  let trustState = start()
   for (let at = 0; at < order.length; at += size) {
-    const admission = new Admission(believed)
+    const admission = new Admission(trustState)
     for (const place of order.slice(at, at + size)) admission.take(deliveries[place]!, testNowMs)
-    believed = admission.finish()
+    trustState = admission.finish()
   }
-  return believed
+  return trustState
 }
 
 test('admission does not mutate earlier states', (t) => {
   const before = start()
   const was = snapshot(before)
   const admission = new Admission(before)
-  t.is(admission.finish(), before, 'nothing taken, nothing new')
+  t.is(admission.finish(), before, 'unchanged when nothing is admitted')
   admission.take(deliveries[0]!, testNowMs)
   const between = admission.finish()
   const text = snapshot(between)

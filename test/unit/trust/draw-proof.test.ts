@@ -35,16 +35,16 @@ const entries = [drawEntry(bare, 1, anchors[0]!, 5), drawEntry(bare, 2, anchors[
 const drawn = { ...bare, entries }
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((believed, statement) => {
-    const verdict = admit(believed, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
+  return statements.reduce((trustState, statement) => {
+    const verdict = admit(trustState, statement, testNowMs)
+    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
   }, emptyTrustState(network.id))
 }
 
 test('a draw proof can be verified with hashes alone', (t) => {
-  const believed = after(network.first, drawn)
-  const known = findHeldRelease(believed, idOfStatement(bare))!
-  const proof = drawProof(believed, known)!
+  const trustState = after(network.first, drawn)
+  const known = findHeldRelease(trustState, idOfStatement(bare))!
+  const proof = drawProof(trustState, known)!
   t.alike(proof.seed, releaseSeed(known))
   t.alike(
     proof.named.map(({ key }) => key),
@@ -60,7 +60,7 @@ test('a draw proof can be verified with hashes alone', (t) => {
       node = drawHash('draw-node', isRight ? [sibling, node] : [node, sibling])
     }
     t.alike(node, root)
-    const anchor = anchors.find((one) => equal(one.key, key))!
+    const anchor = anchors.find((item) => equal(item.key, key))!
     t.alike(root, anchor.root, 'the root that the trust lists')
   }
   t.alike(
@@ -74,13 +74,13 @@ test('a draw proof can be verified with hashes alone', (t) => {
 
 test('a proof requires drawers and all their values', (t) => {
   const plain = signRelease(network.id, makeRelease(network.id))
-  const believed = after(network.first, plain, signed(bare, [1, 2]))
-  const known = findHeldRelease(believed, idOfStatement(plain))!
-  t.is(drawProof(believed, known), null)
+  const trustState = after(network.first, plain, signed(bare, [1, 2]))
+  const known = findHeldRelease(trustState, idOfStatement(plain))!
+  t.is(drawProof(trustState, known), null)
   t.alike(releaseSeed(known), deriveSeed(known.id, []))
-  const waiting = findHeldRelease(believed, idOfStatement(bare))!
+  const waiting = findHeldRelease(trustState, idOfStatement(bare))!
   try {
-    drawProof(believed, waiting)
+    drawProof(trustState, waiting)
     t.fail('a value is missing')
   } catch (error) {
     t.ok(isOtaError(error, 'DRAW_INCOMPLETE'))
@@ -92,9 +92,9 @@ test('rotating anchors does not change an existing draw', (t) => {
   const other = [makeAnchor(1), makeAnchor(3)]
   const roles = { draw: { members: [1, 3] } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles, anchors: other }), [1, 2])
-  const believed = after(network.first, drawn, second)
-  t.is(believed.trust?.body.version, 2)
-  const known = findHeldRelease(believed, idOfStatement(bare))!
-  t.alike(drawProof(believed, known), drawProof(before, known))
+  const trustState = after(network.first, drawn, second)
+  t.is(trustState.trust?.body.version, 2)
+  const known = findHeldRelease(trustState, idOfStatement(bare))!
+  t.alike(drawProof(trustState, known), drawProof(before, known))
   t.absent(equal(keyOf(3), drawers[0]!))
 })

@@ -57,7 +57,7 @@ test('a proof is the value and its twelve siblings, leaf level first', (t) => {
   t.is(toHex(hash([proof])), 'b4be8784894d1339be9bd6c3b4989d985db07c51e5eb2e918a7599fca4476d82')
 })
 
-test('S100 a draw value counts only for its own key, number and root', (t) => {
+test('S100 a draw value is valid only for its own key, number and root', (t) => {
   const proof = proofAt(anchor1, 7)
   const claim = { key: key1, root: anchor1.root, first: 0, drawNumber: 7 }
   t.alike(checkProof(proof, claim), value(anchor1, 7))
@@ -70,7 +70,7 @@ test('S100 a draw value counts only for its own key, number and root', (t) => {
   t.is(checkProof(proof, { ...claim, key: key2 }), null, 'another key')
   t.is(checkProof(proof, { ...claim, root: anchor2.root }), null, 'another root')
   t.is(checkProof(proof, { ...claim, first: 8 }), null, 'before the first')
-  t.is(checkProof(proof, { ...claim, drawNumber: 4_096 }), null, 'behind the last')
+  t.is(checkProof(proof, { ...claim, drawNumber: 4_096 }), null, 'after the last')
   t.is(checkProof(proof.subarray(0, 415), claim), null, 'too short')
   for (let at = 0; at < proof.byteLength; at++) {
     const changed = proof.slice()
@@ -99,7 +99,7 @@ test('the seed is over the release and exactly the named values, in key order', 
   ])
 })
 
-test('places drawn from a seed are the published ones', (t) => {
+test('positions drawn from a seed match the published vectors', (t) => {
   const none = deriveSeed(release, [])
   const cohort = [0, 1, 2].map((n) => draw64('cohort', [none, nodeKey(n)]).toString(16))
   t.alike(cohort, ['92a74fc35e01d06c', '9d7929e5dc623247', '1cd53e16001f9984'])

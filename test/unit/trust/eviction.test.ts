@@ -97,14 +97,14 @@ function withoutEviction(before: TrustState, all: readonly Statement[]): TrustSt
 
 test('evicts the oldest releases without changing the digest', (t) => {
   const all = releases(400)
-  const believed = admitAll(start, all)
-  t.is(believed.held.size, authoritySetMax)
-  t.ok(all.slice(-releasesKeptMax).every((item) => holds(believed, item)))
-  t.absent(holds(believed, all[0]!))
-  t.alike(authorityDigest(believed), authorityDigest(withoutEviction(start, all)))
-  const again = admit(believed, all[0]!, testNowMs)
+  const trustState = admitAll(start, all)
+  t.is(trustState.held.size, authoritySetMax)
+  t.ok(all.slice(-releasesKeptMax).every((item) => holds(trustState, item)))
+  t.absent(holds(trustState, all[0]!))
+  t.alike(authorityDigest(trustState), authorityDigest(withoutEviction(start, all)))
+  const again = admit(trustState, all[0]!, testNowMs)
   t.is(again.tag === 'refused' && again.code, 'OVER_LIMIT', 'an evicted release is refused')
-  t.is(admitAll(start, all.slice(0, 255)).held.size, 256, 'below the bound nothing is forgotten')
+  t.is(admitAll(start, all.slice(0, 255)).held.size, 256, 'nothing is evicted below the limit')
 })
 
 test('a flood never evicts a pause, abort, floor or trust', (t) => {
@@ -152,8 +152,8 @@ test('a flood never evicts a pause, abort, floor or trust', (t) => {
   )
 })
 
-function stops(believed: TrustState, release: Bytes): readonly string[] {
-  const { paused, aborted } = refusals(believed, release)
+function stops(trustState: TrustState, release: Bytes): readonly string[] {
+  const { paused, aborted } = refusals(trustState, release)
   return [...paused, ...aborted].map(toHex)
 }
 
@@ -170,17 +170,20 @@ test('S65 replaying an evicted, lifted pause has no effect', (t) => {
   const lifts = pauses.map(idOfStatement).toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1))
   const resume = controlOf(release, { action: 'resume', resume: 1, lifts })
   const before = admitAll(start, [target, ...pauses, resume])
-  const believed = admitAll(before, releases(400, 10))
+  const trustState = admitAll(before, releases(400, 10))
   t.ok(
-    pauses.every((item) => !holds(believed, item)),
-    'they made place'
+    pauses.every((item) => !holds(trustState, item)),
+    'they were evicted'
   )
-  t.ok(holds(believed, resume) && holds(believed, target), 'the resume and its release are kept')
-  const replayed = admitAll(believed, pauses)
+  t.ok(
+    holds(trustState, resume) && holds(trustState, target),
+    'the resume and its release are kept'
+  )
+  const replayed = admitAll(trustState, pauses)
   t.is(refusals(replayed, release).paused.length, 0)
   t.ok(isLifted(replayed, idOfStatement(pauses[0]!)))
   t.is(resumeNumber(replayed, release), 1)
-  t.alike(authorityDigest(replayed), authorityDigest(believed))
+  t.alike(authorityDigest(replayed), authorityDigest(trustState))
 })
 
 test('a release in use is never evicted', (t) => {
@@ -195,10 +198,10 @@ test('a release in use is never evicted', (t) => {
 
 test('conflicting releases are kept as proof', (t) => {
   const twins = Array.from({ length: 400 }, (_, index) => twinOf(index))
-  const believed = admitAll(start, twins)
-  t.is(believed.held.size, authoritySetMax)
-  t.ok(admittedReleases(believed, 'stable').length >= 2)
-  t.alike(authorityDigest(believed), authorityDigest(withoutEviction(start, twins)))
+  const trustState = admitAll(start, twins)
+  t.is(trustState.held.size, authoritySetMax)
+  t.ok(admittedReleases(trustState, 'stable').length >= 2)
+  t.alike(authorityDigest(trustState), authorityDigest(withoutEviction(start, twins)))
 })
 
 test('stolen old keys exhaust only the abort quota of their own trust', (t) => {
@@ -214,7 +217,7 @@ test('stolen old keys exhaust only the abort quota of their own trust', (t) => {
   t.is(rulings.filter(({ tag }) => tag === 'admitted').length, permanentStatementsMax - 1)
   const last = rulings.at(-1)!
   t.is(last.tag === 'refused' && last.code, 'OVER_LIMIT')
-  t.ok(holds(trustState, genuine), 'first come stays')
+  t.ok(holds(trustState, genuine), 'the earliest arrivals are kept')
   const head = headUnder(2, idOfStatement(next))
   const honest = signControl(
     id,
@@ -232,7 +235,7 @@ test('stolen old keys exhaust only the abort quota of their own trust', (t) => {
   t.is(
     admitBatch(crowded, [genuine, honest]).rulings[1]!.tag,
     'admitted',
-    'an enrol key fills its own'
+    'an enrol key fills only its own quota'
   )
 })
 
@@ -252,7 +255,7 @@ test('rejects a ninth channel and keeps the first eight', (t) => {
   }
 })
 
-test('S17 of a forked trust a few rivals are kept, the rest are refused', (t) => {
+test('S17 only a few conflicting versions of a forked trust are kept', (t) => {
   const rivals = Array.from({ length: trustForksMax + 4 }, (_, index) =>
     signTrust(
       id,

@@ -61,13 +61,13 @@ test('the derived key is wiped after sealing, opening or failing', async (t) => 
   const refused = await wipedBy(async () => {
     t.is(await openSecret(box, Uint8Array.of(1), options), null)
   })
-  t.is(refused.length, 2, 'the key, and the place the secret would have had')
+  t.is(refused.length, 2, 'the key and the buffer allocated for the secret')
   const failed = await wipedBy(async () => {
     const broken = { ...options, nonce: Uint8Array.of(1) }
     const tried = await Promise.allSettled([sealSecret(secret, passphrase, broken)])
     t.is(tried[0].status, 'rejected')
   })
-  t.is(failed.length, 1, 'a seal that fails leaves no key either')
+  t.is(failed.length, 1, 'a failed seal also wipes the key')
 })
 
 test('building an anchor wipes copies of its secret and unrevealed values', async (t) => {
@@ -79,9 +79,9 @@ test('building an anchor wipes copies of its secret and unrevealed values', asyn
   })
   t.alike(anchor.root, root)
   const value = proofAt(anchor, 7).subarray(0, 32)
-  t.is(seen.filter((bytes) => contains(bytes, secret)).length, 4_096, 'each place it was laid out')
+  t.is(seen.filter((bytes) => contains(bytes, secret)).length, 4_096, 'every buffer that held it')
   t.is(seen.filter((bytes) => equal(bytes, value)).length, 1, 'the value itself')
-  t.is(seen.filter((bytes) => contains(bytes, value)).length, 2, 'and where it was hashed')
+  t.is(seen.filter((bytes) => contains(bytes, value)).length, 2, 'the hash input buffer')
   const proving = await wipedBy(() => proofAt(anchor, 9))
   t.ok(proving.some((bytes) => contains(bytes, secret)))
   wipe(own)

@@ -23,9 +23,9 @@ const network = foundNetwork()
 const empty = emptyTrustState(network.id)
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((believed, statement) => {
-    const verdict = admit(believed, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
+  return statements.reduce((trustState, statement) => {
+    const verdict = admit(trustState, statement, testNowMs)
+    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
   }, empty)
 }
 

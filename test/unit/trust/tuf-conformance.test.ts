@@ -38,9 +38,9 @@ function trustOf(version: number, spec: TrustSpec = {}): Trust {
 }
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((believed, statement) => {
-    const verdict = admit(believed, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
+  return statements.reduce((trustState, statement) => {
+    const verdict = admit(trustState, statement, testNowMs)
+    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
   }, emptyTrustState(network.id))
 }
 
@@ -58,11 +58,11 @@ function walkingChain(length: number, spec: TrustSpec = {}): readonly Statement[
 test('test_root_expired: intermediates that have expired are walked through', (t) => {
   const old = walkingChain(4, { expiresMs: testNowMs - DAY })
   const [newest] = walkingChain(5).slice(-1)
-  const believed = after(network.first, ...old)
-  t.is(believed.trust?.body.version, 5)
-  t.ok(isTrustExpired(believed, testNowMs), 'the latest trust has expired')
+  const trustState = after(network.first, ...old)
+  t.is(trustState.trust?.body.version, 5)
+  t.ok(isTrustExpired(trustState, testNowMs), 'the latest trust has expired')
   t.absent(isTrustExpired(after(network.first, ...old, newest!), testNowMs))
-  t.absent(isTrustExpired(believed, testNowMs - 2 * DAY), 'by the clock that is handed in')
+  t.absent(isTrustExpired(trustState, testNowMs - 2 * DAY), 'according to the injected clock')
 })
 
 test('test_expired_local_root: an expired trust still leads to the next', async (t) => {
@@ -97,7 +97,7 @@ test('test_targets_fast_forward_recovery: a raised epoch undoes 999999.0.0', asy
   t.is(admittedReleases(node.authority.trustState, 'stable').length, 1)
 })
 
-test('test_targets_fast_forward_recovery: without a raise the numbering goes on', async (t) => {
+test('test_targets_fast_forward_recovery: numbering continues if the epoch is not raised', async (t) => {
   const node = await nodeOf(network)
   const stolen = makeRelease(network.id, { seq: 2 ** 32 - 1 })
   await node.take(signRelease(network.id, stolen))
@@ -116,7 +116,7 @@ test('test_targets_404: progress before a gap is kept', async (t) => {
   t.is(verdictText(await node.take(chain[3]!)), 'refused TRUST_GAP', 'version 4 is missing')
   t.is(node.authority.trustState.trust?.body.version, 3)
   const again = await node.restart()
-  t.is(again.authority.trustState.trust?.body.version, 3, 'also after a restart')
+  t.is(again.authority.trustState.trust?.body.version, 3, 'unchanged after a restart')
   await again.take(chain[2]!, chain[3]!)
   t.is(again.authority.trustState.trust?.body.version, 5)
 })
@@ -127,10 +127,10 @@ test('test_cached_role_is_verified_against_current_delegator: permission is reco
   t.is(before.releases.length, 1)
   const roles = { release: { members: [2, 31, 32], threshold: 2 } }
   const second = signTrust(network.id, trustOf(2, { roles }), [1, 2])
-  const believed = after(network.first, release, second)
-  t.is(believed.releases.length, 0)
-  const held = believed.held.get(toHex(idOfStatement(release)))!.parsed
-  t.alike(held.tag === 'release' && permission(believed, held.known), {
+  const trustState = after(network.first, release, second)
+  t.is(trustState.releases.length, 0)
+  const stored = trustState.held.get(toHex(idOfStatement(release)))!.parsed
+  t.alike(stored.tag === 'release' && permission(trustState, stored.known), {
     have: 1,
     need: 2,
     signers: ['p2']
@@ -139,11 +139,11 @@ test('test_cached_role_is_verified_against_current_delegator: permission is reco
 
 test('unlisted delegate: only listed builders have the build role', (t) => {
   const roles = { build: { members: [61, 62], threshold: 2 } }
-  const believed = after(network.first, signTrust(network.id, trustOf(2, { roles }), [1, 2]))
-  const { body } = believed.trust!
+  const trustState = after(network.first, signTrust(network.id, trustOf(2, { roles }), [1, 2]))
+  const { body } = trustState.trust!
   t.ok(hasKey(body, 'build', keyOf(61)))
   t.absent(hasKey(body, 'build', keyOf(63)))
-  t.absent(hasKey(body, 'build', keyOf(1)), 'a releaser is no builder by that')
+  t.absent(hasKey(body, 'build', keyOf(1)), 'the release role does not imply the build role')
 })
 
 test('revoked delegate: a builder that the next trust drops is unlisted again', (t) => {
@@ -158,11 +158,11 @@ test('revoked delegate: a builder that the next trust drops is unlisted again', 
 })
 
 test('unlisted delegate: rejects unauthorized and future-dated memberships', (t) => {
-  const believed = after(network.first)
+  const trustState = after(network.first)
   const good = makeMembership({ network: network.id, slot: 1, node: 1 })
-  t.is(verifyMembership(believed, good, testNowMs).tag, 'seat')
+  t.is(verifyMembership(trustState, good, testNowMs).tag, 'seat')
   const unlisted = makeMembership({ network: network.id, slot: 1, node: 1, enroller: 5 })
-  const verdict = verifyMembership(believed, unlisted, testNowMs)
+  const verdict = verifyMembership(trustState, unlisted, testNowMs)
   t.is(verdict.tag === 'refused' && verdict.code, 'NOT_ELIGIBLE')
   const beyond = makeMembership({
     network: network.id,
@@ -171,8 +171,12 @@ test('unlisted delegate: rejects unauthorized and future-dated memberships', (t)
     inviteFields: { slots: 4 },
     certificateFields: { issuedMs: testNowMs + DAY }
   })
-  const ahead = verifyMembership(believed, beyond, testNowMs)
-  t.is(ahead.tag === 'refused' && ahead.code, 'CLOCK_SKEW', 'dated ahead it counts not yet')
+  const ahead = verifyMembership(trustState, beyond, testNowMs)
+  t.is(
+    ahead.tag === 'refused' && ahead.code,
+    'CLOCK_SKEW',
+    'not valid yet when dated in the future'
+  )
 })
 
 test('revoked delegate: revoke ends a slot, an invite, or all of an enroller', async (t) => {
@@ -207,7 +211,7 @@ test('test_faketime: only a current quorum advances the signed date', (t) => {
   const dated = makeRelease(network.id, { head: headUnder(1, network.id, testNowMs + 9 * DAY) })
   t.is(signedDateMs(after(network.first)), network.trust.issuedMs)
   const short = signRelease(network.id, dated, [1])
-  t.is(signedDateMs(after(network.first, short)), network.trust.issuedMs, 'one key is no quorum')
+  t.is(signedDateMs(after(network.first, short)), network.trust.issuedMs, 'one key is not a quorum')
   const whole = signRelease(network.id, dated, [1, 2])
   t.is(signedDateMs(after(network.first, whole)), testNowMs + 9 * DAY)
   const roles = { release: { members: [2, 31, 32], threshold: 2 } }

@@ -60,7 +60,7 @@ for (const text of accepted) {
 }
 
 for (const text of refused) {
-  test(`TUF root rotation ${text}: the one before stays`, (t) => {
+  test(`TUF root rotation ${text}: the previous one is retained`, (t) => {
     t.is(versionAfter(text), steps(text).length - 1)
   })
 }
@@ -88,13 +88,13 @@ function versionAfter(text: string): number {
   const network = foundNetwork({
     roles: { root: { members: first!.keys, threshold: first!.threshold } }
   })
-  let believed = taken(emptyTrustState(network.id), network.first)
+  let trustState = taken(emptyTrustState(network.id), network.first)
   for (const [index, { keys, threshold, signers }] of later.entries()) {
     const roles = { root: { members: keys, threshold } }
     const next = makeTrust({ version: index + 2, roles })
-    believed = taken(believed, signTrust(network.id, next, signers))
+    trustState = taken(trustState, signTrust(network.id, next, signers))
   }
-  return believed.trust?.body.version ?? 0
+  return trustState.trust?.body.version ?? 0
 }
 
 /** Whether a release is admitted after rotating the release role as the case describes. */
@@ -109,10 +109,10 @@ function admitsRelease(text: string): boolean {
   return taken(before, release).releases.length === 1
 }
 
-function taken(believed: TrustState, statement: Statement): TrustState {
-  const verdict = admit(believed, statement, testNowMs)
+function taken(trustState: TrustState, statement: Statement): TrustState {
+  const verdict = admit(trustState, statement, testNowMs)
   if (isOtaError(verdict)) throw verdict
-  return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
+  return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
 }
 
 function steps(text: string): readonly Step[] {

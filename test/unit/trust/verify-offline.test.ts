@@ -32,9 +32,9 @@ const release = makeRelease(network.id)
 const bare = unsigned(network.id, { tag: 'release', release })
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((believed, statement) => {
-    const verdict = admit(believed, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : believed
+  return statements.reduce((trustState, statement) => {
+    const verdict = admit(trustState, statement, testNowMs)
+    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
   }, emptyTrustState(network.id))
 }
 
@@ -55,16 +55,16 @@ test('the first trust is self-verifying and anchors other statements', (t) => {
 })
 
 test('only the signatures in the file count', (t) => {
-  const believed = after(network.first, second, signed(bare, [1, 2]))
-  t.is(summary(verifyOffline(wire(signed(bare, [2, 3])), believed)), 'good 2/2 p2 p3')
-  t.is(summary(verifyOffline(wire(signed(bare, [1])), believed)), 'THRESHOLD_NOT_MET 1/2 p1')
-  t.is(summary(verifyOffline(wire(bare), believed)), 'THRESHOLD_NOT_MET 0/2')
-  t.is(summary(verifyOffline(wire(signed(bare, [66, 67])), believed)), 'THRESHOLD_NOT_MET 0/2')
+  const trustState = after(network.first, second, signed(bare, [1, 2]))
+  t.is(summary(verifyOffline(wire(signed(bare, [2, 3])), trustState)), 'good 2/2 p2 p3')
+  t.is(summary(verifyOffline(wire(signed(bare, [1])), trustState)), 'THRESHOLD_NOT_MET 1/2 p1')
+  t.is(summary(verifyOffline(wire(bare), trustState)), 'THRESHOLD_NOT_MET 0/2')
+  t.is(summary(verifyOffline(wire(signed(bare, [66, 67])), trustState)), 'THRESHOLD_NOT_MET 0/2')
   const half = { ...second, entries: second.entries.slice(1) }
-  t.is(verifyOffline(wire(half), believed).code, 'THRESHOLD_NOT_MET', 'nor is a trust')
-  t.is(verifyOffline(wire(second), believed).code, null)
+  t.is(verifyOffline(wire(half), trustState).code, 'THRESHOLD_NOT_MET', 'nor is a trust')
+  t.is(verifyOffline(wire(second), trustState).code, null)
   const forged = { ...bare, entries: signed(unsignedTwin(), [1, 2]).entries }
-  t.is(verifyOffline(wire(forged), believed).code, 'BAD_SIGNATURE')
+  t.is(verifyOffline(wire(forged), trustState).code, 'BAD_SIGNATURE')
 })
 
 function unsignedTwin(): Statement {
@@ -75,7 +75,7 @@ function unsignedTwin(): Statement {
 }
 
 test('offline verification uses the same error codes as admission', (t) => {
-  const believed = after(network.first, signed(bare, [1, 2]))
+  const trustState = after(network.first, signed(bare, [1, 2]))
   const other = foundNetwork({ name: 'elsewhere' })
   const id = idOfStatement(bare)
   const cases: readonly (readonly [string, Uint8Array])[] = [
@@ -94,14 +94,14 @@ test('offline verification uses the same error codes as admission', (t) => {
     ],
     ['EQUIVOCATION', wire(signed(unsignedTwin(), [1, 2]))]
   ]
-  for (const [code, bytes] of cases) t.is(verifyOffline(bytes, believed).code, code)
+  for (const [code, bytes] of cases) t.is(verifyOffline(bytes, trustState).code, code)
 })
 
 test('S17 reports a trust fork', (t) => {
   const rival = signTrust(network.id, makeTrust({ version: 2, feeds: [] }), [1, 3])
-  const believed = after(network.first, second, rival)
-  t.is(verifyOffline(wire(second), believed).code, 'TRUST_FORK')
-  t.is(verifyOffline(wire(rival), believed).code, 'TRUST_FORK')
+  const trustState = after(network.first, second, rival)
+  t.is(verifyOffline(wire(second), trustState).code, 'TRUST_FORK')
+  t.is(verifyOffline(wire(rival), trustState).code, 'TRUST_FORK')
 })
 
 test('a folder verifies regardless of file order', (t) => {

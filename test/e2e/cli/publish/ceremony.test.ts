@@ -56,6 +56,9 @@ test('two of three signers create a network and publish a release', async (t) =>
   signers.writeBuild('build', '1.1.0')
   const next = await signers.propose('r2.req')
   const secondReview = await signers.run('a', 'review', 'r2.req')
-  t.ok(secondReview.stdout.includes('files +0 -0 ~2'), 'files are compared with the release before')
+  t.ok(
+    secondReview.stdout.includes('files +0 -0 ~2'),
+    'files are compared with the previous release'
+  )
   t.not(next, release)
 })

@@ -20,7 +20,11 @@ test(
     const announced = await signers.must('a', 'era', 'announce', 'mesh-2', '-o', 'announce.req')
     t.alike([announced['seq'], announced['bit']], [1, 0])
     await signAndCommit('announce')
-    t.is((await signers.run('a', 'era', 'announce', 'mesh-2')).exit, 2, 'it is announced already')
+    t.is(
+      (await signers.run('a', 'era', 'announce', 'mesh-2')).exit,
+      2,
+      'the era is already announced'
+    )
 
     const short = await signers.run('a', 'era', 'date', 'mesh-2', '--at', '8d', ...offline)
     t.is(short.exit, 40)

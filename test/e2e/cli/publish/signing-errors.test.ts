@@ -24,7 +24,7 @@ test('a wrong build, a reused number, a wrong file and an unknown key are reject
   t.is(twice.lines.at(-1)?.code, 'EQUIVOCATION')
   t.is(errorOf(twice), '"b" already signed another stable epoch 1 seq 1')
   const same = await signers.run('b', 'sign', 'r1.req', ...args)
-  t.is(same.exit, 0, 'the same statement again is fine')
+  t.is(same.exit, 0, 'signing the same statement again succeeds')
 
   const crossed = await signers.run('a', 'commit', 'r1-again.req', 'r1.b.sig', '--json')
   t.is(crossed.lines.at(-1)?.code, 'BAD_SIGNATURE', 'an answer to another request (S7)')

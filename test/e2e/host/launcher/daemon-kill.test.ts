@@ -16,7 +16,7 @@ import { releases } from '../../../support/host/test-daemon.ts'
 /** The edges of a successful upgrade. */
 const edges = '1 2 3 4 6 7 13 14 15 16 17 18'.split(' ')
 
-test('a daemon killed after every kind of edge ends upgraded, the app untouched', async (t) => {
+test('an upgrade completes without disturbing the app if the daemon is killed at any edge', async (t) => {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
   const daemon = [

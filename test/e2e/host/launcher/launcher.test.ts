@@ -16,7 +16,7 @@ import { makeTree } from '../../../support/host/launcher-rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
-/** A home with a launcher in this process; the test plays the daemon. */
+/** A home with an in-process launcher; the test acts as the daemon. */
 async function home(t: TestContext): Promise<{ path: string; launcher: Launcher }> {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
@@ -27,65 +27,69 @@ async function home(t: TestContext): Promise<{ path: string; launcher: Launcher 
 }
 
 async function open(t: TestContext, path: string): Promise<TestDaemon> {
-  const conductor = await TestDaemon.open(path)
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  return conductor
+  const daemon = await TestDaemon.open(path)
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  return daemon
 }
 
-async function publicPort(conductor: TestDaemon): Promise<number> {
-  const { listens } = await conductor.deployer.view()
+async function publicPort(daemon: TestDaemon): Promise<number> {
+  const { listens } = await daemon.deployer.view()
   return Number(listens['http']?.split(':').at(-1))
 }
 
 test('a hand-over under load loses no request', async (t) => {
   const { path } = await home(t)
-  const conductor = await open(t, path)
-  await conductor.upgrade('good')
-  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const port = await publicPort(conductor)
+  const daemon = await open(t, path)
+  await daemon.upgrade('good')
+  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const port = await publicPort(daemon)
   const load = startLoad(port)
-  await conductor.upgrade('slow')
-  await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
+  await daemon.upgrade('slow')
+  await daemon.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
   t.ok(load.sent() > 50)
   t.ok((load.answers.get('good') ?? 0) > 0 && (load.answers.get('slow') ?? 0) > 0)
-  const { slots, refused, traffic } = await conductor.deployer.view()
+  const { slots, refused, traffic } = await daemon.deployer.view()
   t.is(refused, 0)
   t.is(traffic.a.lost + traffic.b.lost, 0)
-  t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old one is gone')
+  t.is(
+    [slots.a, slots.b].filter((slot) => slot?.status === 'up').length,
+    1,
+    'the old process has exited'
+  )
 })
 
 test('the same tree released again is an upgrade like any other', async (t) => {
   const { path } = await home(t)
-  const conductor = await open(t, path)
-  await conductor.upgrade('good')
-  const before = await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const pid = (await conductor.deployer.view()).slots[before.live]?.pid
-  await conductor.upgrade('better')
+  const daemon = await open(t, path)
+  await daemon.upgrade('good')
+  const before = await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const pid = (await daemon.deployer.view()).slots[before.live]?.pid
+  await daemon.upgrade('better')
   const isOver = (state: typeof before): boolean =>
     state.op === null && state.pointer?.release === releases.better
-  const after = await conductor.until(isOver)
-  t.is(await httpGet(await publicPort(conductor)), 'good')
-  t.not((await conductor.deployer.view()).slots[after.live]?.pid, pid, 'by another process')
+  const after = await daemon.until(isOver)
+  t.is(await httpGet(await publicPort(daemon)), 'good')
+  t.not((await daemon.deployer.view()).slots[after.live]?.pid, pid, 'a new process is running')
 })
 
 test('a version that crashes soon after becoming healthy is rolled back', async (t) => {
   const { path } = await home(t)
-  const conductor = await open(t, path)
-  await conductor.upgrade('good')
-  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
-  const port = await publicPort(conductor)
-  const before = (await conductor.deployer.view()).slots.a?.pid
-  await conductor.upgrade('crashing')
-  await conductor.until(({ pointer }) => pointer?.release === releases.crashing)
-  const state = await conductor.until(({ op }) => op === null)
+  const daemon = await open(t, path)
+  await daemon.upgrade('good')
+  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const port = await publicPort(daemon)
+  const before = (await daemon.deployer.view()).slots.a?.pid
+  await daemon.upgrade('crashing')
+  await daemon.until(({ pointer }) => pointer?.release === releases.crashing)
+  const state = await daemon.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.crashing))
-  t.is(conductor.reports.at(-1)?.reason, 'exit')
+  t.is(daemon.reports.at(-1)?.reason, 'exit')
   t.is(await httpGet(port), 'good')
-  const { slots, routed } = await conductor.deployer.view()
+  const { slots, routed } = await daemon.deployer.view()
   t.is(slots[routed ?? 'b']?.pid, before, 'the old process was never stopped')
 })
 
@@ -95,8 +99,8 @@ test('an armed launcher rolls back without a daemon', async (t) => {
   const folder = join(await t.tmp(), 'again')
   await makeTree(folder, 'good', { handover: { warm: 60 } })
   const again = 'y'.repeat(52)
-  const laid = new Map([[again, { folder, kind: 'code' } as const]])
-  const first = await TestDaemon.open(path, { laid })
+  const customReleases = new Map([[again, { folder, kind: 'code' } as const]])
+  const first = await TestDaemon.open(path, { laid: customReleases })
   await first.upgrade('good')
   await first.until(({ op, pointer }) => op === null && pointer !== null)
   const port = await publicPort(first)
@@ -111,7 +115,7 @@ test('an armed launcher rolls back without a daemon', async (t) => {
   process.kill(pid, 'SIGKILL')
   // Requests that the killed process had accepted are lost, so retry.
   for (;;) if ((await httpGet(port).catch(String)) === 'good' && !isUp(pid)) break
-  const second = await TestDaemon.open(path, { laid })
+  const second = await TestDaemon.open(path, { laid: customReleases })
   t.teardown(async () => await second.close(), { order: 1 })
   const state = await second.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
@@ -163,10 +167,10 @@ test('a port in use is blamed on the host', async (t) => {
   const bound = server.address()
   const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const local = { ...noLocalApp, listen: { http: `127.0.0.1:${port}` } }
-  const conductor = await TestDaemon.open(path, { local })
-  t.teardown(async () => await conductor.close(), { order: 1 })
-  await conductor.upgrade('good')
-  const state = await conductor.until(({ quarantine }) => quarantine.length > 0)
+  const daemon = await TestDaemon.open(path, { local })
+  t.teardown(async () => await daemon.close(), { order: 1 })
+  await daemon.upgrade('good')
+  const state = await daemon.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'port')
   t.is(state.quarantine[0]?.why, 'host')
   t.is(state.pointer, null)

@@ -54,7 +54,7 @@ test('the Python client hands over without losing a request', { skip: !hasPython
   await rig.waitFor('ended', 'a')
   await load.stop()
   t.is(await rig.processes.control.params('b', await paramsFile(t, [['name', 'three']])), null)
-  t.is(await httpGet(port), 'three', 'it takes a parameter while it runs')
+  t.is(await httpGet(port), 'three', 'a parameter is applied at run time')
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
   t.ok((load.answers.get('2') ?? 0) > 0)
@@ -120,7 +120,7 @@ test('a new launcher stops orphans of a killed one and binds the same port', asy
 })
 
 test(
-  'sockets of a service manager are taken by name and passed on',
+  'service manager sockets are matched by name and passed to the app',
   { skip: !hasPython },
   async (t) => {
     const folder = await t.tmp()

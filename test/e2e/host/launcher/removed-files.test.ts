@@ -45,7 +45,7 @@ test('an executable deleted, linked or moved while it runs does no harm', slow, 
   const before = await daemonPid(rig)
   process.kill(before, 'SIGKILL')
   while ((await daemonPid(rig)) === before) await later(20)
-  t.pass('a daemon that ended is started again')
+  t.pass('a daemon that exited is restarted')
   await rig.overlap('b', v2)
   t.is(await httpGet(port), 'two', 'handover still works')
 

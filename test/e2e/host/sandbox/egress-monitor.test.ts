@@ -115,7 +115,7 @@ test(
     const next = { from: 'phoning', local: { env: { PHONE_KIND: 'dns' } } }
     await fixture.install('next', next)
     const again = await fixture.shadow('next', { from })
-    t.is(again.report?.phoneHome, 'pass', 'the version before asked for that name too')
+    t.is(again.report?.phoneHome, 'pass', 'the previous version also queried that name')
     t.is(
       (await fixture.shadow('next')).report?.phoneHome,
       'fail',

@@ -6,7 +6,7 @@ for (const siege of fleetAttacks) {
   test(`S37 ${siege.name}`, (t) => {
     const { honest, open, reached, medianMs, lastMs } = simulateAttack(siege, 240, 1)
     t.comment(`${open} of ${honest} open; median ${medianMs} ms, last ${lastMs} ms`)
-    t.ok(open >= siege.openShare * honest, `${open} of ${honest} have an honest way to the author`)
+    t.ok(open >= siege.openShare * honest, `${open} of ${honest} have an honest path to the author`)
     t.is(reached, open, 'each of these has the statement')
   })
 }

@@ -168,8 +168,11 @@ test('S33 pack refuses every hostile name and type with its path', async (t) => 
       `file:${name}.pack`
     )
     t.is(refused.exit, 15, `${what}: ${errorOf(refused)}`)
-    t.ok(errorOf(refused).includes(JSON.stringify(names).slice(1, -1)), 'names the path')
-    t.absent(existsSync(signers.file(`${name}.pack`)), 'and writes nothing')
+    t.ok(
+      errorOf(refused).includes(JSON.stringify(names).slice(1, -1)),
+      'the error includes the path'
+    )
+    t.absent(existsSync(signers.file(`${name}.pack`)), 'nothing is written')
   }
 })
 

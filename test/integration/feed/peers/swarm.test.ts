@@ -39,7 +39,7 @@ test('concurrent downloaders share blocks and offload the seed', { timeout }, as
     `${copies.toFixed(2)} copies went over the wire for 4 nodes, ${seeds.toFixed(2)} from the seed`
   )
   t.ok(copies < 4 * 1.15, 'less than 15 % beyond the payload')
-  t.ok(seeds < 3.8, 'some came from others who were fetching')
+  t.ok(seeds < 3.8, 'some blocks came from other downloaders')
 })
 
 test('a download uses at most eight peers', { timeout }, async (t) => {

@@ -105,7 +105,7 @@ test('requests over the count, size or time limit get 503 and are counted', asyn
   const third = await send(port)
   t.is(third.status, 503)
   t.is(third.retryAfter, '1')
-  for (const one of await Promise.all(waiting)) t.is(one.status, 503, 'timed out')
+  for (const item of await Promise.all(waiting)) t.is(item.status, 503, 'timed out')
   const big = await send(port, { method: 'POST', body: 'x'.repeat(20_000) })
   t.is(big.status, 503, 'bytes')
   t.alike(holdProxy.counts, { passed: 0, held: 2, lost: 4, turnedAway: 4 })

@@ -20,7 +20,7 @@ async function served(
   return [folder, rig]
 }
 
-test('an app that holds its sockets outlives its launcher, and the next one ends it', async (t) => {
+test('an app that holds its sockets outlives its launcher; the next launcher stops it', async (t) => {
   // The app prints constantly, so a closed output pipe would kill it.
   const [folder, rig] = await served(t, 'odd', { start: ['node', 'server.mjs', 'prints'] })
   const [pid, port] = [await rig.pid('a'), await rig.port()]
@@ -46,5 +46,5 @@ test('keep-app is refused for an app behind the proxy', async (t) => {
   await rig.client.request('quit')
   t.alike(await ended, [0, null])
   while (startTime(pid) !== null) await later(10)
-  t.pass('the app ended with it')
+  t.pass('the app exited with the launcher')
 })

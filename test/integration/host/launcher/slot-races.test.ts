@@ -26,12 +26,12 @@ async function createSlot(
   t: TestContext,
   overrides: Partial<SlotOptions>
 ): Promise<{ slot: AppSlot; news: LauncherEventDraft[] }> {
-  const news: LauncherEventDraft[] = []
+  const events: LauncherEventDraft[] = []
   const slot = new AppSlot({
     name: 'a',
     pids: join(await t.tmp(), 'pids'),
     output: () => undefined,
-    emit: (event) => void news.push(event),
+    emit: (event) => void events.push(event),
     incarnation: { raise: () => 1, last: () => 0 },
     socket: () => undefined,
     confine: async () => await Promise.resolve((argv: readonly string[]) => ({ argv })),
@@ -42,7 +42,7 @@ async function createSlot(
     ...overrides
   })
   t.teardown(async () => await slot.end({ drain: null, graceMs: 1_000 }))
-  return { slot, news }
+  return { slot, news: events }
 }
 
 test('a slot is occupied as soon as a start begins', async (t) => {

@@ -23,7 +23,7 @@ const limits = {
 const jails = [
   await findJail({ kinds: ['bwrap'] }),
   await findJail({ kinds: ['unshare'] })
-].flatMap((one) => (one.tag === 'jail' ? [one.jail] : []))
+].flatMap((item) => (item.tag === 'jail' ? [item.jail] : []))
 /** Containers and hardened kernels may not allow namespaces. */
 const skip = jails.length === 0
 
@@ -129,7 +129,7 @@ test('a jail reports the exit status and kills remaining children', { skip }, as
     const left = await inJail(jail, {
       argv: ['sh', '-c', 'sleep 1000 & setsid sleep 1000 & exit 0']
     })
-    t.is(left.exit, 0, 'does not wait for what was left running')
+    t.is(left.exit, 0, 'does not wait for background processes')
   }
 })
 

@@ -64,7 +64,7 @@ test('a bare invite file is enough: it carries network and checkpoint', async (t
   t.is(result.exit, 0)
   const config = await configOf(home)
   t.alike([config.network, config.invite, config.slot], [joinOf(network), invite, 3])
-  t.alike(await readdir(home), ['ota-node.toml'], 'keys are made at the first run')
+  t.alike(await readdir(home), ['ota-node.toml'], 'keys are generated on first run')
   const again = await runNodeCli(['join', invite, '--slot', '3', '--home', home])
   t.is(again.exit, 0)
   t.ok(again.stdout.includes('already'))

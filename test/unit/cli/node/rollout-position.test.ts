@@ -38,16 +38,16 @@ function placeWith(named: readonly Uint8Array[]): {
   const drawn = [1, 2].filter((n) => named.some((key) => equal(key, keyOf(n))))
   const entries = drawn.map((n) => drawEntry(bare, n, anchors[n - 1]!, 41))
   const statement = { ...bare, entries: [...bare.entries, ...entries] }
-  let believed = emptyTrustState(network.id)
+  let trustState = emptyTrustState(network.id)
   for (const item of [network.first, statement]) {
-    const verdict = admit(believed, item, testNowMs)
+    const verdict = admit(trustState, item, testNowMs)
     if (verdict.tag !== 'admitted') throw new Error(JSON.stringify(verdict.tag))
-    believed = verdict.trustState
+    trustState = verdict.trustState
   }
-  const known = findHeldRelease(believed, idOfStatement(statement))!
+  const known = findHeldRelease(trustState, idOfStatement(statement))!
   const seed = releaseSeed(known)
   const { key } = nodePair(5)
-  const proof = drawProof(believed, known)
+  const proof = drawProof(trustState, known)
   const place = {
     ppm: 372_000,
     u: drawPosition(seed, key).toString(16).padStart(16, '0'),
@@ -102,8 +102,11 @@ test('S100 a changed value, path, root, index, seed, position or node is detecte
     t.alike([results[0]?.ok, results[1]?.ok], [false, true], `change ${at}`)
   }
   const valueGone = verifyPosition(release, { ...place, proof: [proofs[0]!, second!] })
-  t.absent(valueGone.seed, 'the seed does not follow from another value')
-  t.absent(verifyPosition(release, { ...place, proof: [second!, first!] }).seed, 'key order counts')
+  t.absent(valueGone.seed, 'a different value does not yield the seed')
+  t.absent(
+    verifyPosition(release, { ...place, proof: [second!, first!] }).seed,
+    'key order matters'
+  )
   t.absent(verifyPosition(release, { ...place, proof: null }).seed, 'missing proof')
   t.absent(verifyPosition(release, { ...place, seed: flip(place.seed) }).seed)
   t.absent(verifyPosition(release, { ...place, u: flip(place.u) }).place)

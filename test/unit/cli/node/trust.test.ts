@@ -94,7 +94,7 @@ test('the dump shows the network, the trust and its roles', async (t) => {
     ]
   )
   t.alike(
-    dump.chain.map((one) => one.version),
+    dump.chain.map((item) => item.version),
     [1, 2]
   )
   t.is(dump.join, formatJoin(network.id, { version: 2, id: idOfStatement(second) }))
@@ -181,7 +181,7 @@ test('drawers, builders and organisations of a trust are shown', async (t) => {
   const release = signRelease(founded.id, makeRelease(founded.id))
   const { home } = await homeWith(t, [release], founded)
   const dump = await readDump(home)
-  const findRole = (role: string) => dump.trust!.roles.find((one) => one.role === role)!
+  const findRole = (role: string) => dump.trust!.roles.find((item) => item.role === role)!
   t.alike(findRole('draw').members[0]?.draw, { root: name(anchor.root), first: 0 })
   t.alike(
     findRole('build')

@@ -132,7 +132,7 @@ test('a feed dump gives one row per statement or piece of evidence', async (t) =
       ['file', 'NOT_CANONICAL']
     ]
   )
-  t.ok(String(rows[3]?.['source']).endsWith(':5'), 'the line is named')
+  t.ok(String(rows[3]?.['source']).endsWith(':5'), 'the error includes the line')
   t.is(result.exit, 11)
 })
 

@@ -302,7 +302,7 @@ async function snapshot(folder: string): Promise<readonly string[]> {
   return all
 }
 
-test('a release that names one trust by the id of another is refused', async (t) => {
+test('a release with a mismatched trust version and id is rejected', async (t) => {
   const later = signRelease(
     network.id,
     makeRelease(network.id, { head: headUnder(3, idOfStatement(second)) })

@@ -6,7 +6,7 @@ import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 
-test('a signer behind an air gap reviews, rebuilds and signs with the request alone', async (t) => {
+test('an air-gapped signer reviews, rebuilds and signs using only the request', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   const labels = ['a', 'b', 'gap']
   await signers.createNetwork(labels, '--root', '2', '--release', '2', '--draw', 'file:gap.card')

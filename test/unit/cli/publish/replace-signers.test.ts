@@ -14,7 +14,7 @@ async function setUpRelease(signers: InProcessSigners): Promise<string> {
   return release
 }
 
-test('a whole quorum is swapped without giving up the live release (S91)', async (t) => {
+test('a whole quorum is replaced without invalidating the live release (S91)', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   const release = await setUpRelease(signers)
   const short = release.slice(0, 8)
@@ -154,7 +154,7 @@ test('trust rotate and trust revoke apply to every role of a signer', async (t) 
   t.is(hintOf(tooFew), 'use --need root=K with K from 1 to 1')
   const back = ['--add', 'brake=file:a.card', '-o', 'file:back.req']
   const readded = await signers.run('a', 'trust', 'propose', ...back)
-  t.is(readded.exit, 0, 'an old signer may come back')
+  t.is(readded.exit, 0, 'a former signer can be added again')
   await signers.must('other', 'keys', 'new', '--label', 'b', '-o', 'file:b2.card')
   const duplicate = await signers.run('a', 'trust', 'propose', '--add', 'release=file:b2.card')
   t.is(errorOf(duplicate), 'two keys have the label "b"')

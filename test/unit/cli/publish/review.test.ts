@@ -41,7 +41,7 @@ test('review shows what changed since the last release: files, hooks, policy', a
   t.is(exit, 0, stderr)
   const lines = stdout.split('\n')
   const has = (line: string | RegExp): void => {
-    const found = lines.some((one) => (typeof line === 'string' ? one === line : line.test(one)))
+    const found = lines.some((item) => (typeof line === 'string' ? item === line : line.test(item)))
     t.ok(found, String(line))
   }
   has(`compared with release ${r1.slice(0, 8)}  epoch 1 seq 1  label "1.0.0"`)

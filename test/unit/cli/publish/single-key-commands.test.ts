@@ -22,18 +22,18 @@ async function setUpRelease(
   folder: string,
   ...flags: readonly string[]
 ): Promise<{ desk: InProcessSigners; release: string }> {
-  const desk = new InProcessSigners(folder)
-  await desk.createNetwork(['a'], ...flags)
-  desk.writeBuild('build', '1.0.0')
-  const release = await desk.propose('a', 'r1')
-  await commit(desk, 'r1')
-  return { desk, release }
+  const signers = new InProcessSigners(folder)
+  await signers.createNetwork(['a'], ...flags)
+  signers.writeBuild('build', '1.0.0')
+  const release = await signers.propose('a', 'r1')
+  await commit(signers, 'r1')
+  return { desk: signers, release }
 }
 
 /** Signed and committed by `a`. */
-async function commit(desk: InProcessSigners, name: string): Promise<void> {
-  const answers = await desk.sign(name, 'a')
-  await desk.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
+async function commit(signers: InProcessSigners, name: string): Promise<void> {
+  const answers = await signers.sign(name, 'a')
+  await signers.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
 }
 
 test('one key can brake a release once, and a resume lifts the brake', async (t) => {
@@ -197,14 +197,14 @@ test('a builder attests a matching tree and disputes a different one', async (t)
 })
 
 test('an invite can be revoked entirely or by slot', async (t) => {
-  const desk = new InProcessSigners(await t.tmp())
-  await desk.createNetwork(['a'])
-  await desk.must('a', 'invite', '--slots', '3', '-o', 'file:demo.invite')
-  const revoke = (...args: readonly string[]) => desk.run('a', 'revoke', ...args, ...yesJson)
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
+  await signers.must('a', 'invite', '--slots', '3', '-o', 'file:demo.invite')
+  const revoke = (...args: readonly string[]) => signers.run('a', 'revoke', ...args, ...yesJson)
   for (const [args, message] of [
     [['file:demo.invite:3', '--alone'], 'slot 3 is outside the invite, which has 3'],
     [['file:demo.invite:70000', '--alone'], 'invalid slot 70000'],
-    [['file:gone.invite', '--alone'], `there is no file ${desk.file('gone.invite')}`],
+    [['file:gone.invite', '--alone'], `there is no file ${signers.file('gone.invite')}`],
     [['yyyyyyyy', '--alone'], 'no locally issued invite "yyyyyyyy" is known'],
     [['file:demo.invite', '--alone', '--seeds', '1'], '--alone and --seeds are mutually exclusive']
   ] as const) {
@@ -213,10 +213,10 @@ test('an invite can be revoked entirely or by slot', async (t) => {
     t.is(errorOf(result), message)
   }
   t.is((await revoke('file:demo.invite:1', '--dry-run')).exit, 0)
-  t.is((await desk.run('a', 'log')).stdout.includes('revoke'), false)
+  t.is((await signers.run('a', 'log')).stdout.includes('revoke'), false)
   const slot = await revoke('file:demo.invite:2', 'file:demo.invite:1', '--alone')
   t.is(slot.exit, 0, errorOf(slot))
-  t.ok(/revoke .* admitted/.test((await desk.run('a', 'log')).stdout))
+  t.ok(/revoke .* admitted/.test((await signers.run('a', 'log')).stdout))
   const again = await revoke('file:demo.invite:1', '--alone')
   t.is(again.exit, 4)
   t.is(last(again)?.code, 'NOTHING_TO_DO')

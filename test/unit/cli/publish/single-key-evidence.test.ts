@@ -45,11 +45,11 @@ function setUp() {
   const network = foundNetwork({ roles: beaconRole })
   const r1 = signRelease(network.id, makeRelease(network.id))
   const r2 = signRelease(network.id, makeRelease(network.id, { seq: 2 }))
-  const believed = trustStateWith(network, r1, r2)
+  const trustState = trustStateWith(network, r1, r2)
   const [first, second] = [r1, r2].map((statement) =>
-    requireRelease(believed, idOfStatement(statement))
+    requireRelease(trustState, idOfStatement(statement))
   )
-  return { network, trustState: believed, first: first!, second: second! }
+  return { network, trustState, first: first!, second: second! }
 }
 
 test('brake reasons are parsed, and invalid reasons and durations are rejected', async (t) => {
@@ -69,29 +69,31 @@ test('a key has one live brake per release, three per epoch, across restarts (S1
   const { trustState, first, second } = setUp()
   const disk = new MemoryDisk()
   const context = memoryContext(disk)
-  const wish = { reason: 'other', note: 'wait', forMs: HOUR } as const
-  const signed = [await signBrake(context, trustState, { release: first, wish }, at(testNowMs))]
+  const request = { reason: 'other', note: 'wait', forMs: HOUR } as const
+  const signed = [
+    await signBrake(context, trustState, { release: first, wish: request }, at(testNowMs))
+  ]
   t.ok(verifyEvidence(signed[0]!))
   const again = () =>
-    signBrake(context, trustState, { release: first, wish }, at(testNowMs + MINUTE))
+    signBrake(context, trustState, { release: first, wish: request }, at(testNowMs + MINUTE))
   t.is(await codeOf(again), 'CONTROL_OUT_OF_BOUNDS', 'while the first is live')
   signed.push(
-    await signBrake(context, trustState, { release: second, wish }, at(testNowMs + MINUTE))
+    await signBrake(context, trustState, { release: second, wish: request }, at(testNowMs + MINUTE))
   )
   const restarted = memoryContext(disk.fork())
   const later = at(testNowMs + 2 * HOUR)
-  signed.push(await signBrake(restarted, trustState, { release: first, wish }, later))
+  signed.push(await signBrake(restarted, trustState, { release: first, wish: request }, later))
   t.alike(
     signed.map(({ seq }) => seq),
     [1, 2, 3],
     'sequence numbers increase'
   )
   const fourth = at(testNowMs + 9 * HOUR)
-  const more = () => signBrake(restarted, trustState, { release: second, wish }, fourth)
+  const more = () => signBrake(restarted, trustState, { release: second, wish: request }, fourth)
   t.is(await codeOf(more), 'CONTROL_OUT_OF_BOUNDS', 'a fourth in the epoch')
   t.is((await readEvidenceJournal(restarted, 'p1')).length, 3)
   const other = { key: testSigningKey(2), nowMs: fourth.nowMs }
-  t.is((await signBrake(restarted, trustState, { release: second, wish }, other)).seq, 1)
+  t.is((await signBrake(restarted, trustState, { release: second, wish: request }, other)).seq, 1)
 
   const pool = new Pool(trustState)
   t.is(pool.offer(signed[0]!.wire, testNowMs).answer, 'accepted', 'nodes accept the brake')
@@ -103,7 +105,7 @@ test('a brake is journaled before it is signed', async (t) => {
   const { trustState, first } = setUp()
   const disk = new MemoryDisk()
   const context = memoryContext(disk)
-  const wish = { reason: 'other', note: 'wait', forMs: HOUR } as const
+  const request = { reason: 'other', note: 'wait', forMs: HOUR } as const
   let journaled = false
   const key = {
     ...testSigningKey(1),
@@ -112,7 +114,7 @@ test('a brake is journaled before it is signed', async (t) => {
       return sign(bytes, person(1))
     }
   }
-  await signBrake(context, trustState, { release: first, wish }, { key, nowMs: testNowMs })
+  await signBrake(context, trustState, { release: first, wish: request }, { key, nowMs: testNowMs })
   t.ok(journaled)
   await disk.append('/home/keys/p1.acts', new Uint8Array([0x62, 0x72]))
   t.is((await readEvidenceJournal(context, 'p1')).length, 1, 'a truncated last line is ignored')
@@ -298,8 +300,8 @@ test('a widen stays within the signed plan (S66)', async (t) => {
   const small = { ...policy, plan: { ...policy.plan, small: true, members: 9, stages: [stage] } }
   const drafted = (plan: typeof policy, to: number) => {
     const statement = signRelease(network.id, makeRelease(network.id, { policy: plan }))
-    const believed = trustStateWith(network, statement)
-    return draftControl(believed, requireRelease(believed, idOfStatement(statement)), {
+    const trustState = trustStateWith(network, statement)
+    return draftControl(trustState, requireRelease(trustState, idOfStatement(statement)), {
       action: 'widen',
       reason: '',
       floor: { tag: 'none' },

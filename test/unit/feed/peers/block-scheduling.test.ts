@@ -24,37 +24,40 @@ test('a lone downloader reads in order; concurrent ones pick different blocks', 
   t.is(pickRarestBlock(blocks, { id: 1, downloaders: [] }, whole), 0)
   const lots = [11, 222, 3_333, 44_444]
   const taken = lots.map((lot) => {
-    const fellows = lots.filter((other) => other !== lot).map((other) => downloader(other))
+    const others = lots.filter((other) => other !== lot).map((other) => downloader(other))
     const own = new Set<number>()
     for (let i = 0; i < 40; i += 1) {
       const open = blocks.filter((block) => !own.has(block))
-      own.add(pickRarestBlock(open, { id: lot, downloaders: fellows }, whole) ?? -1)
+      own.add(pickRarestBlock(open, { id: lot, downloaders: others }, whole) ?? -1)
     }
     return own
   })
-  t.is(new Set(taken.flatMap((own) => [...own])).size, 160, 'no block leaves the seed twice')
+  t.is(new Set(taken.flatMap((own) => [...own])).size, 160, 'the seed sends no block twice')
   t.ok(Math.max(...taken.flatMap((own) => [...own])) < 300)
 })
 
 test('the rarest block is requested first', (t) => {
-  const fellows = [downloader(2, [0, 1, 2, 3]), downloader(3, [0, 1, 2, 5])]
-  t.is(pickRarestBlock([0, 1, 2, 3, 5], { id: 1, downloaders: fellows }, part), 3)
-  t.is(pickRarestBlock([0, 1, 2, 4], { id: 1, downloaders: fellows }, whole), 4)
+  const others = [downloader(2, [0, 1, 2, 3]), downloader(3, [0, 1, 2, 5])]
+  t.is(pickRarestBlock([0, 1, 2, 3, 5], { id: 1, downloaders: others }, part), 3)
+  t.is(pickRarestBlock([0, 1, 2, 4], { id: 1, downloaders: others }, whole), 4)
   t.is(
-    pickRarestBlock([0], { id: 1, downloaders: fellows }, whole),
+    pickRarestBlock([0], { id: 1, downloaders: others }, whole),
     0,
     'falls back to common blocks'
   )
-  t.is(pickRarestBlock([], { id: 1, downloaders: fellows }, whole), null)
+  t.is(pickRarestBlock([], { id: 1, downloaders: others }, whole), null)
 })
 
 test('proof overlap between in-flight blocks is counted', (t) => {
   const proofs = new ProofOverlap()
-  t.is(proofs.repeated(0, []), 0, 'nothing is on its way')
-  t.ok(proofs.repeated(1, [0]) > proofs.repeated(128, [0]), 'far apart they share less')
+  t.is(proofs.repeated(0, []), 0, 'no requests are in flight')
+  t.ok(
+    proofs.repeated(1, [0]) > proofs.repeated(128, [0]),
+    'distant blocks share fewer proof nodes'
+  )
   proofs.add(0)
-  t.is(proofs.repeated(3, [2]), 1, 'both bring the hash of what is beside them')
-  t.is(proofs.repeated(4, [2]), 0, 'what is above them came with block 0')
+  t.is(proofs.repeated(3, [2]), 1, 'both include the sibling hash')
+  t.is(proofs.repeated(4, [2]), 0, 'their ancestors arrived with block 0')
   t.alike(
     [2, 3, 4, 6].map((block) => proofs.repeated(block, [5])),
     [0, 0, 2, 1]
@@ -91,13 +94,13 @@ function unknown(block: number, hashes: ReadonlySet<string>): readonly string[] 
   return nodes.filter((node) => !hashes.has(node))
 }
 
-test('a quick peer is asked for many blocks ahead, a slow one for two', (t) => {
+test('a fast peer gets many pipelined requests, a slow peer gets two', (t) => {
   const quick = new RequestWindow(32)
   t.is(quick.window, 2)
   for (let i = 0; i < 40; i += 1) quick.recordResponse(20, quick.window)
   t.is(quick.window, 32)
   const slow = new RequestWindow(32)
-  // It gives a block in two seconds, however many it is asked for.
+  // This peer delivers one block every two seconds, however many are requested.
   for (let i = 0; i < 40; i += 1) slow.recordResponse(2_000 * slow.window, slow.window)
   t.ok(slow.window <= 3, `${slow.window}`)
   t.ok((slow.answerMs ?? 0) >= 2_000)
@@ -113,7 +116,7 @@ test('a request is hedged when it is late or no other block remains', (t) => {
   const slow = { answerMs: 5_000, elapsedMs: 2_100, tries: 0 }
   t.is(decideHedge(slow, quick, false), 'no', 'as promised')
   t.is(decideHedge(slow, quick, true), 'instead')
-  t.is(decideHedge(slow, { answerMs: null }, true), 'no', 'nothing is known of it')
+  t.is(decideHedge(slow, { answerMs: null }, true), 'no', 'the peer has not been measured')
   t.is(decideHedge({ ...slow, answerMs: 1_100, elapsedMs: 0 }, quick, true), 'no', 'not worth it')
 })
 

@@ -53,7 +53,7 @@ test('a folder that becomes a link while it is removed is not followed', async (
     await removed
     rmSync(top, { recursive: true, force: true })
   }
-  t.ok(swaps > 0, `${swaps} links were put in the way`)
+  t.ok(swaps > 0, `${swaps} links were swapped in`)
   t.alike(readdirSync(victim), ['keep'])
   t.is(statSync(victim).mode & 0o777, 0o755)
 })

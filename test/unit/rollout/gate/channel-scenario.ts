@@ -59,15 +59,15 @@ export class ChannelRunner {
   }
 
   play({ do: action, after, until }: ChannelStep): void {
-    const world = this.#world
+    const host = this.#world
     if (action !== undefined) {
       this.#do(action.split(' '))
-      world.run(SECOND)
+      host.run(SECOND)
     }
     const [, count, unit = ''] = /^(\d+)([smh])$/.exec(after ?? '') ?? []
-    if (count !== undefined) world.run(Number(count) * (units[unit] ?? NaN))
+    if (count !== undefined) host.run(Number(count) * (units[unit] ?? NaN))
     const [name = '', state] = until?.split(' ') ?? []
-    if (state !== undefined) world.run(timeoutMs, () => this.stateOf(name) === state)
+    if (state !== undefined) host.run(timeoutMs, () => this.stateOf(name) === state)
   }
 
   /** A release's state on the first node: its rollout phase, `queued` or `ended`. */
@@ -83,16 +83,16 @@ export class ChannelRunner {
   }
 
   #do([command = '', name = '', , next = '']: readonly string[]): void {
-    const world = this.#world
+    const host = this.#world
     const seq = 2 + this.#names.size
-    if (command === 'release') this.#names.set(name, world.release(seq, policy))
+    if (command === 'release') this.#names.set(name, host.release(seq, policy))
     else if (command === 'supersede') {
-      this.#names.set(next, world.release(seq, policy, { supersedes: this.#idOf(name) }))
-    } else if (command === 'abort') world.control(this.#idOf(name), { action: 'abort' })
-    else if (command === 'resume') world.control(this.#idOf(name), { action: 'resume', resume: 1 })
+      this.#names.set(next, host.release(seq, policy, { supersedes: this.#idOf(name) }))
+    } else if (command === 'abort') host.control(this.#idOf(name), { action: 'abort' })
+    else if (command === 'resume') host.control(this.#idOf(name), { action: 'resume', resume: 1 })
     else if (command === 'mend') this.#crashes.delete(name)
     else if (command === 'mute' || command === 'speak') {
-      for (const node of world.nodes) node.mute = command === 'mute'
+      for (const node of host.nodes) node.mute = command === 'mute'
     } else throw new Error(`unknown scenario action "${command}"`)
   }
 

@@ -27,7 +27,7 @@ function setup(policy: Policy) {
   const rollout = pool.rollout(hex)!
   const salt = alloc(32).fill(7)
   const keys = Array.from({ length: nodes }, (_, i) => simNodeKey(salt, i))
-  const say = (key: Bytes, { stage, seq, fails = false, stratum = 0 }: ReportOptions) => {
+  const addReport = (key: Bytes, { stage, seq, fails = false, stratum = 0 }: ReportOptions) => {
     const arm = armOn(rollout, stage, key)!
     const enrol = { arm, stratum, dataMask: 0 }
     const result = fails ? ('fail' as const) : ('ok' as const)
@@ -47,7 +47,7 @@ function setup(policy: Policy) {
       const line = below ?? (arm === 'treated' ? band.lineT : band.lineC)
       return armOn(rollout, stage, key) === arm && reporterRank(rollout.lottery, stage, key) < line
     })
-  return { pool, hex, rollout, say, drawn }
+  return { pool, hex, rollout, say: addReport, drawn }
 }
 
 interface ReportOptions {

@@ -61,7 +61,7 @@ for (const scenario of scenarios) {
       if (step.calledUp !== undefined) t.is(run.calledUp === true, step.calledUp, `at ${step.at}`)
       if (step.bakeTimes !== undefined) t.is(run.bakeTimes, step.bakeTimes)
       if (step.solo !== undefined) t.is(run.solo, step.solo)
-      if (step.stood !== undefined) t.is(run.stood !== null, step.stood, `stood at ${step.at}`)
+      if (step.stood !== undefined) t.is(run.stood !== null, step.stood, `held at ${step.at}`)
       if (step.haltStage !== undefined) t.is(run.haltStage, step.haltStage)
       covered.add(`${from} > ${run.phase}`)
       from = run.phase

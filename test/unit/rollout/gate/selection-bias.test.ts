@@ -15,15 +15,15 @@ import { longTimeout, seedFor, createSimulation } from '../../../support/sim/sim
 /** Collects the reports of 1,000 nodes on a good release with background failures. */
 function goodRelease(seed: number, basePpm = 50_000) {
   const collected: Evidence[] = []
-  const world = createSimulation({
+  const sim = createSimulation({
     seed,
     nodes: 1_000,
     basePpm,
     limitMs: 6 * 3_600_000,
     onSaid: (evidence) => collected.push(evidence)
   })
-  world.run()
-  const { trustState, release, seatedMs } = world.network
+  sim.run()
+  const { trustState, release, seatedMs } = sim.network
   const hex = toHex(release)
   const seat = { issuedMs: seatedMs, operator: 'fleet', lag: 0 } as const
   const open = () => new Pool(trustState, { verify: () => true, seatOf: () => seat })
@@ -60,10 +60,10 @@ test('cherry-picked reports cannot halt a node that has the full set', longTimeo
   )
   t.ok(wouldHalt(recording, foldOf(recording, picked)), 'the picked reports alone would halt')
   const own = foldOf(recording, recording.reports)
-  t.absent(wouldHalt(recording, own), 'the whole set does not cross')
+  t.absent(wouldHalt(recording, own), 'the full set does not cross the threshold')
   for (const evidence of picked) own.pool.add(evidence, simEpochMs + 12 * 3_600_000)
   const union = { pool: own.pool, fold: own.pool.fold(recording.hex) }
-  t.absent(wouldHalt(recording, union), 'nor does it with the bundle on top')
+  t.absent(wouldHalt(recording, union), 'adding the bundle does not cross it either')
 })
 
 test('withheld control failures bias the gate until they arrive', longTimeout, (t) => {
@@ -74,7 +74,7 @@ test('withheld control failures bias the gate until they arrive', longTimeout, (
   const share = shown.length / recording.reports.length
   t.ok(share > 0.95, `${Math.round(share * 100)} % of the statements are shown`)
   const lg = (it: typeof whole) => evaluateGate(it.fold, it.pool.rollout(recording.hex)!).crashLg
-  t.ok(lg(hidden) > lg(whole), 'hiding moves the evidence')
+  t.ok(lg(hidden) > lg(whole), 'withholding reports biases the evidence')
   t.absent(wouldHalt(recording, whole), 'the full set does not halt')
   for (const evidence of recording.reports) hidden.pool.add(evidence, simEpochMs + 12 * 3_600_000)
   const healed = { pool: hidden.pool, fold: hidden.pool.fold(recording.hex) }

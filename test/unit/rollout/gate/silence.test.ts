@@ -16,7 +16,7 @@ test('S62 silence is compared with the controls, and 1 % is discounted', (t) => 
   const isHeld = (n: number, treated: number, controls: number) => {
     const silence = () => ({ treated, controls })
     const fold = { ...pool.fold(hex), n, controlsEnrolled: 3 * n, silence }
-    t.ok(evaluateGate(fold, rollout).haltLg < halt, 'it never halts')
+    t.ok(evaluateGate(fold, rollout).haltLg < halt, 'the rollout never halts')
     return holdLg(fold, rollout, 0) >= hold
   }
   t.absent(isHeld(200, 2, 0), 'two of the first two hundred')

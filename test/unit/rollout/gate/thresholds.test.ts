@@ -147,7 +147,7 @@ test('S57 malformed metric or threshold extensions invalidate the policy', (t) =
   for (const ext of invalid) {
     try {
       checkPolicy({ ...policy, ext: [ext] })
-      t.fail(`tag ${ext.tag} of ${ext.bytes.byteLength} bytes was taken`)
+      t.fail(`tag ${ext.tag} of ${ext.bytes.byteLength} bytes was accepted`)
     } catch (error) {
       t.ok(isOtaError(error, 'POLICY_INVALID'))
     }

@@ -5,7 +5,7 @@ import { VerdictSet } from '../../../../lib/evidence/reports/verdict-set.ts'
 import type { Evidence } from '../../../../lib/records/evidence/types.ts'
 import { SeededRandom } from '../../../../lib/sim/random.ts'
 
-/** 64 drawn voters; liars say that a halted release is completed. */
+/** 64 drawn voters; dishonest ones report a halted release as completed. */
 function sampleVerdict(share: number, random: SeededRandom): string {
   const set = new VerdictSet()
   for (let i = 0; i < 64; i++) {
