@@ -186,15 +186,15 @@ function stages(nodes: number, overrides: object = {}): Policy {
   ).policy
 }
 
-function fleet(overrides: object = {}): { world: TestFleet; next: Bytes } {
-  const testFleet = new TestFleet({ nodes: 100, latencyMs: 5_000 })
-  testFleet.installed(testFleet.release(1, stages(100)))
-  testFleet.run(MINUTE)
-  const next = testFleet.release(2, stages(100, overrides))
-  const isBaking = () => testFleet.nodes.every(({ decision }) => decision?.view.phase === 'baking')
+function createFleet(overrides: object = {}): { fleet: TestFleet; next: Bytes } {
+  const fleet = new TestFleet({ nodes: 100, latencyMs: 5_000 })
+  fleet.installed(fleet.release(1, stages(100)))
+  fleet.run(MINUTE)
+  const next = fleet.release(2, stages(100, overrides))
+  const isBaking = () => fleet.nodes.every(({ decision }) => decision?.view.phase === 'baking')
   // Baking starts once the quota is met; the rest of the stage upgrades shortly after.
-  testFleet.run(2 * HOUR, () => isBaking() && testFleet.running(next) >= 6)
-  return { world: testFleet, next }
+  fleet.run(2 * HOUR, () => isBaking() && fleet.running(next) >= 6)
+  return { fleet, next }
 }
 
 test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
@@ -204,54 +204,54 @@ test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
     [{ stages: few, onHalt: 'stop' }, false],
     [{}, false]
   ] as const) {
-    const { world, next } = fleet(overrides)
+    const { fleet, next } = createFleet(overrides)
     const hex = toHex(next)
-    const treated = world.nodes.filter(({ running }) => toHex(running!) === hex)
+    const treated = fleet.nodes.filter(({ running }) => toHex(running!) === hex)
     for (const node of treated.slice(1)) {
-      node.failsAtMs = world.nowMs
-      node.nextMs = world.nowMs
+      node.failsAtMs = fleet.nowMs
+      node.nextMs = fleet.nowMs
     }
-    world.run(5 * MINUTE)
-    t.alike(world.nodes[0]?.decision?.halted, [next])
+    fleet.run(5 * MINUTE)
+    t.alike(fleet.nodes[0]?.decision?.halted, [next])
     t.is(toHex(treated[0]!.running!) !== hex, undone, 'the healthy node')
-    t.is(world.running(next) > 0, !undone)
+    t.is(fleet.running(next) > 0, !undone)
   }
 })
 
-const stageOf = (testFleet: TestFleet) => testFleet.nodes[0]?.decision?.view.stage
+const stageOf = (fleet: TestFleet) => fleet.nodes[0]?.decision?.view.stage
 
 test('S66 a widen skips waiting, never the first bake', (t) => {
-  const { world, next } = fleet()
-  const run = world.nodes[0]!.memory.runs[toHex(next)]!
-  world.control(next, { action: 'widen', stage: 3 })
-  world.run(run.bakeMs! + 10 * MINUTE - 1 - world.nowMs)
-  t.is(stageOf(world), 1)
-  world.run(MINUTE)
-  t.is(stageOf(world), 3, 'stage 2 is skipped, including its bake')
+  const { fleet, next } = createFleet()
+  const run = fleet.nodes[0]!.memory.runs[toHex(next)]!
+  fleet.control(next, { action: 'widen', stage: 3 })
+  fleet.run(run.bakeMs! + 10 * MINUTE - 1 - fleet.nowMs)
+  t.is(stageOf(fleet), 1)
+  fleet.run(MINUTE)
+  t.is(stageOf(fleet), 3, 'stage 2 is skipped, including its bake')
 })
 
 test('S66 a widen does not override a brake, after which the bake restarts', (t) => {
-  const { world, next } = fleet()
-  world.brake(next, HOUR)
-  world.control(next, { action: 'widen', stage: 2 })
-  world.run(HOUR + 9 * MINUTE)
-  t.is(stageOf(world), 1)
-  world.run(2 * MINUTE)
-  t.is(stageOf(world), 2)
+  const { fleet, next } = createFleet()
+  fleet.brake(next, HOUR)
+  fleet.control(next, { action: 'widen', stage: 2 })
+  fleet.run(HOUR + 9 * MINUTE)
+  t.is(stageOf(fleet), 1)
+  fleet.run(2 * MINUTE)
+  t.is(stageOf(fleet), 2)
 })
 
 test('S66 a widen does not override an unconfirmed halt', (t) => {
-  const { world, next } = fleet()
-  world.coverage = 800_000
-  for (const node of world.nodes) {
+  const { fleet, next } = createFleet()
+  fleet.coverage = 800_000
+  for (const node of fleet.nodes) {
     if (toHex(node.running!) !== toHex(next)) continue
-    node.failsAtMs = world.nowMs
-    node.nextMs = world.nowMs
+    node.failsAtMs = fleet.nowMs
+    node.nextMs = fleet.nowMs
   }
-  world.run(HOUR)
-  t.is(world.nodes[0]?.decision?.view.phase, 'stalled', 'crossed, and not covered')
-  world.control(next, { action: 'widen', stage: 3 })
-  world.run(HOUR)
-  t.is(stageOf(world), 1)
-  t.is(world.nodes[0]?.decision?.view.phase, 'stalled')
+  fleet.run(HOUR)
+  t.is(fleet.nodes[0]?.decision?.view.phase, 'stalled', 'crossed, and not covered')
+  fleet.control(next, { action: 'widen', stage: 3 })
+  fleet.run(HOUR)
+  t.is(stageOf(fleet), 1)
+  t.is(fleet.nodes[0]?.decision?.view.phase, 'stalled')
 })

@@ -45,7 +45,7 @@ const withinMs = 180_000
 
 /** Publishes good and then bad parameters to a serving fleet, without restarting any app. */
 export class ParamsScenario {
-  readonly #world: TestFleet
+  readonly #testbed: TestFleet
   readonly #report: ReportStep
   #pids: readonly number[] = []
   /** Label and greeting of the last good release. */
@@ -53,12 +53,12 @@ export class ParamsScenario {
   #greeting = ''
 
   constructor(testbed: TestFleet, report: ReportStep) {
-    this.#world = testbed
+    this.#testbed = testbed
     this.#report = report
   }
 
   async run(): Promise<ParamsOutcome> {
-    const { fleet } = this.#world
+    const { fleet } = this.#testbed
     const nodes = fleet.members.length
     await this.install()
     const load = new Load(
@@ -77,8 +77,8 @@ export class ParamsScenario {
 
   /** Installs the app and its initial parameters on every node. */
   async install(): Promise<void> {
-    const { members } = this.#world.fleet
-    await installFirst(this.#world, await this.#writeRelease('1.0.0', 'hello', 0))
+    const { members } = this.#testbed.fleet
+    await installFirst(this.#testbed, await this.#writeRelease('1.0.0', 'hello', 0))
     this.#pids = members.map(pidOf)
     ;[this.#label, this.#greeting] = ['1.0.0', 'hello']
     this.#report(`${members.length} nodes run 1.0.0 and answer "hello"`, { phase: 'installed' })
@@ -86,7 +86,7 @@ export class ParamsScenario {
 
   async #good(): Promise<ParamsResult> {
     const shipped = await this.#writeRelease('1.1.0', 'good day', 1)
-    const { ceremony, fleet } = this.#world
+    const { ceremony, fleet } = this.#testbed
     const begun = performance.now()
     const release = await ceremony.release(shipped, { plan, seeds: this.#seeds, kind: 'params' })
     this.#report(`${shipped.label} is published: the same code, another greeting`, {
@@ -107,7 +107,7 @@ export class ParamsScenario {
   /** Publishes a schema-valid value that makes the app's tasks fail. */
   async bad(): Promise<ParamsOutcome['bad']> {
     const shipped = await this.#writeRelease('1.2.0', 'oh', 60)
-    const { ceremony, fleet } = this.#world
+    const { ceremony, fleet } = this.#testbed
     const begun = performance.now()
     const release = await ceremony.release(shipped, { plan, seeds: this.#seeds, kind: 'params' })
     this.#report(`${shipped.label} is published: it makes 60 % of tasks fail`, {
@@ -128,7 +128,7 @@ export class ParamsScenario {
 
   /** Queries the apps directly rather than trusting node status. */
   async #collectResult(begunMs: number): Promise<ParamsResult> {
-    const { members } = this.#world.fleet
+    const { members } = this.#testbed.fleet
     const answers = await Promise.all(
       members.map(async ({ port }) => JSON.parse(await httpGet(port)) as AppResponse)
     )
@@ -140,12 +140,12 @@ export class ParamsScenario {
   }
 
   get #seeds(): number {
-    return Math.min(2, this.#world.fleet.members.length)
+    return Math.min(2, this.#testbed.fleet.members.length)
   }
 
   /** Writes the fixture app with the given label and parameters. */
   async #writeRelease(label: string, greeting: string, failing: number): Promise<Shipped> {
-    const folder = join(this.#world.root, 'releases', label)
+    const folder = join(this.#testbed.root, 'releases', label)
     // Observe long enough for a slow machine to detect the failure.
     await makeTree(folder, 'tunable', { version: label, handover: { observe: 6 } })
     await writeFile(join(folder, 'params.json'), JSON.stringify({ greeting, failing }))

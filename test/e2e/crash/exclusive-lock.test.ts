@@ -13,7 +13,7 @@ import { later, makeTree } from '../../support/host/launcher-rig.ts'
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
 interface Upgraded {
-  readonly conductor: TestDaemon
+  readonly daemon: TestDaemon
   readonly port: number
   readonly before: number | null | undefined
 }
@@ -46,7 +46,7 @@ async function installed(t: TestContext, warm: number): Promise<Upgraded> {
   await daemon.until(({ op, pointer }) => op === null && pointer !== null)
   const { listens, slots, routed } = await daemon.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
-  return { conductor: daemon, port, before: slots[routed ?? 'a']?.pid }
+  return { daemon, port, before: slots[routed ?? 'a']?.pid }
 }
 
 function isUpgraded({ op, pointer }: CutoverState): boolean {
@@ -54,16 +54,16 @@ function isUpgraded({ op, pointer }: CutoverState): boolean {
 }
 
 test('the new version loads, then takes the lock, with no connection refused', async (t) => {
-  const { conductor, port } = await installed(t, 1)
+  const { daemon, port } = await installed(t, 1)
   const load = startLoad(port)
-  await conductor.upgrade('slow')
-  await conductor.until(isUpgraded)
+  await daemon.upgrade('slow')
+  await daemon.until(isUpgraded)
   await load.answered('new')
   await load.stop()
   t.comment(`${load.sent()} requests, ${load.lost()} lost, ${[...load.answers].join(' ')}`)
   t.is(await httpGet(port), 'new')
   t.ok((load.answers.get('old') ?? 0) > 0 && (load.answers.get('new') ?? 0) > 0)
-  const { slots } = await conductor.deployer.view()
+  const { slots } = await daemon.deployer.view()
   t.is(
     [slots.a, slots.b].filter((slot) => slot?.status === 'up').length,
     1,
@@ -72,16 +72,16 @@ test('the new version loads, then takes the lock, with no connection refused', a
 })
 
 test('S74 a crash on trial returns the lock to the old process', async (t) => {
-  const { conductor, port, before } = await installed(t, 30)
-  await conductor.upgrade('slow')
-  await conductor.until(({ op }) => op?.state === 'trial' && op.warm)
+  const { daemon, port, before } = await installed(t, 30)
+  await daemon.upgrade('slow')
+  await daemon.until(({ op }) => op?.state === 'trial' && op.warm)
   while ((await httpGet(port).catch(String)) !== 'new') await later(20)
-  const { slots, routed } = await conductor.deployer.view()
+  const { slots, routed } = await daemon.deployer.view()
   process.kill(slots[routed ?? 'b']?.pid ?? 0, 'SIGKILL')
-  const state = await conductor.until(({ op }) => op === null)
+  const state = await daemon.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.slow))
   while ((await httpGet(port).catch(String)) !== 'old') await later(20)
-  const after = await conductor.deployer.view()
+  const after = await daemon.deployer.view()
   t.is(after.slots[after.routed ?? 'b']?.pid, before, 'its process never stopped')
 })

@@ -6,7 +6,7 @@ import type { Pair } from '../../../lib/records/current-pointer.ts'
 import { StateFixture, release1, skip, release2 } from '../../support/host/state-fixture.ts'
 
 interface OnTrial {
-  readonly lab: StateFixture
+  readonly fixture: StateFixture
   readonly from: Pair
   readonly to: Pair
 }
@@ -25,48 +25,52 @@ async function onTrial(t: TestContext, state: object, down = 'tools/down.js'): P
   const prev = { ...from, back: 'snapshot' as const }
   await fixture.flip({ op: 2, release: release2, gen: sealed.gen, phase: 'trial', prev })
   fixture.store(release2, sealed.gen).add('eve', 'Eve')
-  return { lab: fixture, from, to: { release: release2, gen: sealed.gen } }
+  return { fixture, from, to: { release: release2, gen: sealed.gen } }
 }
 
-async function migrateDown({ lab, from, to }: OnTrial): Promise<Event> {
-  return await lab.state.perform({ tag: 'down', op: 2, release: release2, from: to, to: from })
+async function migrateDown({ fixture, from, to }: OnTrial): Promise<Event> {
+  return await fixture.state.perform({ tag: 'down', op: 2, release: release2, from: to, to: from })
 }
 
 test('a down migration keeps data written since the handover', { skip }, async (t) => {
   const trial = await onTrial(t, { downTo: [1] })
-  const { lab, from, to } = trial
+  const { fixture, from, to } = trial
   t.alike(await migrateDown(trial), { tag: 'sealed', op: 2, gen: '1-3' })
-  const store = lab.store(release1, '1-3')
+  const store = fixture.store(release1, '1-3')
   t.alike([store.ids(), store.get('eve')], [['ada', 'bob', 'eve'], 'Eve'])
-  t.is((await lab.home.gens.metaOf('1-3'))?.from, to.gen, 'a third generation')
-  await lab.flip({ op: 2, release: release1, gen: '1-3', phase: 'committed', prev: null })
-  await lab.files.perform({ tag: 'gc', keep: [release1] })
-  t.alike(await lab.home.gens.rejected(), [to.gen], 'the abandoned generation is kept')
-  t.ok(existsSync(lab.home.gens.path(to.gen)))
-  t.absent(existsSync(lab.home.gens.path(from.gen)))
+  t.is((await fixture.home.gens.metaOf('1-3'))?.from, to.gen, 'a third generation')
+  await fixture.flip({ op: 2, release: release1, gen: '1-3', phase: 'committed', prev: null })
+  await fixture.files.perform({ tag: 'gc', keep: [release1] })
+  t.alike(await fixture.home.gens.rejected(), [to.gen], 'the abandoned generation is kept')
+  t.ok(existsSync(fixture.home.gens.path(to.gen)))
+  t.absent(existsSync(fixture.home.gens.path(from.gen)))
 })
 
 test('without a down migration, rollback needs lossOk', { skip }, async (t) => {
   const closed = await onTrial(t, {})
   t.alike(await migrateDown(closed), { tag: 'failed', op: 2, reason: 'migrate' })
   t.alike(
-    closed.lab.store(release2, closed.to.gen).ids(),
+    closed.fixture.store(release2, closed.to.gen).ids(),
     ['ada', 'bob', 'eve'],
     'it is still there'
   )
   const open = await onTrial(t, { lossOk: true })
   t.alike(await migrateDown(open), { tag: 'sealed', op: 2, gen: open.from.gen })
-  const before = open.lab.store(release1, open.from.gen)
+  const before = open.fixture.store(release1, open.from.gen)
   t.alike(before.ids(), ['ada', 'bob'], 'it was never touched')
-  await open.lab.flip({ op: 2, ...open.from, phase: 'committed', prev: null })
-  t.alike(await open.lab.home.gens.rejected(), [open.to.gen], 'the abandoned generation is kept')
+  await open.fixture.flip({ op: 2, ...open.from, phase: 'committed', prev: null })
+  t.alike(
+    await open.fixture.home.gens.rejected(),
+    [open.to.gen],
+    'the abandoned generation is kept'
+  )
 })
 
 test('a failed down migration is cleaned up and counts as missing', { skip }, async (t) => {
   const trial = await onTrial(t, { downTo: [1] }, 'tools/no-such.js')
   t.alike(await migrateDown(trial), { tag: 'failed', op: 2, reason: 'migrate' })
-  t.absent(existsSync(trial.lab.home.gens.path('1-3')))
-  t.ok(existsSync(trial.lab.home.gens.path(trial.to.gen)))
+  t.absent(existsSync(trial.fixture.home.gens.path('1-3')))
+  t.ok(existsSync(trial.fixture.home.gens.path(trial.to.gen)))
   const accepted = await onTrial(t, { downTo: [1], lossOk: true }, 'tools/no-such.js')
   t.alike(await migrateDown(accepted), { tag: 'sealed', op: 2, gen: accepted.from.gen })
 })

@@ -57,10 +57,10 @@ async function answer(daemon: TestDaemon): Promise<string> {
 
 test('a configuration change applies at the next app start', slow, async (t) => {
   const home = await newHome(t)
-  const first = { launcher: await launch(t, home), conductor: await openDaemon(t, home) }
-  await install(first.conductor)
-  t.is(await answer(first.conductor), 'good')
-  await first.conductor.close()
+  const first = { launcher: await launch(t, home), daemon: await openDaemon(t, home) }
+  await install(first.daemon)
+  t.is(await answer(first.daemon), 'good')
+  await first.daemon.close()
 
   const custom = { ...plain, command: ['node', 'server.js', '${PORT}', 'mine'] }
   const again = await openDaemon(t, home, custom)
@@ -68,10 +68,10 @@ test('a configuration change applies at the next app start', slow, async (t) => 
   await again.close()
   await first.launcher.stop()
 
-  const second = { launcher: await launch(t, home), conductor: await openDaemon(t, home, custom) }
-  t.is(await answer(second.conductor), 'mine')
-  t.is(second.conductor.deployer.configFault, null)
-  await second.conductor.close()
+  const second = { launcher: await launch(t, home), daemon: await openDaemon(t, home, custom) }
+  t.is(await answer(second.daemon), 'mine')
+  t.is(second.daemon.deployer.configFault, null)
+  await second.daemon.close()
   await second.launcher.stop()
 
   await launch(t, home)

@@ -25,7 +25,7 @@ type Plan = Readonly<Record<string, object | 'new code' | 'same code'>>
 class Fixture {
   readonly #path: string
   readonly #laid: ReadonlyMap<string, CustomRelease>
-  conductor: TestDaemon
+  testDaemon: TestDaemon
 
   private constructor(
     path: string,
@@ -34,7 +34,7 @@ class Fixture {
   ) {
     this.#path = path
     this.#laid = customReleases
-    this.conductor = daemon
+    this.testDaemon = daemon
   }
 
   static async open(t: TestContext, plan: Plan, change: object = {}): Promise<Fixture> {
@@ -61,28 +61,28 @@ class Fixture {
       customReleases,
       await TestDaemon.open(path, { laid: customReleases })
     )
-    t.teardown(async () => await fixture.conductor.close(), { order: 1 })
+    t.teardown(async () => await fixture.testDaemon.close(), { order: 1 })
     return fixture
   }
 
   /** Upgrades to a release and waits for success or failure. */
   async take(letter: string): Promise<void> {
-    await this.conductor.upgradeTo(letter.repeat(52))
-    await this.conductor.until(({ op }) => op === null)
+    await this.testDaemon.upgradeTo(letter.repeat(52))
+    await this.testDaemon.until(({ op }) => op === null)
   }
 
   /** Restarts only the daemon. */
   async restart(): Promise<void> {
-    await this.conductor.close()
-    this.conductor = await TestDaemon.open(this.#path, { laid: this.#laid })
+    await this.testDaemon.close()
+    this.testDaemon = await TestDaemon.open(this.#path, { laid: this.#laid })
   }
 
   get running(): string | undefined {
-    return this.conductor.state?.pointer?.release.slice(0, 1)
+    return this.testDaemon.state?.pointer?.release.slice(0, 1)
   }
 
   async said(): Promise<AppStatus> {
-    const { listens } = await this.conductor.deployer.view()
+    const { listens } = await this.testDaemon.deployer.view()
     const text = await httpGet(Number(listens['http']?.split(':').at(-1)))
     return JSON.parse(text) as AppStatus
   }
@@ -103,8 +103,8 @@ test('parameters reach a running app, and stay through restarts of daemon and ap
   await fixture.restart()
   t.alike(await fixture.said(), { ...first, greeting: 'good day' })
   process.kill(first.pid, 'SIGKILL')
-  await fixture.conductor.until(({ slots }) => slots.a?.status === 'starting')
-  await fixture.conductor.until(({ slots }) => slots.a?.status === 'healthy')
+  await fixture.testDaemon.until(({ slots }) => slots.a?.status === 'starting')
+  await fixture.testDaemon.until(({ slots }) => slots.a?.status === 'healthy')
   const second = await fixture.said()
   t.not(second.pid, first.pid)
   t.is(second.greeting, 'good day', 'a restart keeps the parameters')
@@ -129,7 +129,7 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
     ['c', 'health']
   ] as const) {
     await fixture.take(letter)
-    const { state } = fixture.conductor
+    const { state } = fixture.testDaemon
     t.ok(state !== null && isQuarantined(state, letter.repeat(52)), letter)
     t.is(state?.quarantine.at(-1)?.code, code)
     t.is(fixture.running, 'a')
@@ -138,8 +138,8 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
   await fixture.take('d')
   t.is((await fixture.said()).greeting, 'good day')
   const undo = { tag: 'undo', release: 'd'.repeat(52), atMs: Date.now(), why: 'halted' } as const
-  fixture.conductor.dispatch(undo)
-  await fixture.conductor.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
+  fixture.testDaemon.dispatch(undo)
+  await fixture.testDaemon.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
   t.alike(await fixture.said(), first, 'a fleet undo restores the parameters')
 })
 
@@ -160,8 +160,8 @@ test('a parameter restarts only the part that needs it', async (t) => {
   t.not(third.pid, first.pid, 'the whole app')
   t.alike([third.cache, third.workers.count], ['large', 4])
   // A value that violates the schema fails before the cutover.
-  fixture.conductor.dispatch({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
-  const state = await fixture.conductor.until(({ quarantine }) => quarantine.length > 0)
+  fixture.testDaemon.dispatch({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
+  const state = await fixture.testDaemon.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'tree-rule')
   t.alike(await fixture.said(), third)
 })
@@ -186,16 +186,16 @@ test('an app can report its responsibility', async (t) => {
   const change = { responsibility: { from: 'app' } }
   const fixture = await Fixture.open(t, { a: {}, b: { workers: 7 } }, change)
   await fixture.take('a')
-  t.is(fixture.conductor.deployer.responsibility, 10)
+  t.is(fixture.testDaemon.deployer.responsibility, 10)
   await fixture.take('b')
-  t.is(fixture.conductor.deployer.responsibility, 70)
+  t.is(fixture.testDaemon.deployer.responsibility, 70)
 })
 
 test('a command of the release can report responsibility', async (t) => {
   const run = ['node', '-e', 'console.log(42)']
   const fixture = await Fixture.open(t, { a: {} }, { responsibility: { from: 'command', run } })
   await fixture.take('a')
-  const { deployer } = fixture.conductor
+  const { deployer } = fixture.testDaemon
   while (deployer.responsibility !== 42) await later(20)
   t.pass('the reported value is used')
 })

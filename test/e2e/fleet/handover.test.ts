@@ -12,7 +12,7 @@ import { later, makeTree, type OtaOverrides } from '../../support/host/launcher-
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
 interface Setup {
-  readonly conductor: TestDaemon
+  readonly daemon: TestDaemon
   readonly port: number
   readonly before: number | null | undefined
 }
@@ -39,20 +39,20 @@ async function setUp(t: TestContext, app: string, change: OtaOverrides): Promise
   await daemon.until(({ op, pointer }) => op === null && pointer !== null)
   const { listens, slots, routed } = await daemon.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
-  return { conductor: daemon, port, before: slots[routed ?? 'a']?.pid }
+  return { daemon, port, before: slots[routed ?? 'a']?.pid }
 }
 
 test('an upgrade hands over the socket without losing requests', async (t) => {
-  const { conductor, port } = await setUp(t, 'steady', { start: ['node', 'server.mjs', 'new'] })
+  const { daemon, port } = await setUp(t, 'steady', { start: ['node', 'server.mjs', 'new'] })
   const load = startLoad(port)
-  await conductor.upgrade('slow')
-  await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
+  await daemon.upgrade('slow')
+  await daemon.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
   await load.answered('new')
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
   t.is(await httpGet(port), 'new')
-  const { slots } = await conductor.deployer.view()
+  const { slots } = await daemon.deployer.view()
   t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old app exited')
 })
 
@@ -60,16 +60,16 @@ test('a version that never takes over is quarantined, and the old one keeps serv
   const start = ['node', 'server.mjs', 'never-primary']
   // The standby period ends well before the takeover timeout.
   const handover = { warm: 1, observe: 0.5, linger: 0.3 }
-  const { conductor, port, before } = await setUp(t, 'odd', { start, handover })
+  const { daemon, port, before } = await setUp(t, 'odd', { start, handover })
   const load = startLoad(port)
-  await conductor.upgrade('slow')
-  const state = await conductor.until(({ op }) => op === null)
+  await daemon.upgrade('slow')
+  const state = await daemon.until(({ op }) => op === null)
   await load.stop()
   t.is(load.lost(), 0)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.slow))
   t.is(await httpGet(port), 'old')
-  const { slots, routed } = await conductor.deployer.view()
+  const { slots, routed } = await daemon.deployer.view()
   t.is(slots[routed ?? 'b']?.pid, before, 'its process was never stopped')
 })
 
@@ -77,20 +77,20 @@ test('a crash during the trial fails over to the warm standby', async (t) => {
   const start = ['node', 'server.mjs', 'new']
   // A long standby period makes the test independent of machine load.
   const handover = { warm: 60, observe: 0.5, linger: 0.3 }
-  const { conductor, port } = await setUp(t, 'steady', { start, handover })
-  await conductor.upgrade('slow')
-  await conductor.until(({ op }) => op?.state === 'trial' && op.warm)
-  while ((await conductor.deployer.view()).armed === null) await later(10)
+  const { daemon, port } = await setUp(t, 'steady', { start, handover })
+  await daemon.upgrade('slow')
+  await daemon.until(({ op }) => op?.state === 'trial' && op.warm)
+  while ((await daemon.deployer.view()).armed === null) await later(10)
   while ((await httpGet(port).catch(String)) !== 'new') await later(5)
   await later(100)
-  const { armed, slots } = await conductor.deployer.view()
+  const { armed, slots } = await daemon.deployer.view()
   const pid = armed === null ? null : slots[armed.on]?.pid
   if (pid === null || pid === undefined) throw new Error('nothing is armed')
   process.kill(pid, 'SIGKILL')
   while ((await httpGet(port).catch(String)) !== 'old') await later(1)
-  const state = await conductor.until(({ op }) => op === null)
+  const state = await daemon.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
-  t.is(conductor.reports.at(-1)?.reason, 'exit')
+  t.is(daemon.reports.at(-1)?.reason, 'exit')
   t.is(await httpGet(port), 'old')
 })
 
@@ -102,9 +102,9 @@ test(
   async (t) => {
     const shadow = { policy: 'require', window: 1 }
     const start = ['node', 'server.mjs', 'new']
-    const { conductor, port } = await setUp(t, 'steady', { start, shadow })
-    await conductor.upgrade('slow')
-    const state = await conductor.until(({ op }) => op === null || op.state === 'waiting')
+    const { daemon, port } = await setUp(t, 'steady', { start, shadow })
+    await daemon.upgrade('slow')
+    const state = await daemon.until(({ op }) => op === null || op.state === 'waiting')
     t.is(state.pointer?.release, releases.slow, 'the required shadow run passed')
     t.is(await httpGet(port), 'new')
   }

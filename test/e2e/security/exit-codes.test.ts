@@ -19,6 +19,8 @@ test('S89 error exits, signals and excessive output fail a migration', { skip },
   const floods = await prepareMigration(t, 'stateful-2', { hook: 'floods' })
   t.alike(await runMigration(t, floods), failed('migrate'))
   t.ok(
-    floods.lab.logged.some(({ facts }) => /exceeded the output limit/.test(String(facts['text'])))
+    floods.fixture.logged.some(({ facts }) =>
+      /exceeded the output limit/.test(String(facts['text']))
+    )
   )
 })

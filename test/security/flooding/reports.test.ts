@@ -39,11 +39,11 @@ const policy = (): Policy => {
 const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
 
 /** Twenty nodes that run the first release, and the second one under way. */
-function fleetWith(options: Partial<TestFleetOptions>): { world: TestFleet; release: Bytes } {
+function fleetWith(options: Partial<TestFleetOptions>): { fleet: TestFleet; release: Bytes } {
   const fleet = new TestFleet({ nodes: 20, ...options })
   fleet.installed(fleet.release(1, policy()))
   fleet.run(5 * SECOND)
-  return { world: fleet, release: fleet.release(2, policy()) }
+  return { fleet, release: fleet.release(2, policy()) }
 }
 
 /** A pool that takes memberships from the simulation and skips signature checks. */
@@ -154,11 +154,11 @@ async function deceive(t: TestContext, fleet: TestFleet, release: Bytes): Promis
 }
 
 test('S60 S61 reports from keys without a slot are ignored', async (t) => {
-  const { world, release } = fleetWith({})
-  const reader = await deceive(t, world, release)
+  const { fleet, release } = fleetWith({})
+  const reader = await deceive(t, fleet, release)
   await until('all false reports', () => reader.pool.ignored >= lies)
   t.is(reader.pool.reporters(toHex(release)).length, 0)
-  const decisions = decideOver(world, reader, world.nodes[19]!, 10 * MINUTE)
+  const decisions = decideOver(fleet, reader, fleet.nodes[19]!, 10 * MINUTE)
   t.absent(haltedIn(decisions, release))
   const { good, failures, phase } = decisions.at(-1)!.view
   t.alike([good, failures, phase], [0, 0, 'filling'], 'the rollout neither stops nor widens')
@@ -166,12 +166,12 @@ test('S60 S61 reports from keys without a slot are ignored', async (t) => {
 })
 
 test('S61 in an open network false reports only delay a release by a day', async (t) => {
-  const { world, release } = fleetWith({ open: true })
-  const reader = await deceive(t, world, release)
+  const { fleet, release } = fleetWith({ open: true })
+  const reader = await deceive(t, fleet, release)
   const reportCount = (): number => reader.pool.reporters(toHex(release)).length
   await until('all false reports', () => reportCount() === lies)
-  const ready = { ...world.nodes[19]!, staged: release }
-  const decisions = decideOver(world, reader, ready, 2 * DAY)
+  const ready = { ...fleet.nodes[19]!, staged: release }
+  const decisions = decideOver(fleet, reader, ready, 2 * DAY)
   t.absent(haltedIn(decisions, release))
   const holdIndex = decisions.findIndex(({ view }) => view.phase !== 'hold')
   t.ok(holdIndex > 90 && holdIndex < 110, `held for ${holdIndex} of 200 steps over two days`)
@@ -182,49 +182,49 @@ test('S63 a node halts only once it has enough of the evidence', async (t) => {
   let turns = 0
   const behaves = (): 'good' | 'crash' => (turns++ < 8 ? 'good' : 'crash')
   // Low coverage prevents a fleet verdict that the reader could follow.
-  const { world, release } = fleetWith({ behaves, coverage: 500_000 })
+  const { fleet, release } = fleetWith({ behaves, coverage: 500_000 })
   // Snapshot a node before any reports exist.
-  const late = { ...world.nodes[19]! }
-  world.run(3 * MINUTE)
+  const late = { ...fleet.nodes[19]! }
+  fleet.run(3 * MINUTE)
   const name = toHex(release)
-  const reports = world.pool.reporters(name)
+  const reports = fleet.pool.reporters(name)
   const good = reports.filter(({ live }) => live.result === 'ok').map(({ live }) => live.idHex)
   t.ok(good.length >= 8 && reports.length > good.length)
   const peers: Observer[] = []
   for (let number = 0; number < 3; number++) {
-    const peer = await join(t, world)
-    copyEvidence(world, peer)
+    const peer = await join(t, fleet)
+    copyEvidence(fleet, peer)
     peer.pool.withheld = new Set(good)
     peers.push(peer)
   }
-  const reader = await join(t, world, { peers: peers.map(addressOf) })
+  const reader = await join(t, fleet, { peers: peers.map(addressOf) })
   const reportCount = (): number => reader.pool.reporters(name).length
   await until('failure reports', () => reportCount() === reports.length - good.length)
   await until('reduced coverage', () => reader.wire.coverage(release, 0) < 900_000)
-  const before = decideOver(world, reader, late, HOUR)
+  const before = decideOver(fleet, reader, late, HOUR)
   t.absent(haltedIn(before, release))
   for (const { pool } of peers) pool.withheld = new Set()
   await until('the rest', () => reportCount() === reports.length)
   await until('all of it', () => reader.wire.coverage(release, 0) === 1_000_000)
-  t.ok(haltedIn(decideOver(world, reader, late, HOUR), release))
+  t.ok(haltedIn(decideOver(fleet, reader, late, HOUR), release))
 })
 
 test('S45 a long-offline node gets the new trust and the completed release', async (t) => {
-  const { world, release } = fleetWith({})
-  const away = world.nodes[7]!
+  const { fleet, release } = fleetWith({})
+  const away = fleet.nodes[7]!
   away.off = true
-  world.run(4 * HOUR)
-  t.is(world.running(release), 19)
-  world.nowMs += 300 * DAY
-  const later = makeTrust({ version: 2, issuedMs: world.nowMs, expiresMs: world.nowMs + 400 * DAY })
-  const knows = [wire(world.network.first), wire(signTrust(world.network.id, later, [1, 2]))]
-  const peer = await join(t, world, { knows })
-  copyEvidence(world, peer)
-  const reader = await join(t, world, { peers: [addressOf(peer)], knows: knows.slice(0, 1) })
+  fleet.run(4 * HOUR)
+  t.is(fleet.running(release), 19)
+  fleet.nowMs += 300 * DAY
+  const later = makeTrust({ version: 2, issuedMs: fleet.nowMs, expiresMs: fleet.nowMs + 400 * DAY })
+  const knows = [wire(fleet.network.first), wire(signTrust(fleet.network.id, later, [1, 2]))]
+  const peer = await join(t, fleet, { knows })
+  copyEvidence(fleet, peer)
+  const reader = await join(t, fleet, { peers: [addressOf(peer)], knows: knows.slice(0, 1) })
   const { authority, pool } = reader
   await until('the new trust', () => authority.trustState.trust?.body.version === 2)
   await until('the majority', () => pool.verdicts(toHex(release)).tag === 'completed')
-  const [first] = decideOver(world, reader, away, 0)
+  const [first] = decideOver(fleet, reader, away, 0)
   t.alike([first!.act.tag, first!.about], ['fetch', release])
   t.alike(
     first!.say.filter(({ body }) => body.tag === 'enrol'),

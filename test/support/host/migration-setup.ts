@@ -9,7 +9,7 @@ import { StateFixture, release2 } from './state-fixture.ts'
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve' }
 
 export interface PreparedMigration {
-  readonly lab: StateFixture
+  readonly fixture: StateFixture
   readonly from: Pair
   /** Digest of the old generation. */
   readonly before: string
@@ -26,21 +26,25 @@ export async function prepareMigration(
   await fixture.place(release2, app, options)
   const prepared = await fixture.prepare(2, release2, from)
   t.is(prepared.tag, 'prepared')
-  return { lab: fixture, from, before: await fixture.digest(fixture.home.gens.path(from.gen)) }
+  return { fixture, from, before: await fixture.digest(fixture.home.gens.path(from.gen)) }
 }
 
 /** Runs the migration and asserts that the old state is intact and no debris remains. */
 export async function runMigration(
   t: TestContext,
-  { lab, from, before }: PreparedMigration
+  { fixture, from, before }: PreparedMigration
 ): Promise<Event> {
-  const event = await lab.state.perform({ tag: 'migrate', op: 2, release: release2, from })
-  t.is(await lab.digest(lab.home.gens.path(from.gen)), before, 'the old state is byte-equal')
+  const event = await fixture.state.perform({ tag: 'migrate', op: 2, release: release2, from })
+  t.is(
+    await fixture.digest(fixture.home.gens.path(from.gen)),
+    before,
+    'the old state is byte-equal'
+  )
   if (event.tag !== 'sealed') {
-    const left = readdirSync(join(lab.home.path, 'state')).toSorted()
+    const left = readdirSync(join(fixture.home.path, 'state')).toSorted()
     t.alike(left, [from.gen, `${from.gen}.meta`, 'last', 'live'])
   }
-  t.alike(readdirSync(join(lab.home.path, 'tmp')), ['app'])
+  t.alike(readdirSync(join(fixture.home.path, 'tmp')), ['app'])
   return event
 }
 

@@ -17,13 +17,13 @@ function reportsOf(host: SimulatedHost): readonly Report[] {
 
 /** Restarts a node on `releaseA`. `before` is the slot that served until then. */
 function restarted(rules: HostBehavior): {
-  readonly world: SimulatedHost
+  readonly host: SimulatedHost
   readonly before: string | null
 } {
   const host = installed(releaseA, rules)
   const before = host.routed
   host.dispatch({ tag: 'restart' })
-  return { world: host, before }
+  return { host, before }
 }
 
 test('a restart replaces the process in every handover mode', (t) => {
@@ -36,33 +36,33 @@ test('a restart replaces the process in every handover mode', (t) => {
     { plan: { shadow: 'prefer', phoneHome: 'prefer' } }
   ]
   for (const rules of kinds) {
-    const { world, before } = restarted(rules)
-    const { pointer } = world
-    t.is(world.state.op?.state, 'trial', JSON.stringify(rules))
-    t.is(world.serving, releaseA)
-    t.unlike(world.routed, before, 'another process serves')
-    world.advance(HOUR)
-    t.is(world.state.op, null)
-    t.is([world.procs.a, world.procs.b].filter((proc) => proc !== null).length, 1)
+    const { host, before } = restarted(rules)
+    const { pointer } = host
+    t.is(host.state.op?.state, 'trial', JSON.stringify(rules))
+    t.is(host.serving, releaseA)
+    t.unlike(host.routed, before, 'another process serves')
+    host.advance(HOUR)
+    t.is(host.state.op, null)
+    t.is([host.procs.a, host.procs.b].filter((proc) => proc !== null).length, 1)
     t.alike(
-      [world.pointer?.release, world.pointer?.gen, world.pointer?.prev],
+      [host.pointer?.release, host.pointer?.gen, host.pointer?.prev],
       [pointer?.release, pointer?.gen, pointer?.prev]
     )
-    t.alike(world.state.quarantine, [])
-    const [report] = reportsOf(world)
+    t.alike(host.state.quarantine, [])
+    const [report] = reportsOf(host)
     t.alike([report?.result, report?.again], ['committed', true])
-    t.is(world.commands('gc').length, 0, 'no version is removed for it')
+    t.is(host.commands('gc').length, 0, 'no version is removed for it')
   }
 })
 
 test('a failed restart returns to the old process without quarantine', (t) => {
-  const { world, before } = restarted({ plan: overlap })
-  world.exit(world.routed!)
-  t.is(world.serving, releaseA)
-  t.is(world.routed, before)
-  t.is(world.state.op, null)
-  t.alike(world.state.quarantine, [])
-  const [report] = reportsOf(world)
+  const { host, before } = restarted({ plan: overlap })
+  host.exit(host.routed!)
+  t.is(host.serving, releaseA)
+  t.is(host.routed, before)
+  t.is(host.state.op, null)
+  t.alike(host.state.quarantine, [])
+  const [report] = reportsOf(host)
   t.alike([report?.result, report?.reason, report?.again], ['failed', 'exit', true])
 })
 
@@ -111,14 +111,14 @@ test('no restart begins while held, unhealthy, rolling back or upgrading', (t) =
 
 test('a hold cancels a restart in its shadow run, and a halt does not', (t) => {
   const withShadow = { plan: { shadow: 'prefer', phoneHome: 'prefer' }, shadow: 'silent' } as const
-  const { world } = restarted(withShadow)
-  t.is(world.state.op?.state, 'shadow')
-  world.dispatch({ tag: 'halted', release: releaseA, why: 'halted' })
-  t.is(world.state.op?.state, 'shadow', 'a halt acts only through an undo')
-  world.dispatch({ tag: 'hold', on: true })
-  t.is(world.state.op, null)
-  t.is(world.serving, releaseA)
-  t.alike([reportsOf(world)[0]?.result, world.state.quarantine], ['dropped', []])
+  const { host } = restarted(withShadow)
+  t.is(host.state.op?.state, 'shadow')
+  host.dispatch({ tag: 'halted', release: releaseA, why: 'halted' })
+  t.is(host.state.op?.state, 'shadow', 'a halt acts only through an undo')
+  host.dispatch({ tag: 'hold', on: true })
+  t.is(host.state.op, null)
+  t.is(host.serving, releaseA)
+  t.alike([reportsOf(host)[0]?.result, host.state.quarantine], ['dropped', []])
 })
 
 test('an undo waits for a restart and keeps its rollback target', (t) => {
@@ -136,8 +136,8 @@ test('an undo waits for a restart and keeps its rollback target', (t) => {
 })
 
 test('a journal containing a restart replays to the same state', (t) => {
-  const { world } = restarted({ plan: exclusive })
-  t.alike(replay(world).op, world.state.op)
-  world.advance(HOUR)
-  t.alike(replay(world).op, null)
+  const { host } = restarted({ plan: exclusive })
+  t.alike(replay(host).op, host.state.op)
+  host.advance(HOUR)
+  t.alike(replay(host).op, null)
 })

@@ -24,12 +24,16 @@ const policy = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
 const noTraffic = { connections: 0, lost: 0 } as never
 
 /** Three nodes on the first of two releases. */
-function fleet(): { readonly world: TestFleet; readonly first: Bytes; readonly next: Bytes } {
-  const testFleet = new TestFleet({ nodes: 3 })
-  const first = testFleet.release(1, policy)
-  testFleet.installed(first)
-  testFleet.run(5 * SECOND)
-  return { world: testFleet, first, next: testFleet.release(2, policy) }
+function createFleet(): {
+  readonly testFleet: TestFleet
+  readonly first: Bytes
+  readonly next: Bytes
+} {
+  const fleet = new TestFleet({ nodes: 3 })
+  const first = fleet.release(1, policy)
+  fleet.installed(first)
+  fleet.run(5 * SECOND)
+  return { testFleet: fleet, first, next: fleet.release(2, policy) }
 }
 
 interface Overrides {
@@ -42,8 +46,8 @@ interface Overrides {
 }
 
 /** The status snapshot of the first node. */
-function snapshotOf(testFleet: TestFleet, overrides: Overrides = {}): NodeSnapshot {
-  const base = testFleet.inputOf(testFleet.nodes[0]!)
+function snapshotOf(fleet: TestFleet, overrides: Overrides = {}): NodeSnapshot {
+  const base = fleet.inputOf(fleet.nodes[0]!)
   const nowMs = overrides.nowMs ?? base.nowMs
   const self = { ...base.self, ...overrides.self }
   const node = { ...base.node, ...overrides.node }
@@ -52,7 +56,7 @@ function snapshotOf(testFleet: TestFleet, overrides: Overrides = {}): NodeSnapsh
   const pointer = running === null ? null : { release: toZ32(running), prev: null }
   return {
     options: {
-      network: testFleet.network.id,
+      network: fleet.network.id,
       pair: nodePair(1),
       membership: null,
       platform: self.platform,
@@ -63,8 +67,8 @@ function snapshotOf(testFleet: TestFleet, overrides: Overrides = {}): NodeSnapsh
       pids: { daemon: 1, launcher: 1 }
     },
     moment: {
-      trustState: testFleet.trustState,
-      pool: testFleet.pool,
+      trustState: fleet.trustState,
+      pool: fleet.pool,
       nowMs,
       clockSkewMs: network.clockSkewMs,
       platform: self.platform,
@@ -125,74 +129,74 @@ function failing(ids: readonly string[]): WhyView {
 }
 
 test('a release that is only waiting for its turn is not refused', (t) => {
-  const { world, next } = fleet()
-  const snapshot = snapshotOf(world)
+  const { testFleet, next } = createFleet()
+  const snapshot = snapshotOf(testFleet)
   t.is(codeFor(snapshot, next), null)
   t.ok(explainRelease(snapshot, next).first !== null, 'even though it is waiting')
-  t.is(codeFor(snapshotOf(world, { self: { level: 'stage' } }), next), null, 'level stage')
+  t.is(codeFor(snapshotOf(testFleet, { self: { level: 'stage' } }), next), null, 'level stage')
 })
 
 test('a blocked release is refused with the code of the reason', (t) => {
-  const { world, first, next } = fleet()
-  t.is(codeFor(snapshotOf(world, { self: { hold: true } }), next), 'HELD')
-  t.is(codeFor(snapshotOf(world, { self: { level: 'notify' } }), next), 'HELD')
-  t.is(codeFor(snapshotOf(world, { self: { platform: 'darwin-arm64' } }), next), 'NOT_ELIGIBLE')
+  const { testFleet, first, next } = createFleet()
+  t.is(codeFor(snapshotOf(testFleet, { self: { hold: true } }), next), 'HELD')
+  t.is(codeFor(snapshotOf(testFleet, { self: { level: 'notify' } }), next), 'HELD')
+  t.is(codeFor(snapshotOf(testFleet, { self: { platform: 'darwin-arm64' } }), next), 'NOT_ELIGIBLE')
   const own = { release: next, why: 'own', retryAtMs: null } as const
-  t.is(codeFor(snapshotOf(world, { node: { quarantine: [own] } }), next), 'QUARANTINED')
-  const expiresMs = world.trustState.trust!.body.expiresMs
-  t.is(codeFor(snapshotOf(world, { nowMs: expiresMs + 1 }), next), 'TRUST_EXPIRED')
-  const fast = snapshotOf(world, { network: { clockSkewMs: 2 * HOUR } })
+  t.is(codeFor(snapshotOf(testFleet, { node: { quarantine: [own] } }), next), 'QUARANTINED')
+  const expiresMs = testFleet.trustState.trust!.body.expiresMs
+  t.is(codeFor(snapshotOf(testFleet, { nowMs: expiresMs + 1 }), next), 'TRUST_EXPIRED')
+  const fast = snapshotOf(testFleet, { network: { clockSkewMs: 2 * HOUR } })
   t.is(codeFor(fast, next), 'CLOCK_SKEW')
   t.ok(buildStatus(fast).alarms.includes('CLOCK_SKEW'), 'shown in the status')
   const raisesAlarm = (clockSkewMs: number): boolean =>
-    buildStatus(snapshotOf(world, { network: { clockSkewMs } })).alarms.includes('CLOCK_SKEW')
+    buildStatus(snapshotOf(testFleet, { network: { clockSkewMs } })).alarms.includes('CLOCK_SKEW')
   t.ok(raisesAlarm(-6 * MINUTE), 'a clock ahead of its peers raises the alarm')
   t.absent(raisesAlarm(6 * MINUTE) || raisesAlarm(-4 * MINUTE))
-  const upgraded = snapshotOf(world, { node: { running: next } })
+  const upgraded = snapshotOf(testFleet, { node: { running: next } })
   t.is(codeFor(upgraded, first), 'ROLLBACK_REFUSED', 'no downgrade (S41)')
 })
 
 test('S79 a daemon outside the protocol range of its network is blocked', (t) => {
   const gone = wireVersions.high + 1
-  const testFleet = new TestFleet({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
-  const next = testFleet.release(1, policy)
-  const snapshot = snapshotOf(testFleet)
+  const fleet = new TestFleet({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
+  const next = fleet.release(1, policy)
+  const snapshot = snapshotOf(fleet)
   t.is(codeFor(snapshot, next), 'PROTOCOL_RANGE')
   t.ok(explainRelease(snapshot, next).conditions[0]?.text.includes(`gossip protocol ${gone}`))
   const { alarms, worst } = buildStatus(snapshot)
   t.alike([alarms, worst], [['PROTOCOL_RANGE'], 'PROTOCOL_RANGE'])
-  t.alike(buildStatus(snapshotOf(fleet().world)).alarms, [])
+  t.alike(buildStatus(snapshotOf(createFleet().testFleet)).alarms, [])
 })
 
 test('a first install waits until sources agree on the newest trust (TRUST_UNSETTLED)', (t) => {
-  const testFleet = new TestFleet({ nodes: 3 })
-  const next = testFleet.release(1, policy)
+  const fleet = new TestFleet({ nodes: 3 })
+  const next = fleet.release(1, policy)
   const fresh = { node: { running: null }, network: { trustSettled: false } }
-  t.is(codeFor(snapshotOf(testFleet, fresh), next), 'TRUST_UNSETTLED')
-  t.is(codeFor(snapshotOf(testFleet, { node: { running: null } }), next), null)
+  t.is(codeFor(snapshotOf(fleet, fresh), next), 'TRUST_UNSETTLED')
+  t.is(codeFor(snapshotOf(fleet, { node: { running: null } }), next), null)
 })
 
 test('a pause, an abort and an unfinished earlier rollout each fail with their error code', (t) => {
-  const { world, next } = fleet()
-  world.run(30 * SECOND)
-  const later = world.release(3, policy)
-  t.is(codeFor(snapshotOf(world), later), 'QUEUED')
+  const { testFleet, next } = createFleet()
+  testFleet.run(30 * SECOND)
+  const later = testFleet.release(3, policy)
+  t.is(codeFor(snapshotOf(testFleet), later), 'QUEUED')
   const applyNow = { isNotifyOnly: false, now: true }
   t.is(
-    applyRefusal(explainRelease(snapshotOf(world), later), applyNow),
+    applyRefusal(explainRelease(snapshotOf(testFleet), later), applyNow),
     null,
     'apply --now skips the queue'
   )
-  world.control(next, { action: 'pause' })
-  t.is(codeFor(snapshotOf(world), next), 'PAUSED')
-  world.control(next, { action: 'abort' })
-  t.is(codeFor(snapshotOf(world), next), 'HALTED')
+  testFleet.control(next, { action: 'pause' })
+  t.is(codeFor(snapshotOf(testFleet), next), 'PAUSED')
+  testFleet.control(next, { action: 'abort' })
+  t.is(codeFor(snapshotOf(testFleet), next), 'HALTED')
 })
 
 test('a slot claimed by two keys raises an alarm (SLOT_CLASH)', (t) => {
-  const { world } = fleet()
-  t.absent(buildStatus(snapshotOf(world)).alarms.includes('SLOT_CLASH'))
-  t.ok(buildStatus(snapshotOf(world, { doubled: 1 })).alarms.includes('SLOT_CLASH'))
+  const { testFleet } = createFleet()
+  t.absent(buildStatus(snapshotOf(testFleet)).alarms.includes('SLOT_CLASH'))
+  t.ok(buildStatus(snapshotOf(testFleet, { doubled: 1 })).alarms.includes('SLOT_CLASH'))
 })
 
 test('each condition either has a code or only delays, and the first code wins', (t) => {
@@ -208,7 +212,7 @@ test('each condition either has a code or only delays, and the first code wins',
 })
 
 test('status counts the requests cut in both proxies', (t) => {
-  const snapshot = snapshotOf(fleet().world)
+  const snapshot = snapshotOf(createFleet().testFleet)
   const slot = {
     release: 'r',
     tree: 'r',

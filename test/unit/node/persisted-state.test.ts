@@ -32,35 +32,35 @@ const initial: PersistedState = {
 class Scenario {
   remembered: PersistedState = initial
   resume = 0
-  readonly world: SimulatedHost
+  readonly host: SimulatedHost
 
   constructor(rules: HostBehavior = {}) {
-    this.world = installed(releaseA, rules)
+    this.host = installed(releaseA, rules)
   }
 
   /** Dispatches an event and all events that result from it. */
   tell(event: Event): void {
     const events = [event]
     for (let at = 0; at < events.length; at++) {
-      const { state, nowMs } = this.world
+      const { state, nowMs } = this.host
       const next = step(state, events[at]!, nowMs)
       this.remembered = afterStep(this.remembered, next, {
         ms: nowMs,
         resumeOf: () => this.resume
       })
-      this.world.state = next.state
-      for (const command of next.commands) events.push(...respond(command, this.world.rules))
+      this.host.state = next.state
+      for (const command of next.commands) events.push(...respond(command, this.host.rules))
     }
   }
 
   pass(ms: number): void {
-    const end = this.world.nowMs + ms
-    for (let due = nextDeadlineMs(this.world.state); due !== null && due <= end;) {
-      this.world.nowMs = Math.max(this.world.nowMs, due)
+    const end = this.host.nowMs + ms
+    for (let due = nextDeadlineMs(this.host.state); due !== null && due <= end;) {
+      this.host.nowMs = Math.max(this.host.nowMs, due)
       this.tell({ tag: 'tick' })
-      due = nextDeadlineMs(this.world.state)
+      due = nextDeadlineMs(this.host.state)
     }
-    this.world.nowMs = end
+    this.host.nowMs = end
   }
 
   upgrade(release: string): void {
@@ -133,12 +133,12 @@ test('the treatment of a successful upgrade continues after the commit', (t) => 
   const scenario = new Scenario()
   scenario.resume = 3
   scenario.upgrade(releaseB)
-  const { nowMs } = scenario.world
+  const { nowMs } = scenario.host
   t.is(scenario.treatment, 'b running 0 none')
   t.is(scenario.remembered.treatment?.startedMs, nowMs)
   t.is(scenario.remembered.treatment?.resume, 3)
   scenario.pass(HOUR)
-  t.is(scenario.world.state.op, null, 'committed')
+  t.is(scenario.host.state.op, null, 'committed')
   t.is(scenario.treatment, 'b running 0 none')
   t.is(scenario.remembered.treatment?.startedMs, nowMs, 'its age counts from the start')
   t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
@@ -148,20 +148,20 @@ test('an exit before serving is recorded as a failed treatment', (t) => {
   const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
   scenario.upgrade(releaseB)
   t.is(scenario.treatment, 'b failed 1 crash-loop')
-  t.is(scenario.remembered.treatment?.startedMs, scenario.world.nowMs)
+  t.is(scenario.remembered.treatment?.startedMs, scenario.host.nowMs)
   t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
-  t.is(scenario.world.state.pointer?.release, releaseA)
+  t.is(scenario.host.state.pointer?.release, releaseA)
 })
 
 test('a rollback during the trial keeps the activation time', (t) => {
   const scenario = new Scenario()
   scenario.upgrade(releaseB)
-  const startedMs = scenario.world.nowMs
+  const startedMs = scenario.host.nowMs
   scenario.pass(20_000)
   scenario.tell({ tag: 'unhealthy', slot: 'b' })
   t.is(scenario.treatment, 'b failed 1 health')
   t.is(scenario.remembered.treatment?.startedMs, startedMs)
-  t.is(scenario.world.state.pointer?.release, releaseA)
+  t.is(scenario.host.state.pointer?.release, releaseA)
 })
 
 test('a start timeout has cause health, and an early exit has cause crash-loop', (t) => {
@@ -177,7 +177,7 @@ test('a start timeout has cause health, and an early exit has cause crash-loop',
 test('a retry continues the failure count', (t) => {
   const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
   scenario.upgrade(releaseB)
-  scenario.world.rules = {}
+  scenario.host.rules = {}
   scenario.tell({ tag: 'retry', release: releaseB })
   scenario.upgrade(releaseB)
   t.is(scenario.treatment, 'b running 1 none', 'the first failure is retained')
@@ -189,7 +189,7 @@ test('a retry continues the failure count', (t) => {
 test('a host failure is not recorded against the release', (t) => {
   const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
   scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  const { op } = scenario.world.state
+  const { op } = scenario.host.state
   scenario.tell({ tag: 'failed', op: op!.op, reason: 'disk' })
   t.is(scenario.treatment, 'none')
   t.alike(scenario.remembered.attempts, {}, 'it was never started')
@@ -206,7 +206,7 @@ test('a retry that fails because of the host keeps the first failure', (t) => {
   const first = scenario.remembered.treatment
   scenario.tell({ tag: 'retry', release: releaseB })
   scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  scenario.tell({ tag: 'failed', op: scenario.world.state.op!.op, reason: 'disk' })
+  scenario.tell({ tag: 'failed', op: scenario.host.state.op!.op, reason: 'disk' })
   t.alike(scenario.remembered.treatment, first)
   scenario.pass(HOUR)
   scenario.upgrade(releaseB)
@@ -216,13 +216,13 @@ test('a retry that fails because of the host keeps the first failure', (t) => {
 test('a retry rolled back for a host reason is no longer running', (t) => {
   const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
   scenario.upgrade(releaseB)
-  scenario.world.rules = {}
+  scenario.host.rules = {}
   scenario.tell({ tag: 'retry', release: releaseB })
   // With an unhealthy baseline, the next failure is blamed on the host.
   scenario.tell({ tag: 'unhealthy', slot: 'a' })
   scenario.upgrade(releaseB)
   scenario.tell({ tag: 'unhealthy', slot: 'b' })
-  t.is(scenario.world.state.op?.state, 'back', 'the old version is still unhealthy')
+  t.is(scenario.host.state.op?.state, 'back', 'the old version is still unhealthy')
   scenario.tell({ tag: 'healthy', slot: 'a' })
   t.is(scenario.treatment, 'b failed 1 taken-back')
 })
@@ -231,10 +231,10 @@ test('a fleet rollback ends the treatment without counting as a failure', (t) =>
   const scenario = new Scenario()
   scenario.upgrade(releaseB)
   scenario.pass(HOUR)
-  const atMs = scenario.world.nowMs
+  const atMs = scenario.host.nowMs
   scenario.tell({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
   scenario.tell({ tag: 'tick' })
-  t.is(scenario.world.state.pointer?.release, releaseA)
+  t.is(scenario.host.state.pointer?.release, releaseA)
   t.is(scenario.treatment, 'none')
 })
 
@@ -256,9 +256,9 @@ test('the next release replaces the treatment', (t) => {
 
 test('a first install counts as an attempt but not as a treatment', (t) => {
   const scenario = new Scenario()
-  scenario.world.state = { ...scenario.world.state, pointer: null, slots: { a: null, b: null } }
+  scenario.host.state = { ...scenario.host.state, pointer: null, slots: { a: null, b: null } }
   scenario.upgrade(releaseB)
-  t.is(scenario.world.state.op?.state, 'trial')
+  t.is(scenario.host.state.op?.state, 'trial')
   t.is(scenario.treatment, 'none')
   t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
 })
@@ -273,7 +273,7 @@ test('operator approval is consumed when the release runs', (t) => {
 test('attempts of the newest eight releases are kept', (t) => {
   const scenario = new Scenario()
   const names = 'cdefghijkl'.split('').map((letter) => letter.repeat(52))
-  scenario.world.rules = { start: Object.fromEntries(names.map((name) => [name, 'exit'] as const)) }
+  scenario.host.rules = { start: Object.fromEntries(names.map((name) => [name, 'exit'] as const)) }
   for (const name of names) scenario.upgrade(name)
   t.alike(Object.keys(scenario.remembered.attempts), names.slice(-8))
 })

@@ -20,47 +20,47 @@ function policy(overrides: object = {}) {
 }
 
 interface Fleet {
-  readonly world: TestFleet
+  readonly fleet: TestFleet
   readonly node: TestFleetNode
   readonly first: Bytes
   readonly next: Bytes
 }
 
 /** Three nodes on the first of two releases; the second is not attested yet. */
-function fleet(
+function createFleet(
   options: Partial<TestFleetOptions> = { roles: build },
   overrides: object = {}
 ): Fleet {
-  const testFleet = new TestFleet({ nodes: 3, ...options })
-  const first = testFleet.release(1, policy(), { artifacts })
-  testFleet.installed(first)
-  testFleet.run(5 * SECOND)
-  const next = testFleet.release(2, policy(overrides), { artifacts })
-  return { world: testFleet, first, next, node: testFleet.nodes[0]! }
+  const fleet = new TestFleet({ nodes: 3, ...options })
+  const first = fleet.release(1, policy(), { artifacts })
+  fleet.installed(first)
+  fleet.run(5 * SECOND)
+  const next = fleet.release(2, policy(overrides), { artifacts })
+  return { fleet, first, next, node: fleet.nodes[0]! }
 }
 
 /** Publishes builder `by`'s attestation for an artifact. Index 0 is the nodes' platform. */
 function publishAttestation(
-  testFleet: TestFleet,
+  fleet: TestFleet,
   release: Bytes,
   by: number,
   { index = 0, tree }: { readonly index?: number; readonly tree?: Bytes } = {}
 ): Bytes {
   const evidence = attest({
-    network: testFleet.network.id,
+    network: fleet.network.id,
     release,
     by,
     index,
-    atMs: testFleet.nowMs,
+    atMs: fleet.nowMs,
     treeDigest: tree ?? artifacts[index]!.treeDigest
   })
-  testFleet.deliver(evidence)
-  return evidenceIdOf(testFleet, release, index)
+  fleet.deliver(evidence)
+  return evidenceIdOf(fleet, release, index)
 }
 
 /** Id of the dispute about an artifact, if there is one. */
-function evidenceIdOf(testFleet: TestFleet, release: Bytes, index: number): Bytes {
-  const { conflicts } = testFleet.pool.attestations(toHex(release), index, testFleet.nowMs)
+function evidenceIdOf(fleet: TestFleet, release: Bytes, index: number): Bytes {
+  const { conflicts } = fleet.pool.attestations(toHex(release), index, fleet.nowMs)
   return conflicts[0]?.id ?? idOf(0)
 }
 
@@ -69,58 +69,58 @@ function attestCondition(decision: Decision | null): Decision['conditions'][numb
 }
 
 test('S54 no node upgrades until enough organisations attest', (t) => {
-  const { world, node, next } = fleet()
-  world.run(HOUR)
-  t.is(world.running(next), 0)
+  const { fleet, node, next } = createFleet()
+  fleet.run(HOUR)
+  t.is(fleet.running(next), 0)
   const none = attestCondition(node.decision)
   t.alike([none.ok, none.code], [false, 'ATTEST_QUORUM_NOT_MET'])
   t.is(none.text, '0 of 2 organisations attest')
-  publishAttestation(world, next, 11)
-  publishAttestation(world, next, 12, { index: 1 })
-  world.run(HOUR)
-  t.is(world.running(next), 0, 'an attestation for another platform does not count')
+  publishAttestation(fleet, next, 11)
+  publishAttestation(fleet, next, 12, { index: 1 })
+  fleet.run(HOUR)
+  t.is(fleet.running(next), 0, 'an attestation for another platform does not count')
   t.alike([attestCondition(node.decision).have, attestCondition(node.decision).need], [1, 2])
-  publishAttestation(world, next, 12)
-  world.run(3 * HOUR)
-  t.is(world.running(next), 3)
+  publishAttestation(fleet, next, 12)
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(next), 3)
 })
 
 test('S55 a conflicting attestation blocks the release until a resume lifts it', (t) => {
-  const { world, node, next } = fleet()
-  for (const by of [11, 12]) publishAttestation(world, next, by)
-  const dispute = publishAttestation(world, next, 13, { tree: idOf(99) })
-  world.run(HOUR)
-  t.is(world.running(next), 0, 'even with enough attestations')
+  const { fleet, node, next } = createFleet()
+  for (const by of [11, 12]) publishAttestation(fleet, next, by)
+  const dispute = publishAttestation(fleet, next, 13, { tree: idOf(99) })
+  fleet.run(HOUR)
+  t.is(fleet.running(next), 0, 'even with enough attestations')
   t.is(attestCondition(node.decision).code, 'ATTEST_CONFLICT')
   t.is(attestCondition(node.decision).text, 'p13 of org-13 attests another tree')
-  world.control(next, { action: 'resume', resume: 1, lifts: [dispute] })
-  world.run(3 * HOUR)
-  t.is(world.running(next), 3)
+  fleet.control(next, { action: 'resume', resume: 1, lifts: [dispute] })
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(next), 3)
 })
 
 test('S55 a conflict during a rollout stops further upgrades', (t) => {
-  const { world, next } = fleet()
-  for (const by of [11, 12]) publishAttestation(world, next, by)
-  world.run(3 * HOUR, () => world.running(next) === 1)
-  publishAttestation(world, next, 13, { tree: idOf(99) })
-  world.run(3 * HOUR)
-  t.is(world.running(next), 1)
-  const rollingBack = world.nodes.filter(({ decision }) => decision?.act.tag === 'undo')
+  const { fleet, next } = createFleet()
+  for (const by of [11, 12]) publishAttestation(fleet, next, by)
+  fleet.run(3 * HOUR, () => fleet.running(next) === 1)
+  publishAttestation(fleet, next, 13, { tree: idOf(99) })
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(next), 1)
+  const rollingBack = fleet.nodes.filter(({ decision }) => decision?.act.tag === 'undo')
   t.is(rollingBack.length, 0, 'no rollback')
 })
 
 test('the required count is the maximum of the trust, policy and operator settings', (t) => {
-  const { world, node, next } = fleet({ roles: build }, { attest: 3 })
+  const { fleet, node, next } = createFleet({ roles: build }, { attest: 3 })
   const needOf = (own: number) => {
-    const input = world.inputOf(node)
-    return attestCondition(world.decide({ ...input, self: { ...input.self, attest: own } })).need
+    const input = fleet.inputOf(node)
+    return attestCondition(fleet.decide({ ...input, self: { ...input.self, attest: own } })).need
   }
   t.is(needOf(0), 3, 'the policy requires more than the trust')
   t.is(needOf(5), 5, 'the operator requires more than both')
-  for (const by of [11, 12, 13]) publishAttestation(world, next, by)
-  world.run(5 * MINUTE)
+  for (const by of [11, 12, 13]) publishAttestation(fleet, next, by)
+  fleet.run(5 * MINUTE)
   t.is(attestCondition(node.decision).text, '3 of 3 organisations attest (org-11, org-12, org-13)')
-  const { world: plain, node: plainNode } = fleet({})
+  const { fleet: plain, node: plainNode } = createFleet({})
   plain.run(MINUTE)
   t.is(attestCondition(plainNode.decision).text, 'no attestation required')
   const input = plain.inputOf(plainNode)
@@ -129,36 +129,36 @@ test('the required count is the maximum of the trust, policy and operator settin
 })
 
 /** The release that a node with nothing installed would fetch. */
-function firstInstallChoice(testFleet: TestFleet, node: TestFleetNode): string | null {
-  const decision = testFleet.decide({
-    ...testFleet.inputOf(node),
-    memory: testFleet.nodes[0]!.memory
+function firstInstallChoice(fleet: TestFleet, node: TestFleetNode): string | null {
+  const decision = fleet.decide({
+    ...fleet.inputOf(node),
+    memory: fleet.nodes[0]!.memory
   })
   return decision.act.tag === 'fetch' ? toHex(decision.act.release) : null
 }
 
 test('S46 S104 a first install skips a braked release', (t) => {
-  const { world, first, next } = fleet({})
-  world.run(4 * HOUR, () => world.nodes.every(({ decision }) => decision?.completed.length === 2))
-  const fresh = world.addNode()
-  t.is(firstInstallChoice(world, fresh), toHex(next), 'the newest completed')
-  world.brake(next, DAY)
-  t.is(firstInstallChoice(world, fresh), toHex(first), 'the previous release')
-  world.brake(first, DAY)
-  t.is(firstInstallChoice(world, fresh), null, 'the node waits while both are braked')
-  const decision = world.decide({ ...world.inputOf(fresh), memory: world.nodes[0]!.memory })
+  const { fleet, first, next } = createFleet({})
+  fleet.run(4 * HOUR, () => fleet.nodes.every(({ decision }) => decision?.completed.length === 2))
+  const fresh = fleet.addNode()
+  t.is(firstInstallChoice(fleet, fresh), toHex(next), 'the newest completed')
+  fleet.brake(next, DAY)
+  t.is(firstInstallChoice(fleet, fresh), toHex(first), 'the previous release')
+  fleet.brake(first, DAY)
+  t.is(firstInstallChoice(fleet, fresh), null, 'the node waits while both are braked')
+  const decision = fleet.decide({ ...fleet.inputOf(fresh), memory: fleet.nodes[0]!.memory })
   t.alike(decision.about, next)
   t.is(decision.conditions.find(({ ok }) => ok === false)?.id, 'brake')
-  world.nowMs += DAY
-  t.is(firstInstallChoice(world, fresh), toHex(next), 'the brakes have expired')
+  fleet.nowMs += DAY
+  t.is(firstInstallChoice(fleet, fresh), toHex(next), 'the brakes have expired')
 })
 
 test('S46 a first install skips paused and aborted releases', (t) => {
-  const { world, first, next } = fleet({})
-  world.run(4 * HOUR, () => world.nodes.every(({ decision }) => decision?.completed.length === 2))
-  const fresh = world.addNode()
-  world.control(next, { action: 'pause' })
-  t.is(firstInstallChoice(world, fresh), toHex(first))
-  world.control(next, { action: 'abort' })
-  t.is(firstInstallChoice(world, fresh), toHex(first))
+  const { fleet, first, next } = createFleet({})
+  fleet.run(4 * HOUR, () => fleet.nodes.every(({ decision }) => decision?.completed.length === 2))
+  const fresh = fleet.addNode()
+  fleet.control(next, { action: 'pause' })
+  t.is(firstInstallChoice(fleet, fresh), toHex(first))
+  fleet.control(next, { action: 'abort' })
+  t.is(firstInstallChoice(fleet, fresh), toHex(first))
 })

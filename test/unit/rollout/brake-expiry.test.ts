@@ -27,7 +27,7 @@ const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage 
 const eValue = (node: TestFleetNode | undefined) => node?.decision?.view.e ?? 0
 
 /** Runs 60 nodes until the first stage has upgraded. */
-function startFirstStage(): { world: TestFleet; release: Bytes; watcher: TestFleetNode } {
+function startFirstStage(): { fleet: TestFleet; release: Bytes; watcher: TestFleetNode } {
   const fleet = new TestFleet({ nodes: 60, latencyMs: 30_000 })
   fleet.installed(fleet.release(1, plan(60)))
   fleet.run(MINUTE)
@@ -37,7 +37,7 @@ function startFirstStage(): { world: TestFleet; release: Bytes; watcher: TestFle
   fleet.run(8 * MINUTE)
   const hex = toHex(release)
   const watcher = fleet.nodes.find(({ running }) => toHex(running!) !== hex)!
-  return { world: fleet, release, watcher }
+  return { fleet, release, watcher }
 }
 
 /** Makes `count` upgraded nodes fail. */
@@ -51,49 +51,49 @@ function fail(fleet: TestFleet, release: Bytes, count: number): void {
 }
 
 test('without failures, the stage bakes again after expiry and the rollout completes', (t) => {
-  const { world, release, watcher } = startFirstStage()
-  const upgraded = world.running(release)
-  t.is(world.brake(release, DAY), 'accepted')
-  world.run(DAY - 1)
-  t.is(world.running(release), upgraded, 'no upgrades while braked')
+  const { fleet, release, watcher } = startFirstStage()
+  const upgraded = fleet.running(release)
+  t.is(fleet.brake(release, DAY), 'accepted')
+  fleet.run(DAY - 1)
+  t.is(fleet.running(release), upgraded, 'no upgrades while braked')
   t.alike(watcher.decision?.halted, [], 'a brake does not halt the rollout')
-  world.brake(release, DAY)
-  world.run(20 * MINUTE)
+  fleet.brake(release, DAY)
+  fleet.run(20 * MINUTE)
   t.is(stageOf(watcher), 1, 'the bake restarts after expiry')
-  world.run(8 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'completed'))
-  world.run(HOUR)
-  t.is(world.running(release), 60)
+  fleet.run(8 * HOUR, () => fleet.nodes.every((node) => phaseOf(node) === 'completed'))
+  fleet.run(HOUR)
+  t.is(fleet.running(release), 60)
 })
 
 test('with some failures, the rollout stalls until the signers resume it', (t) => {
-  const { world, release, watcher } = startFirstStage()
-  fail(world, release, 5)
-  world.run(MINUTE)
+  const { fleet, release, watcher } = startFirstStage()
+  fail(fleet, release, 5)
+  fleet.run(MINUTE)
   t.ok(
     eValue(watcher) >= 10 && eValue(watcher) < 100,
     `E ${eValue(watcher)} holds and does not halt`
   )
-  const upgraded = world.running(release)
-  world.brake(release, DAY)
-  world.run(DAY + 6 * HOUR)
-  t.is(world.running(release), upgraded, 'no further upgrades')
+  const upgraded = fleet.running(release)
+  fleet.brake(release, DAY)
+  fleet.run(DAY + 6 * HOUR)
+  t.is(fleet.running(release), upgraded, 'no further upgrades')
   t.is(stageOf(watcher), 1)
   t.is(phaseOf(watcher), 'stalled', 'waits for the signers')
   t.alike(watcher.decision?.halted, [])
   // The signers find the failures unrelated to the release.
-  world.control(release, { action: 'resume', resume: 1 })
-  world.run(8 * HOUR, () => stageOf(watcher) > 1)
+  fleet.control(release, { action: 'resume', resume: 1 })
+  fleet.run(8 * HOUR, () => stageOf(watcher) > 1)
   t.ok(stageOf(watcher) > 1, 'a resume resets the evidence')
 })
 
 test('with many failures, the fleet halts while braked', (t) => {
-  const { world, release, watcher } = startFirstStage()
-  world.brake(release, DAY)
-  world.run(5 * MINUTE)
-  fail(world, release, 100)
-  world.run(20 * MINUTE)
-  t.is(world.running(release), 0)
+  const { fleet, release, watcher } = startFirstStage()
+  fleet.brake(release, DAY)
+  fleet.run(5 * MINUTE)
+  fail(fleet, release, 100)
+  fleet.run(20 * MINUTE)
+  t.is(fleet.running(release), 0)
   t.alike(watcher.decision?.halted, [release])
-  world.run(DAY + HOUR)
-  t.is(world.running(release), 0, 'expiry does not undo the halt')
+  fleet.run(DAY + HOUR)
+  t.is(fleet.running(release), 0, 'expiry does not undo the halt')
 })

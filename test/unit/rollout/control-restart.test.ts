@@ -25,7 +25,7 @@ function startRollout(prepare: (fleet: TestFleet) => void = () => undefined) {
   prepare(fleet)
   const release = fleet.release(2, policy)
   fleet.run(10 * MINUTE, () => fleet.nodes.some((node) => isControl(node, release)))
-  return { world: fleet, release }
+  return { fleet, release }
 }
 
 const enrolments = ({ memory }: TestFleetNode, release: Bytes) =>
@@ -40,41 +40,41 @@ const reportsBy = (fleet: TestFleet, { index }: TestFleetNode) =>
   )
 
 test('a control enrols, restarts and times its checkpoints from the restart', (t) => {
-  const { world, release } = startRollout()
-  const control = world.nodes.find((node) => isControl(node, release))!
+  const { fleet, release } = startRollout()
+  const control = fleet.nodes.find((node) => isControl(node, release))!
   t.alike(
     control.decision?.act,
     { tag: 'restart', release },
     'in the same decision as the enrolment'
   )
   t.alike(
-    reportsBy(world, control).map(({ word }) => word),
+    reportsBy(fleet, control).map(({ word }) => word),
     ['enrol']
   )
-  world.run(5 * MINUTE)
+  fleet.run(5 * MINUTE)
   const { atMs } = control.restarted!
   t.is(enrolments(control, release)[0]?.sinceMs, atMs)
-  const [, first] = reportsBy(world, control)
+  const [, first] = reportsBy(fleet, control)
   t.alike([first?.word, first?.atMs], ['ok', atMs + MINUTE])
   t.ok(
-    world.nodes.every((node) => isControl(node, release) === (node.restarted !== null)),
+    fleet.nodes.every((node) => isControl(node, release) === (node.restarted !== null)),
     'only controls restart'
   )
 })
 
 test('a control restarts once per stage and the rollout completes', (t) => {
-  const { world, release } = startRollout()
+  const { fleet, release } = startRollout()
   let restarts = 0
   const seen = new Map<TestFleetNode, ControlRestart | null>()
-  world.run(6 * HOUR, () => {
-    for (const node of world.nodes) {
+  fleet.run(6 * HOUR, () => {
+    for (const node of fleet.nodes) {
       if (seen.get(node) !== node.restarted && node.restarted !== null) restarts++
       seen.set(node, node.restarted)
     }
-    return world.running(release) === 40
+    return fleet.running(release) === 40
   })
-  t.is(world.running(release), 40)
-  const enrolled = world.nodes
+  t.is(fleet.running(release), 40)
+  const enrolled = fleet.nodes
     .flatMap((node) => enrolments(node, release))
     .filter(isRestartingControl)
   t.is(restarts, enrolled.length)
@@ -85,33 +85,33 @@ const isRestartingControl = ({ arm, restarts }: ReturnType<typeof enrolments>[nu
 
 test('a failed restart counts as a control failure; a skipped one does not', (t) => {
   for (const state of ['failed', 'kept'] as const) {
-    const { world, release } = startRollout()
-    const control = world.nodes.find((node) => isControl(node, release))!
+    const { fleet, release } = startRollout()
+    const control = fleet.nodes.find((node) => isControl(node, release))!
     control.restartMs = Infinity
-    control.restarted = { atMs: world.nowMs, state, cause: 'health' }
-    world.wake()
-    world.run(2 * MINUTE)
-    const results = reportsBy(world, control).map(({ word }) => word)
+    control.restarted = { atMs: fleet.nowMs, state, cause: 'health' }
+    fleet.wake()
+    fleet.run(2 * MINUTE)
+    const results = reportsBy(fleet, control).map(({ word }) => word)
     t.alike(results, ['enrol', state === 'failed' ? 'fail' : 'ok'])
   }
 })
 
 test('a node that refuses restarts joins neither arm but still upgrades', (t) => {
-  const { world, release } = startRollout(({ nodes }) => {
+  const { fleet, release } = startRollout(({ nodes }) => {
     for (const node of nodes) if (node.index % 4 === 0) node.self = { refusesRestart: true }
   })
-  world.run(24 * HOUR, () => world.running(release) === 40)
-  const refusing = world.nodes.filter(({ self }) => self.refusesRestart)
-  t.ok(refusing.every((node) => reportsBy(world, node).length === 0 && node.restarted === null))
-  t.is(world.running(release), 40)
+  fleet.run(24 * HOUR, () => fleet.running(release) === 40)
+  const refusing = fleet.nodes.filter(({ self }) => self.refusesRestart)
+  t.ok(refusing.every((node) => reportsBy(fleet, node).length === 0 && node.restarted === null))
+  t.is(fleet.running(release), 40)
 })
 
 test('a hold, pin, window or pause prevents the restart', (t) => {
-  const { world, release } = startRollout()
-  const control = world.nodes.find((node) => isControl(node, release))!
+  const { fleet, release } = startRollout()
+  const control = fleet.nodes.find((node) => isControl(node, release))!
   control.restartMs = Infinity
   const acts = (self: TestFleetNode['self']) =>
-    world.decide({ ...world.inputOf({ ...control, self }), nowMs: world.nowMs + SECOND }).act.tag
+    fleet.decide({ ...fleet.inputOf({ ...control, self }), nowMs: fleet.nowMs + SECOND }).act.tag
   t.is(acts({}), 'restart')
   t.is(acts({ hold: true }), 'wait')
   t.is(acts({ pinned: control.running }), 'wait')
@@ -120,7 +120,7 @@ test('a hold, pin, window or pause prevents the restart', (t) => {
   const quiet = { urgentWaits: false, skipWindow: [], consent: 'none', jitterMs: 0 } as const
   const settings = { ...quiet, windows, zone: () => 0, holdText: '', unfit: [] }
   t.is(acts({ wishes: settings }), 'wait')
-  world.control(release, { action: 'pause' })
+  fleet.control(release, { action: 'pause' })
   t.is(acts({}), 'wait')
 })
 

@@ -40,7 +40,7 @@ function setup() {
   }
   const condition = () =>
     fleet.nodes[0]?.decision?.conditions.find(({ id }) => id === 'endorsement') ?? null
-  return { world: fleet, first, release, endorse, line: condition }
+  return { fleet, first, release, endorse, line: condition }
 }
 
 /** A pool that verifies signatures. */
@@ -49,56 +49,56 @@ function verifyingPool(trustState: TrustState): Pool {
 }
 
 test('no node upgrades until the named key endorses the release', (t) => {
-  const { world, release, endorse, line: condition } = setup()
-  world.run(2 * HOUR)
-  t.is(world.running(release), 0)
+  const { fleet, release, endorse, line: condition } = setup()
+  fleet.run(2 * HOUR)
+  t.is(fleet.running(release), 0)
   t.alike([condition()?.ok, condition()?.code], [false, 'NOT_ENDORSED'])
   t.is(condition()?.text, 'Acme audit has not endorsed it')
-  t.is(world.deliver(endorse(release)), 'accepted')
-  world.run(3 * HOUR)
-  t.is(world.running(release), 3)
+  t.is(fleet.deliver(endorse(release)), 'accepted')
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(release), 3)
 })
 
 test('an endorsement with the wrong key, release, network or signature does not count', (t) => {
-  const { world, first, release, endorse } = setup()
-  const pool = verifyingPool(world.trustState)
-  const offer = (wire: Uint8Array) => pool.offer(wire, world.nowMs).answer
+  const { fleet, first, release, endorse } = setup()
+  const pool = verifyingPool(fleet.trustState)
+  const offer = (wire: Uint8Array) => pool.offer(wire, fleet.nowMs).answer
   t.is(offer(endorse(release, { by: 1 }).wire), 'ignored', 'wrong key')
   t.is(offer(endorse(first).wire), 'ignored', 'that release needs no endorsement')
   t.is(offer(endorse(release, { network: toBytes(9) }).wire), 'rejected', 'another network')
   const forged = Uint8Array.from(endorse(release).wire)
   forged[forged.byteLength - 1] = (forged.at(-1) ?? 0) ^ 1
   t.is(offer(forged), 'rejected')
-  t.is(pool.endorsement(toHex(release), world.nowMs).state, 'missing')
+  t.is(pool.endorsement(toHex(release), fleet.nowMs).state, 'missing')
   t.is(offer(endorse(release).wire), 'accepted')
-  t.is(pool.endorsement(toHex(release), world.nowMs).state, 'given')
+  t.is(pool.endorsement(toHex(release), fleet.nowMs).state, 'given')
 })
 
 test('an expired or withdrawn endorsement stops further upgrades', (t) => {
-  const { world, release, endorse, line: condition } = setup()
-  world.deliver(endorse(release, { ttlMs: 10 * MINUTE }))
-  world.run(HOUR, () => world.running(release) === 1)
-  t.is(world.running(release), 1)
-  world.run(4 * HOUR)
-  t.is(world.running(release), 1, 'upgraded nodes keep the release')
+  const { fleet, release, endorse, line: condition } = setup()
+  fleet.deliver(endorse(release, { ttlMs: 10 * MINUTE }))
+  fleet.run(HOUR, () => fleet.running(release) === 1)
+  t.is(fleet.running(release), 1)
+  fleet.run(4 * HOUR)
+  t.is(fleet.running(release), 1, 'upgraded nodes keep the release')
   t.is(condition()?.text, 'Acme audit endorsed it, but the endorsement has expired')
-  world.deliver(endorse(release, { seq: 2 }))
-  world.run(MINUTE)
-  world.deliver(endorse(release, { seq: 3, given: false }))
-  world.run(SECOND)
+  fleet.deliver(endorse(release, { seq: 2 }))
+  fleet.run(MINUTE)
+  fleet.deliver(endorse(release, { seq: 3, given: false }))
+  fleet.run(SECOND)
   t.is(condition()?.text, 'Acme audit has withdrawn its endorsement')
 })
 
 test('an endorsement survives a restart and is voided by a conflicting one', (t) => {
-  const { world, release, endorse } = setup()
-  const pool = verifyingPool(world.trustState)
+  const { fleet, release, endorse } = setup()
+  const pool = verifyingPool(fleet.trustState)
   const hex = toHex(release)
-  pool.offer(endorse(release).wire, world.nowMs)
-  const restored = verifyingPool(world.trustState)
-  restored.restore(pool.kept(), world.nowMs)
-  t.is(restored.endorsement(hex, world.nowMs).state, 'given')
-  restored.offer(endorse(release, { given: false }).wire, world.nowMs)
-  t.is(restored.endorsement(hex, world.nowMs).state, 'contradicts')
+  pool.offer(endorse(release).wire, fleet.nowMs)
+  const restored = verifyingPool(fleet.trustState)
+  restored.restore(pool.kept(), fleet.nowMs)
+  t.is(restored.endorsement(hex, fleet.nowMs).state, 'given')
+  restored.offer(endorse(release, { given: false }).wire, fleet.nowMs)
+  t.is(restored.endorsement(hex, fleet.nowMs).state, 'contradicts')
 })
 
 function toBytes(fill: number): Bytes {

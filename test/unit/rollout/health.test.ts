@@ -26,7 +26,7 @@ function setupArms() {
   const release = fleet.release(2, policy)
   fleet.run(20 * MINUTE)
   const of = (arm: string) => fleet.nodes.find((node) => armOf(node, release) === arm)!
-  return { world: fleet, pair: [of('treated'), of('control')] }
+  return { fleet, pair: [of('treated'), of('control')] }
 }
 
 const lastOutcome = (fleet: TestFleet, { index }: TestFleetNode) => {
@@ -45,36 +45,36 @@ const lastOutcome = (fleet: TestFleet, { index }: TestFleetNode) => {
 }
 
 test('a crash loop after the trial is reported immediately in both arms', (t) => {
-  const { world, pair } = setupArms()
+  const { fleet, pair } = setupArms()
   for (const node of pair) {
-    t.is(lastOutcome(world, node)?.result, 'ok')
-    node.health = { loopedMs: world.nowMs, isBad: false }
+    t.is(lastOutcome(fleet, node)?.result, 'ok')
+    node.health = { loopedMs: fleet.nowMs, isBad: false }
   }
-  world.wake()
-  const nowMs = world.nowMs
-  world.run(MINUTE)
+  fleet.wake()
+  const nowMs = fleet.nowMs
+  fleet.run(MINUTE)
   for (const node of pair) {
-    const sent = lastOutcome(world, node)
+    const sent = lastOutcome(fleet, node)
     t.alike([sent?.result, sent?.cause, sent?.seq], ['fail', 'crash-loop', 3])
     t.ok(sent!.atMs - nowMs < 1_000)
   }
-  world.run(5 * HOUR)
-  for (const node of pair) t.is(lastOutcome(world, node)?.seq, 3, 'no later report follows')
+  fleet.run(5 * HOUR)
+  for (const node of pair) t.is(lastOutcome(fleet, node)?.seq, 3, 'no later report follows')
 })
 
 test('bad health is reported only if it persists until the next checkpoint', (t) => {
-  const { world, pair } = setupArms()
+  const { fleet, pair } = setupArms()
   const [unhealthy, recovered] = pair as [TestFleetNode, TestFleetNode]
   for (const node of pair) node.health = { loopedMs: null, isBad: true }
-  world.run(10 * MINUTE)
-  t.is(lastOutcome(world, unhealthy)?.result, 'ok', 'before the checkpoint')
+  fleet.run(10 * MINUTE)
+  t.is(lastOutcome(fleet, unhealthy)?.result, 'ok', 'before the checkpoint')
   recovered.health = { loopedMs: null, isBad: false }
-  world.run(HOUR)
+  fleet.run(HOUR)
   t.alike(
-    [lastOutcome(world, unhealthy)?.result, lastOutcome(world, unhealthy)?.cause],
+    [lastOutcome(fleet, unhealthy)?.result, lastOutcome(fleet, unhealthy)?.cause],
     ['fail', 'health']
   )
-  t.is(lastOutcome(world, recovered)?.result, 'ok')
+  t.is(lastOutcome(fleet, recovered)?.result, 'ok')
 })
 
 test('a crash loop from before the stage is not reported', (t) => {

@@ -18,12 +18,12 @@ function plan(nodes: number, overrides: object = {}): Policy {
     .policy
 }
 
-function fleet(nodes = 100): { readonly world: TestFleet; readonly first: Bytes } {
-  const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })
-  const first = testFleet.release(1, plan(nodes))
-  testFleet.installed(first)
-  testFleet.run(MINUTE)
-  return { world: testFleet, first }
+function createFleet(nodes = 100): { readonly fleet: TestFleet; readonly first: Bytes } {
+  const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  const first = fleet.release(1, plan(nodes))
+  fleet.installed(first)
+  fleet.run(MINUTE)
+  return { fleet, first }
 }
 
 const runs = (node: TestFleetNode, release: Bytes): boolean =>
@@ -34,9 +34,9 @@ const enrolments = (node: TestFleetNode, release: Bytes) =>
   node.memory.runs[toHex(release)]?.mine ?? []
 
 /** Finds a node whose stage has not opened yet. */
-function findWaitingNode(testFleet: TestFleet, release: Bytes): TestFleetNode {
-  testFleet.run(2 * HOUR, () => testFleet.running(release) > 5)
-  const found = testFleet.nodes.find((node) => conditionOf(node, 'place')?.ok === false)
+function findWaitingNode(fleet: TestFleet, release: Bytes): TestFleetNode {
+  fleet.run(2 * HOUR, () => fleet.running(release) > 5)
+  const found = fleet.nodes.find((node) => conditionOf(node, 'place')?.ok === false)
   if (found === undefined) throw new Error('no waiting node')
   return found
 }
@@ -47,21 +47,21 @@ function operatorPolicy(fields: Partial<OperatorPolicy>): OperatorPolicy {
 }
 
 test('--now upgrades out of turn and excludes the node from the evidence', (t) => {
-  const { world } = fleet()
-  const release = world.release(2, plan(100))
-  const node = findWaitingNode(world, release)
+  const { fleet } = createFleet()
+  const release = fleet.release(2, plan(100))
+  const node = findWaitingNode(fleet, release)
   node.self = { appliedNow: [release] }
-  node.nextMs = world.nowMs
-  world.run(2 * MINUTE)
+  node.nextMs = fleet.nowMs
+  fleet.run(2 * MINUTE)
   t.ok(runs(node, release))
   const treated = enrolments(node, release).filter(({ arm }) => arm === 'treated')
   t.alike(
     treated.map(({ speaks, over }) => [speaks, over]),
     [[false, true]]
   )
-  world.run(6 * HOUR)
-  const sent = world.published.filter(
-    (entry) => entry.node === node.index && entry.atMs > world.nowMs - DAY
+  fleet.run(6 * HOUR)
+  const sent = fleet.published.filter(
+    (entry) => entry.node === node.index && entry.atMs > fleet.nowMs - DAY
   )
   t.absent(
     sent.some(({ draft }) => draft.body.tag === 'outcome'),
@@ -70,45 +70,45 @@ test('--now upgrades out of turn and excludes the node from the evidence', (t) =
 })
 
 test('--now does not bypass a brake', (t) => {
-  const { world } = fleet()
-  const release = world.release(2, plan(100))
-  const node = findWaitingNode(world, release)
-  world.brake(release, DAY)
+  const { fleet } = createFleet()
+  const release = fleet.release(2, plan(100))
+  const node = findWaitingNode(fleet, release)
+  fleet.brake(release, DAY)
   node.self = { appliedNow: [release] }
-  world.wake()
-  world.run(HOUR)
+  fleet.wake()
+  fleet.run(HOUR)
   t.absent(runs(node, release))
   t.is(conditionOf(node, 'brake')?.ok, false)
 })
 
 test('--now works on an isolated node', (t) => {
-  const { world } = fleet(3)
-  const release = world.release(2, plan(100))
-  const [node, ...others] = world.nodes
+  const { fleet } = createFleet(3)
+  const release = fleet.release(2, plan(100))
+  const [node, ...others] = fleet.nodes
   if (node === undefined) return t.fail('no node')
   for (const other of others) other.off = true
-  world.coverage = 0
-  world.run(2 * HOUR)
+  fleet.coverage = 0
+  fleet.run(2 * HOUR)
   t.absent(runs(node, release), 'waits without --now')
   node.self = { appliedNow: [release] }
-  node.nextMs = world.nowMs
-  world.run(10 * MINUTE)
+  node.nextMs = fleet.nowMs
+  fleet.run(10 * MINUTE)
   t.ok(runs(node, release))
 })
 
 test('--now works for successive releases on an isolated node', (t) => {
-  const { world } = fleet(3)
-  const [node, ...others] = world.nodes
+  const { fleet } = createFleet(3)
+  const [node, ...others] = fleet.nodes
   if (node === undefined) return t.fail('no node')
   for (const other of others) other.off = true
-  world.coverage = 0
+  fleet.coverage = 0
   for (const seq of [2, 3, 4]) {
-    const release = world.release(seq, plan(100))
-    world.run(2 * HOUR)
+    const release = fleet.release(seq, plan(100))
+    fleet.run(2 * HOUR)
     t.absent(runs(node, release), 'waits without --now')
     node.self = { appliedNow: [release] }
-    node.nextMs = world.nowMs
-    world.run(10 * MINUTE)
+    node.nextMs = fleet.nowMs
+    fleet.run(10 * MINUTE)
     t.ok(runs(node, release), `release ${seq}`)
   }
 })
@@ -116,20 +116,20 @@ test('--now works for successive releases on an isolated node', (t) => {
 test('a node that skips ahead manually neither blocks nor counts in the earlier rollout', (t) => {
   for (const nodes of [6, 100]) {
     const small = readPolicyFile({ plan: 'small' }, { nodes }).policy
-    const { world } = fleet(nodes)
-    const second = world.release(2, nodes === 6 ? small : plan(nodes))
-    world.run(2 * HOUR, () => world.running(second) > 0)
-    const node = world.nodes.find((entry) => !runs(entry, second) && entry.goingTo === null)
+    const { fleet } = createFleet(nodes)
+    const second = fleet.release(2, nodes === 6 ? small : plan(nodes))
+    fleet.run(2 * HOUR, () => fleet.running(second) > 0)
+    const node = fleet.nodes.find((entry) => !runs(entry, second) && entry.goingTo === null)
     if (node === undefined) return t.fail('no waiting node')
-    const third = world.release(3, nodes === 6 ? small : plan(nodes))
+    const third = fleet.release(3, nodes === 6 ? small : plan(nodes))
     node.self = { appliedNow: [third] }
-    node.nextMs = world.nowMs
-    world.run(2 * MINUTE)
+    node.nextMs = fleet.nowMs
+    fleet.run(2 * MINUTE)
     t.ok(runs(node, third), 'does not wait for the previous rollout')
     node.self = {}
-    world.run(6 * DAY, () => world.running(third) === nodes)
-    t.is(world.running(third), nodes, 'both rollouts complete')
-    const passed = world.nodes.filter(({ attempts }) => attempts.includes(toHex(second)))
+    fleet.run(6 * DAY, () => fleet.running(third) === nodes)
+    t.is(fleet.running(third), nodes, 'both rollouts complete')
+    const passed = fleet.nodes.filter(({ attempts }) => attempts.includes(toHex(second)))
     t.ok(
       passed.length >= 0.9 * (nodes - 1) && !passed.includes(node),
       `${passed.length} took the second`
@@ -142,60 +142,60 @@ test('a node that skips ahead manually neither blocks nor counts in the earlier 
 const night: Window = { days: 127, startMinute: 0, lengthMs: HOUR, tz: 'UTC' }
 
 test('an upgrade waits for the maintenance window unless it is urgent', (t) => {
-  const { world } = fleet()
+  const { fleet } = createFleet()
   const own = operatorPolicy({ windows: [night] })
-  for (const node of world.nodes.slice(0, 50)) node.self = { wishes: own }
-  const release = world.release(2, plan(100))
-  world.run(12 * HOUR)
-  const upgraded = world.nodes.slice(0, 50).filter((node) => runs(node, release))
+  for (const node of fleet.nodes.slice(0, 50)) node.self = { wishes: own }
+  const release = fleet.release(2, plan(100))
+  fleet.run(12 * HOUR)
+  const upgraded = fleet.nodes.slice(0, 50).filter((node) => runs(node, release))
   t.is(upgraded.length, 0)
   const { how } = plan(100)
-  const urgent = world.release(
+  const urgent = fleet.release(
     3,
     { ...plan(100), how: { ...how, urgent: true } },
     {
       supersedes: release
     }
   )
-  world.run(4 * HOUR)
-  t.ok(world.nodes.slice(0, 50).some((node) => runs(node, urgent)))
+  fleet.run(4 * HOUR)
+  t.ok(fleet.nodes.slice(0, 50).some((node) => runs(node, urgent)))
 })
 
 test('with urgent = "no", windows also apply to urgent releases', (t) => {
-  const { world } = fleet(1)
-  const [node] = world.nodes
+  const { fleet } = createFleet(1)
+  const [node] = fleet.nodes
   if (node === undefined) return t.fail('no node')
   node.self = { wishes: operatorPolicy({ windows: [night], urgentWaits: true }) }
   const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy
-  const release = world.release(2, { ...small, how: { ...small.how, urgent: true } })
-  world.run(5 * HOUR)
+  const release = fleet.release(2, { ...small, how: { ...small.how, urgent: true } })
+  fleet.run(5 * HOUR)
   t.absent(runs(node, release))
-  world.run(DAY)
+  fleet.run(DAY)
   t.ok(runs(node, release))
 })
 
 test('a critical release skips the node delay unless the operator opts out', (t) => {
   for (const urgentWaits of [false, true]) {
-    const { world } = fleet(1)
-    const [node] = world.nodes
+    const { fleet } = createFleet(1)
+    const [node] = fleet.nodes
     if (node === undefined) return t.fail('no node')
     node.self = { wishes: operatorPolicy({ jitterMs: 90 * DAY, urgentWaits }) }
     const small = readPolicyFile({ plan: 'small', critical: true }, { nodes: 1 }).policy
-    const release = world.release(2, small)
-    world.run(5 * HOUR)
+    const release = fleet.release(2, small)
+    fleet.run(5 * HOUR)
     t.is(runs(node, release), !urgentWaits)
   }
 })
 
 test('windows and holds are checked again before the handover', (t) => {
-  const { world } = fleet(1)
-  const [node] = world.nodes
+  const { fleet } = createFleet(1)
+  const [node] = fleet.nodes
   if (node === undefined) return t.fail('no node')
   node.self = {
     wishes: operatorPolicy({ windows: [{ ...night, startMinute: 9 * 60, lengthMs: 3 * HOUR }] })
   }
-  const release = world.release(2, plan(1))
-  const input = world.inputOf(node)
+  const release = fleet.release(2, plan(1))
+  const input = fleet.inputOf(node)
   t.is(findOperatorBlock(input, release), null)
   const later = findOperatorBlock({ ...input, nowMs: input.nowMs + 4 * HOUR }, release)
   t.is(later?.id, 'window')
@@ -208,24 +208,24 @@ test('windows and holds are checked again before the handover', (t) => {
 })
 
 test('S50 a returning node installs the barrier release before later ones', (t) => {
-  const testFleet = new TestFleet({ nodes: 3, latencyMs: 10_000 })
+  const fleet = new TestFleet({ nodes: 3, latencyMs: 10_000 })
   const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
-  const first = testFleet.release(1, small)
-  testFleet.installed(first)
-  testFleet.run(MINUTE)
-  const everywhere = (release: Bytes) => () => testFleet.running(release) === 3
-  const barrier = testFleet.release(2, small)
-  testFleet.run(9 * DAY)
+  const first = fleet.release(1, small)
+  fleet.installed(first)
+  fleet.run(MINUTE)
+  const everywhere = (release: Bytes) => () => fleet.running(release) === 3
+  const barrier = fleet.release(2, small)
+  fleet.run(9 * DAY)
   t.ok(everywhere(barrier)())
   const barriers = [{ release: barrier, reason: 'state' }]
-  const third = testFleet.release(3, { ...small, who: { ...small.who, barriers } })
-  testFleet.run(9 * DAY)
+  const third = fleet.release(3, { ...small, who: { ...small.who, barriers } })
+  fleet.run(9 * DAY)
   t.ok(everywhere(third)(), 'nodes past the barrier upgrade directly')
-  const away = testFleet.addNode()
+  const away = fleet.addNode()
   away.running = first
-  away.nextMs = testFleet.nowMs
+  away.nextMs = fleet.nowMs
   const order = [toHex(first)]
-  testFleet.run(9 * DAY, () => {
+  fleet.run(9 * DAY, () => {
     const hex = away.running === null ? '' : toHex(away.running)
     if (order.at(-1) !== hex) order.push(hex)
     return hex === toHex(third)
@@ -234,13 +234,13 @@ test('S50 a returning node installs the barrier release before later ones', (t) 
 })
 
 test('S50 a node blocked by a barrier reports the reason', (t) => {
-  const { world } = fleet(1)
-  const [node] = world.nodes
+  const { fleet } = createFleet(1)
+  const [node] = fleet.nodes
   if (node === undefined) return t.fail('no node')
   const base = plan(1)
   const barriers = [{ release: Uint8Array.from({ length: 32 }, () => 9), reason: 'state' }]
-  const release = world.release(2, { ...base, who: { ...base.who, barriers } })
-  world.run(HOUR)
+  const release = fleet.release(2, { ...base, who: { ...base.who, barriers } })
+  fleet.run(HOUR)
   t.absent(runs(node, release))
   t.ok(conditionOf(node, 'barrier')?.text.endsWith('must be installed first: state'))
 })

@@ -21,18 +21,18 @@ const fastPlan = {
 const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
 
 /** A fleet on its first release, with the second one signed under this plan. */
-function fleet(
+function createFleet(
   nodes: number,
   overrides: object,
-  prepare: (testFleet: TestFleet) => void = () => undefined
+  prepare: (fleet: TestFleet) => void = () => undefined
 ) {
-  const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })
-  const first = testFleet.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
-  testFleet.installed(first)
-  prepare(testFleet)
-  testFleet.run(MINUTE)
+  const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  const first = fleet.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
+  fleet.installed(first)
+  prepare(fleet)
+  fleet.run(MINUTE)
   const file = { ...fastPlan, stages, ...overrides }
-  return { world: testFleet, release: testFleet.release(2, readPolicyFile(file, { nodes }).policy) }
+  return { testFleet: fleet, release: fleet.release(2, readPolicyFile(file, { nodes }).policy) }
 }
 
 const runs = ({ running }: TestFleetNode, release: Bytes) =>
@@ -76,32 +76,36 @@ test('selectors evaluate label expressions and reject bad syntax', (t) => {
 })
 
 test('nodes outside the selector neither upgrade nor act as controls', (t) => {
-  const { world, release } = fleet(30, { selector: 'site = a', nodes: 15 }, ({ nodes }) => {
-    for (const node of nodes) node.self = { labels: { site: isChosen(node) ? 'a' : 'b' } }
-  })
-  world.run(DAY, () => world.running(release) === 15)
-  t.alike(
-    world.nodes.filter((node) => runs(node, release)),
-    world.nodes.filter(isChosen)
+  const { testFleet, release } = createFleet(
+    30,
+    { selector: 'site = a', nodes: 15 },
+    ({ nodes }) => {
+      for (const node of nodes) node.self = { labels: { site: isChosen(node) ? 'a' : 'b' } }
+    }
   )
-  const others = world.nodes.filter((node) => !isChosen(node))
+  testFleet.run(DAY, () => testFleet.running(release) === 15)
+  t.alike(
+    testFleet.nodes.filter((node) => runs(node, release)),
+    testFleet.nodes.filter(isChosen)
+  )
+  const others = testFleet.nodes.filter((node) => !isChosen(node))
   t.ok(others.every(({ memory }) => (memory.runs[toHex(release)]?.mine ?? []).length === 0))
   t.is(conditionText(others[0], 'selector'), 'for site = a')
 })
 
 test('a release waits until the daemon supports the required protocol', (t) => {
   const { high } = wireVersions
-  const { world, release } = fleet(20, { requires: { protocol: [high, 255] } })
-  world.run(DAY, () => world.running(release) > 0)
-  t.ok(world.running(release) > 0, 'the current protocol is supported')
-  const later = fleet(20, { requires: { protocol: [high + 1, 255] } })
-  later.world.run(DAY)
-  t.is(later.world.running(later.release), 0)
+  const { testFleet, release } = createFleet(20, { requires: { protocol: [high, 255] } })
+  testFleet.run(DAY, () => testFleet.running(release) > 0)
+  t.ok(testFleet.running(release) > 0, 'the current protocol is supported')
+  const later = createFleet(20, { requires: { protocol: [high + 1, 255] } })
+  later.testFleet.run(DAY)
+  t.is(later.testFleet.running(later.release), 0)
   t.is(
-    conditionText(later.world.nodes[0], 'requirements'),
+    conditionText(later.testFleet.nodes[0], 'requirements'),
     `requires gossip protocol ${high + 1} to 255`
   )
-  const { protocols } = world.pool.fleet(world.nowMs)
+  const { protocols } = testFleet.pool.fleet(testFleet.nowMs)
   t.alike(
     protocols.map(({ name, byCount }) => [name, byCount.ppm]),
     [[`${high}`, 1_000_000]],
@@ -112,66 +116,71 @@ test('a release waits until the daemon supports the required protocol', (t) => {
 test('no node upgrades or enrols outside the release window', (t) => {
   // The simulated time is 09:30 UTC.
   const windows = [{ start: '20:00', length: '4h' }]
-  const { world, release } = fleet(60, { windows, fillWithin: '1d' })
-  world.run(10 * HOUR)
-  t.is(world.running(release), 0)
-  t.ok(world.nodes.every(({ memory }) => (memory.runs[toHex(release)]?.mine ?? []).length === 0))
-  world.run(3 * HOUR, () => world.running(release) > 0)
-  t.ok(world.running(release) > 0, 'nodes upgrade inside the window')
+  const { testFleet, release } = createFleet(60, { windows, fillWithin: '1d' })
+  testFleet.run(10 * HOUR)
+  t.is(testFleet.running(release), 0)
+  t.ok(
+    testFleet.nodes.every(({ memory }) => (memory.runs[toHex(release)]?.mine ?? []).length === 0)
+  )
+  testFleet.run(3 * HOUR, () => testFleet.running(release) > 0)
+  t.ok(testFleet.running(release) > 0, 'nodes upgrade inside the window')
 })
 
 test('canaries ignore the release window', (t) => {
   const windows = [{ start: '20:00', length: '4h' }]
-  const { world, release } = fleet(20, { windows, fillWithin: '1d' }, ({ nodes }) => {
+  const { testFleet, release } = createFleet(20, { windows, fillWithin: '1d' }, ({ nodes }) => {
     for (const node of nodes) node.self = { labels: { canary: isChosen(node) ? 'yes' : 'no' } }
   })
-  world.run(9 * HOUR, () => world.running(release) > 1)
-  const early = world.nodes.filter((node) => runs(node, release))
+  testFleet.run(9 * HOUR, () => testFleet.running(release) > 1)
+  const early = testFleet.nodes.filter((node) => runs(node, release))
   t.ok(early.length > 0 && early.every(isChosen), `${early.length} of 10 canaries`)
 })
 
 test('a release waits for its start time and stops blocking the queue at its end time', (t) => {
   const [startMs, endMs] = [testNowMs + 2 * HOUR, testNowMs + 2 * HOUR + 20 * MINUTE]
   const times: Readonly<Record<string, number>> = { noon: startMs, later: endMs }
-  const testFleet = new TestFleet({ nodes: 16, latencyMs: 10_000 })
+  const fleet = new TestFleet({ nodes: 16, latencyMs: 10_000 })
   const planned = (overrides: object) =>
     readPolicyFile({ ...fastPlan, stages, ...overrides }, { nodes: 16 }, undefined, (text) => {
       return times[text] ?? null
     }).policy
-  testFleet.installed(testFleet.release(1, planned({})))
-  const second = testFleet.release(2, planned({ start: 'noon', end: 'later' }))
-  testFleet.run(50 * MINUTE)
-  t.is(testFleet.running(second), 0)
-  t.ok(conditionText(testFleet.nodes[0], 'gate')?.startsWith('waiting: it starts in '))
-  const third = testFleet.release(3, planned({}))
-  testFleet.run(endMs - testFleet.nowMs)
-  const had = testFleet.running(second)
-  t.ok(had > 0 && had < 16 && testFleet.running(third) === 0, `${had} had started it`)
-  testFleet.run(DAY, () => testFleet.running(third) === 16)
-  t.is(testFleet.running(third), 16)
+  fleet.installed(fleet.release(1, planned({})))
+  const second = fleet.release(2, planned({ start: 'noon', end: 'later' }))
+  fleet.run(50 * MINUTE)
+  t.is(fleet.running(second), 0)
+  t.ok(conditionText(fleet.nodes[0], 'gate')?.startsWith('waiting: it starts in '))
+  const third = fleet.release(3, planned({}))
+  fleet.run(endMs - fleet.nowMs)
+  const had = fleet.running(second)
+  t.ok(had > 0 && had < 16 && fleet.running(third) === 0, `${had} had started it`)
+  fleet.run(DAY, () => fleet.running(third) === 16)
+  t.is(fleet.running(third), 16)
 })
 
 test('a notify-only release does not block later ones', (t) => {
-  const testFleet = new TestFleet({ nodes: 5, latencyMs: 10_000 })
+  const fleet = new TestFleet({ nodes: 5, latencyMs: 10_000 })
   const planned = readPolicyFile({ ...fastPlan, plan: 'small' }, { nodes: 5 }).policy
-  testFleet.installed(testFleet.release(1, planned))
-  const notifyOnly = testFleet.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })
-  testFleet.run(HOUR)
-  const next = testFleet.release(3, planned)
-  testFleet.run(DAY, () => testFleet.running(next) === 5)
-  t.alike([testFleet.running(notifyOnly), testFleet.running(next)], [0, 5])
+  fleet.installed(fleet.release(1, planned))
+  const notifyOnly = fleet.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })
+  fleet.run(HOUR)
+  const next = fleet.release(3, planned)
+  fleet.run(DAY, () => fleet.running(next) === 5)
+  t.alike([fleet.running(notifyOnly), fleet.running(next)], [0, 5])
 })
 
 test('a manual stage waits for each operator to approve', (t) => {
   const manual = stages.map((stage) => ({ ...stage, approve: 'manual' }))
-  const { world, release } = fleet(60, { stages: manual })
-  world.run(20 * MINUTE)
-  t.is(world.running(release), 0)
-  t.is(conditionText(world.nodes[0], 'consent'), 'consent required: waiting for `ota-node apply`')
-  for (const node of world.nodes) node.self = { applied: [release] }
-  world.wake()
-  world.run(DAY, () => world.running(release) === 60)
-  t.is(world.running(release), 60)
+  const { testFleet, release } = createFleet(60, { stages: manual })
+  testFleet.run(20 * MINUTE)
+  t.is(testFleet.running(release), 0)
+  t.is(
+    conditionText(testFleet.nodes[0], 'consent'),
+    'consent required: waiting for `ota-node apply`'
+  )
+  for (const node of testFleet.nodes) node.self = { applied: [release] }
+  testFleet.wake()
+  testFleet.run(DAY, () => testFleet.running(release) === 60)
+  t.is(testFleet.running(release), 60)
 })
 
 test('a rate limit lengthens stages as needed', (t) => {

@@ -29,7 +29,7 @@ function policyWith(shadow: object): Policy {
 }
 
 interface Fixture {
-  readonly world: TestFleet
+  readonly fleet: TestFleet
   readonly release: Bytes
 }
 
@@ -38,13 +38,13 @@ function setup(shadow: object, options: Partial<TestFleetOptions> = {}): Fixture
   const fleet = new TestFleet({ latencyMs: 1_000, nodes, ...options })
   fleet.installed(fleet.release(1, policyWith({ policy: 'off' })))
   fleet.run(MINUTE)
-  return { world: fleet, release: fleet.release(2, policyWith(shadow)) }
+  return { fleet, release: fleet.release(2, policyWith(shadow)) }
 }
 
 const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
 
-function shadowLine({ world }: Fixture): string {
-  const lines = world.nodes[0]?.decision?.conditions ?? []
+function shadowLine({ fleet }: Fixture): string {
+  const lines = fleet.nodes[0]?.decision?.conditions ?? []
   return lines.find(({ id }) => id === 'shadow')?.text ?? ''
 }
 
@@ -54,15 +54,15 @@ function shadowResults(...results: readonly ShadowResult[]): (node: TestFleetNod
   return () => results[Math.min(at++, results.length - 1)] ?? 'ok'
 }
 
-const cutOver = ({ world }: Fixture) => world.nodes.filter(({ attempts }) => attempts.length > 0)
+const cutOver = ({ fleet }: Fixture) => fleet.nodes.filter(({ attempts }) => attempts.length > 0)
 
 test('S115 no node cuts over until the first shadow runs pass', (t) => {
   const fixture = setup({ wait: '20m' })
-  const { world, release } = fixture
-  world.run(HOUR, () => phaseOf(world.nodes[0]) === 'filling')
-  t.is(phaseOf(world.nodes[0]), 'filling')
+  const { fleet, release } = fixture
+  fleet.run(HOUR, () => phaseOf(fleet.nodes[0]) === 'filling')
+  t.is(phaseOf(fleet.nodes[0]), 'filling')
   t.is(cutOver(fixture).length, 0, 'until the stage opened')
-  t.alike(world.pool.shadows(toHex(release)), {
+  t.alike(fleet.pool.shadows(toHex(release)), {
     ok: 5,
     failed: 0,
     unable: 0,
@@ -70,37 +70,37 @@ test('S115 no node cuts over until the first shadow runs pass', (t) => {
     causes: []
   })
   t.is(shadowLine(fixture), 'shadows: 5 passed, 0 failed, 0 could not run')
-  world.run(10 * MINUTE)
+  fleet.run(10 * MINUTE)
   t.ok(cutOver(fixture).length > 5, 'the stage then opens without a solo canary')
 })
 
 test('S115 two failed shadows halt a release that no node ever ran', (t) => {
   const fixture = setup({ wait: '20m' }, { shadows: shadowResults('fail') })
-  const { world, release } = fixture
-  world.run(HOUR)
-  t.alike(world.nodes[0]?.decision?.halted, [release])
+  const { fleet, release } = fixture
+  fleet.run(HOUR)
+  t.alike(fleet.nodes[0]?.decision?.halted, [release])
   t.is(cutOver(fixture).length, 0)
-  t.ok(world.pool.shadows(toHex(release)).failed >= 2)
+  t.ok(fleet.pool.shadows(toHex(release)).failed >= 2)
 })
 
 test('S115 one failed shadow quarantines the release only on that node', (t) => {
   const fixture = setup({ wait: '20m' }, { shadows: shadowResults('fail', 'ok') })
-  const { world, release } = fixture
-  world.run(HOUR, () => world.running(release) >= 5)
-  t.ok(world.running(release) >= 5)
-  t.is(world.nodes.filter(({ quarantine }) => quarantine.length > 0).length, 1)
+  const { fleet, release } = fixture
+  fleet.run(HOUR, () => fleet.running(release) >= 5)
+  t.ok(fleet.running(release) >= 5)
+  t.is(fleet.nodes.filter(({ quarantine }) => quarantine.length > 0).length, 1)
 })
 
 test('S115 if no node can run a shadow, a solo canary goes first', (t) => {
   const fixture = setup({ wait: '20m' }, { shadows: shadowResults('unable') })
-  const { world } = fixture
-  world.run(19 * MINUTE)
-  t.is(phaseOf(world.nodes[0]), 'shadow', 'not before the wait is over')
+  const { fleet } = fixture
+  fleet.run(19 * MINUTE)
+  t.is(phaseOf(fleet.nodes[0]), 'shadow', 'not before the wait is over')
   t.is(cutOver(fixture).length, 0)
-  world.run(3 * MINUTE)
+  fleet.run(3 * MINUTE)
   t.is(cutOver(fixture).length, 1, 'only one node until it has reported')
   t.ok(shadowLine(fixture).startsWith('unchecked, no shadow passed: 0 passed'), shadowLine(fixture))
-  world.run(20 * MINUTE)
+  fleet.run(20 * MINUTE)
   t.ok(cutOver(fixture).length > 1)
   t.ok(shadowLine(fixture).startsWith('unchecked'), 'still marked unchecked')
 })
@@ -118,27 +118,27 @@ test('S115 the rollout stalls after two solo canaries fail or go silent', (t) =>
   const shadows = shadowResults('unable')
   const crashing = setup({ wait: '5m' }, { shadows, behaves: () => 'crash' })
   const silent = setup({ wait: '5m' }, { shadows, behaves: goSilent })
-  for (const { world } of [crashing, silent]) {
-    world.run(7 * MINUTE)
-    t.is(tries(world), 1)
-    world.run(4 * HOUR)
-    t.is(tries(world), 2, 'only two nodes tried it')
-    t.is(phaseOf(world.nodes[0]), 'stalled')
-    const reasons = world.nodes[0]?.decision?.view.reasons ?? []
+  for (const { fleet } of [crashing, silent]) {
+    fleet.run(7 * MINUTE)
+    t.is(tries(fleet), 1)
+    fleet.run(4 * HOUR)
+    t.is(tries(fleet), 2, 'only two nodes tried it')
+    t.is(phaseOf(fleet.nodes[0]), 'stalled')
+    const reasons = fleet.nodes[0]?.decision?.view.reasons ?? []
     t.ok(reasons.some((reason) => reason.startsWith('2 solo canaries upgraded')))
   }
 })
 
 test('S115 a required shadow blocks the rollout if no node can run one', (t) => {
   const fixture = setup({ wait: '5m', policy: 'require' }, { shadows: shadowResults('unable') })
-  fixture.world.run(4 * HOUR)
+  fixture.fleet.run(4 * HOUR)
   t.is(cutOver(fixture).length, 0)
-  t.is(phaseOf(fixture.world.nodes[0]), 'shadow')
+  t.is(phaseOf(fixture.fleet.nodes[0]), 'shadow')
 })
 
 test('S61 in an open network failed shadows hold for a time, and never halt', (t) => {
   const fixture = setup({ wait: '5m' }, { shadows: shadowResults('fail'), open: true })
-  fixture.world.run(4 * HOUR)
+  fixture.fleet.run(4 * HOUR)
   t.is(cutOver(fixture).length, 0)
-  t.alike(fixture.world.nodes[0]?.decision?.halted, [])
+  t.alike(fixture.fleet.nodes[0]?.decision?.halted, [])
 })

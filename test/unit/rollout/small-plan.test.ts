@@ -21,54 +21,54 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 }
 
 /** A fleet running r1, with a complete census. */
-function fleet(options: TestFleetOptions): {
-  world: TestFleet
+function createFleet(options: TestFleetOptions): {
+  fleet: TestFleet
   first: ReturnType<TestFleet['release']>
 } {
-  const testFleet = new TestFleet(options)
-  const first = testFleet.release(1, quickPlan(options.nodes))
-  testFleet.installed(first)
-  testFleet.run(5 * SECOND)
-  return { world: testFleet, first }
+  const fleet = new TestFleet(options)
+  const first = fleet.release(1, quickPlan(options.nodes))
+  fleet.installed(first)
+  fleet.run(5 * SECOND)
+  return { fleet, first }
 }
 
 test('S112 twenty nodes upgrade singly, in pairs, then in quarters, without delay', (t) => {
-  const { world } = fleet({ nodes: 20 })
-  const release = world.release(2, quickPlan(20))
-  const startMs = world.nowMs
+  const { fleet } = createFleet({ nodes: 20 })
+  const release = fleet.release(2, quickPlan(20))
+  const startMs = fleet.nowMs
   let widest = 0
   const groups: number[] = []
-  world.run(10 * MINUTE, () => {
-    const busy = world.nodes.filter(({ goingTo }) => goingTo !== null).length
+  fleet.run(10 * MINUTE, () => {
+    const busy = fleet.nodes.filter(({ goingTo }) => goingTo !== null).length
     widest = Math.max(widest, busy)
     if (busy > 0 && busy !== groups[groups.length - 1]) groups.push(busy)
-    return world.nodes.every(
+    return fleet.nodes.every(
       ({ decision }) => decision?.completed.some((id) => toHex(id) === toHex(release)) ?? false
     )
   })
-  t.is(world.running(release), 20)
+  t.is(fleet.running(release), 20)
   t.is(widest, 5, 'a quarter at most')
-  const elapsed = world.nowMs - startMs
+  const elapsed = fleet.nowMs - startMs
   t.comment(`twenty nodes in ${elapsed} ms of fleet time`)
   // Seven groups each need checkpoint 1, two settles and a start; the last needs checkpoint 2.
   t.ok(elapsed <= 7 * (3_000 + 2 * 1_000 + 600) + 6_000 + 2_000, `${elapsed} ms`)
   t.is(
-    world.nodes.reduce((all, { attempts }) => all + attempts.length, 0),
+    fleet.nodes.reduce((all, { attempts }) => all + attempts.length, 0),
     20,
     'each once'
   )
 })
 
 test('S112 a crash reaches one node: one retry, then the fleet halts', (t) => {
-  const { world, first } = fleet({ nodes: 20, behaves: () => 'crash' })
-  const release = world.release(2, quickPlan(20))
-  world.run(2 * MINUTE)
-  const tried = world.nodes.filter(({ attempts }) => attempts.length > 0)
+  const { fleet, first } = createFleet({ nodes: 20, behaves: () => 'crash' })
+  const release = fleet.release(2, quickPlan(20))
+  fleet.run(2 * MINUTE)
+  const tried = fleet.nodes.filter(({ attempts }) => attempts.length > 0)
   t.is(tried.length, 1)
   t.is(tried[0]?.attempts.length, 2, 'tried, waited checkpoint 0, tried once more')
-  t.is(world.running(first), 20, 'all run the old version')
-  for (const { decision } of world.nodes) t.alike(decision?.halted, [release])
-  const verdicts = world.published.filter(({ draft }) => draft.body.tag === 'verdict')
+  t.is(fleet.running(first), 20, 'all run the old version')
+  for (const { decision } of fleet.nodes) t.alike(decision?.halted, [release])
+  const verdicts = fleet.published.filter(({ draft }) => draft.body.tag === 'verdict')
   t.ok(
     verdicts.length > 10 &&
       verdicts.every(
@@ -79,64 +79,64 @@ test('S112 a crash reaches one node: one retry, then the fleet halts', (t) => {
 
 test('S112 one failure is retried once and the rollout goes on', (t) => {
   let crashes = 0
-  const { world } = fleet({
+  const { fleet } = createFleet({
     nodes: 3,
     behaves: (_node, _release, tries) => (tries === 0 && crashes++ === 0 ? 'crash' : 'good')
   })
-  const release = world.release(2, quickPlan(3))
-  world.run(2 * MINUTE)
-  t.is(world.running(release), 3)
+  const release = fleet.release(2, quickPlan(3))
+  fleet.run(2 * MINUTE)
+  t.is(fleet.running(release), 3)
   t.is(
-    world.nodes.reduce((all, { attempts }) => all + attempts.length, 0),
+    fleet.nodes.reduce((all, { attempts }) => all + attempts.length, 0),
     4
   )
-  t.ok(world.nodes.every(({ decision }) => decision?.view.phase === 'completed'))
+  t.ok(fleet.nodes.every(({ decision }) => decision?.view.phase === 'completed'))
 })
 
 test('S112 one failure on each of two nodes halts the rollout', (t) => {
   let crashes = 0
-  const { world } = fleet({
+  const { fleet } = createFleet({
     nodes: 20,
     behaves: (_node, _release, tries) => (tries === 0 && crashes++ < 2 ? 'crash' : 'good')
   })
-  const release = world.release(2, quickPlan(20))
-  world.run(3 * MINUTE)
-  t.alike(world.nodes[0]?.decision?.halted, [release])
-  t.is(world.running(release), 0, 'at 10 % exposure they roll back')
+  const release = fleet.release(2, quickPlan(20))
+  fleet.run(3 * MINUTE)
+  t.alike(fleet.nodes[0]?.decision?.halted, [release])
+  t.is(fleet.running(release), 0, 'at 10 % exposure they roll back')
 })
 
 test('S112 a second failure also halts a stalled rollout', (t) => {
-  const { world, first } = fleet({ nodes: 2, behaves: () => 'late' })
-  const release = world.release(2, quickPlan(2))
+  const { fleet, first } = createFleet({ nodes: 2, behaves: () => 'late' })
+  const release = fleet.release(2, quickPlan(2))
   const phases = new Set<string>()
-  world.run(MINUTE, () => {
-    phases.add(world.nodes[0]?.decision?.view.phase ?? '')
+  fleet.run(MINUTE, () => {
+    phases.add(fleet.nodes[0]?.decision?.view.phase ?? '')
     return false
   })
   t.ok(phases.has('stalled'), 'one had failed, the last one was still good')
-  t.alike(world.nodes[0]?.decision?.halted, [release])
-  t.is(world.running(first), 2)
+  t.alike(fleet.nodes[0]?.decision?.halted, [release])
+  t.is(fleet.running(first), 2)
 })
 
 test('S112 a halt beyond 10 % exposure does not roll back', (t) => {
   let starts = 0
-  const { world } = fleet({ nodes: 20, behaves: () => (++starts > 8 ? 'crash' : 'good') })
-  const release = world.release(2, quickPlan(20))
-  world.run(3 * MINUTE)
-  t.alike(world.nodes[0]?.decision?.halted, [release])
-  const upgraded = world.running(release)
+  const { fleet } = createFleet({ nodes: 20, behaves: () => (++starts > 8 ? 'crash' : 'good') })
+  const release = fleet.release(2, quickPlan(20))
+  fleet.run(3 * MINUTE)
+  t.alike(fleet.nodes[0]?.decision?.halted, [release])
+  const upgraded = fleet.running(release)
   t.ok(upgraded >= 5, `${upgraded} nodes keep it until a quorum aborts`)
-  world.control(release, { action: 'abort' })
-  world.run(10 * SECOND)
-  t.is(world.running(release), 0, 'an abort rolls back all nodes')
+  fleet.control(release, { action: 'abort' })
+  fleet.run(10 * SECOND)
+  t.is(fleet.running(release), 0, 'an abort rolls back all nodes')
 })
 
 test('S112 the first silent node is skipped, the second holds', (t) => {
-  const { world } = fleet({ nodes: 20 })
-  const release = world.release(2, quickPlan(20))
+  const { fleet } = createFleet({ nodes: 20 })
+  const release = fleet.release(2, quickPlan(20))
   let silenced = 0
-  world.run(5 * MINUTE, () => {
-    for (const node of world.nodes) {
+  fleet.run(5 * MINUTE, () => {
+    for (const node of fleet.nodes) {
       if (
         node.running !== null &&
         toHex(node.running) === toHex(release) &&
@@ -147,155 +147,155 @@ test('S112 the first silent node is skipped, the second holds', (t) => {
         silenced++
       }
     }
-    return silenced === 2 && world.nodes.some(({ decision }) => decision?.view.phase === 'hold')
+    return silenced === 2 && fleet.nodes.some(({ decision }) => decision?.view.phase === 'hold')
   })
   t.is(silenced, 2)
-  const observer = world.nodes.find(({ off }) => !off)
+  const observer = fleet.nodes.find(({ off }) => !off)
   t.is(observer?.decision?.view.phase, 'hold')
-  const before = world.running(release)
-  world.run(4 * SECOND)
-  t.is(world.running(release), before, 'no upgrades during the hold')
-  world.run(3 * MINUTE)
-  t.ok(world.running(release) > before, 'without failures it continues one node at a time')
+  const before = fleet.running(release)
+  fleet.run(4 * SECOND)
+  t.is(fleet.running(release), before, 'no upgrades during the hold')
+  fleet.run(3 * MINUTE)
+  t.ok(fleet.running(release) > before, 'without failures it continues one node at a time')
 })
 
 test('three nodes upgrade one at a time', (t) => {
-  const { world } = fleet({ nodes: 3 })
-  const release = world.release(2, quickPlan(3))
+  const { fleet } = createFleet({ nodes: 3 })
+  const release = fleet.release(2, quickPlan(3))
   let peak = 0
-  world.run(MINUTE, () => {
-    peak = Math.max(peak, world.nodes.filter(({ goingTo }) => goingTo !== null).length)
-    return world.nodes.every(({ decision }) => decision?.view.phase === 'completed')
+  fleet.run(MINUTE, () => {
+    peak = Math.max(peak, fleet.nodes.filter(({ goingTo }) => goingTo !== null).length)
+    return fleet.nodes.every(({ decision }) => decision?.view.phase === 'completed')
   })
   t.is(peak, 1)
-  t.is(world.running(release), 3)
+  t.is(fleet.running(release), 3)
 })
 
 test('a single node completes its own rollout', (t) => {
-  const { world } = fleet({ nodes: 1 })
-  const release = world.release(2, quickPlan(1))
-  world.run(MINUTE)
-  t.is(world.running(release), 1)
-  t.is(world.nodes[0]?.decision?.view.phase, 'completed')
+  const { fleet } = createFleet({ nodes: 1 })
+  const release = fleet.release(2, quickPlan(1))
+  fleet.run(MINUTE)
+  t.is(fleet.running(release), 1)
+  t.is(fleet.nodes[0]?.decision?.view.phase, 'completed')
 })
 
 test('a node on hold is skipped after twice checkpoint 1 without counting as a failure', (t) => {
-  const { world } = fleet({ nodes: 5 })
-  for (const node of world.nodes.slice(0, 2)) node.self = { hold: true }
-  const release = world.release(2, quickPlan(5))
-  world.run(3 * MINUTE)
-  t.is(world.running(release), 3)
-  t.is(world.nodes[4]?.decision?.view.failures, 0)
-  for (const node of world.nodes) node.self = {}
-  world.wake()
-  world.run(2 * MINUTE)
-  t.is(world.running(release), 5, 'it upgrades once the hold is lifted')
+  const { fleet } = createFleet({ nodes: 5 })
+  for (const node of fleet.nodes.slice(0, 2)) node.self = { hold: true }
+  const release = fleet.release(2, quickPlan(5))
+  fleet.run(3 * MINUTE)
+  t.is(fleet.running(release), 3)
+  t.is(fleet.nodes[4]?.decision?.view.failures, 0)
+  for (const node of fleet.nodes) node.self = {}
+  fleet.wake()
+  fleet.run(2 * MINUTE)
+  t.is(fleet.running(release), 5, 'it upgrades once the hold is lifted')
 })
 
 test('a rollout never halts below 90 % coverage', (t) => {
-  const { world } = fleet({ nodes: 20, behaves: () => 'crash', coverage: 500_000 })
-  world.release(2, quickPlan(20))
-  world.run(2 * MINUTE)
-  t.alike(world.nodes[0]?.decision?.halted, [])
-  t.is(world.nodes[0]?.decision?.view.phase, 'stalled', 'no new upgrade starts')
-  t.is(world.nodes.filter(({ attempts }) => attempts.length > 0).length, 1)
+  const { fleet } = createFleet({ nodes: 20, behaves: () => 'crash', coverage: 500_000 })
+  fleet.release(2, quickPlan(20))
+  fleet.run(2 * MINUTE)
+  t.alike(fleet.nodes[0]?.decision?.halted, [])
+  t.is(fleet.nodes[0]?.decision?.view.phase, 'stalled', 'no new upgrade starts')
+  t.is(fleet.nodes.filter(({ attempts }) => attempts.length > 0).length, 1)
 })
 
 test('S61 in open membership two failures hold and never halt', (t) => {
-  const { world } = fleet({ nodes: 5, behaves: () => 'crash', open: true })
-  world.release(2, quickPlan(5))
-  world.run(HOUR)
-  t.alike(world.nodes[0]?.decision?.halted, [])
-  t.ok(world.nodes.some(({ decision }) => decision?.view.phase === 'hold'))
+  const { fleet } = createFleet({ nodes: 5, behaves: () => 'crash', open: true })
+  fleet.release(2, quickPlan(5))
+  fleet.run(HOUR)
+  t.alike(fleet.nodes[0]?.decision?.halted, [])
+  t.ok(fleet.nodes.some(({ decision }) => decision?.view.phase === 'hold'))
 })
 
 test('a pause stops the next node, and lifting it lets the rollout end', (t) => {
-  const { world } = fleet({ nodes: 6 })
-  const release = world.release(2, quickPlan(6))
-  world.run(8 * SECOND)
-  const pause = world.control(release, { action: 'pause' })
-  world.run(5 * SECOND)
-  const before = world.running(release)
-  world.run(MINUTE)
-  t.is(world.running(release), before)
+  const { fleet } = createFleet({ nodes: 6 })
+  const release = fleet.release(2, quickPlan(6))
+  fleet.run(8 * SECOND)
+  const pause = fleet.control(release, { action: 'pause' })
+  fleet.run(5 * SECOND)
+  const before = fleet.running(release)
+  fleet.run(MINUTE)
+  t.is(fleet.running(release), before)
   t.is(
-    world.nodes
+    fleet.nodes
       .find(({ running }) => running !== null && toHex(running) !== toHex(release))
       ?.decision?.conditions.find(({ id }) => id === 'pause')?.ok,
     false
   )
-  world.control(release, { action: 'resume', resume: 1, lifts: [pause] })
-  world.run(3 * MINUTE)
-  t.is(world.running(release), 6)
+  fleet.control(release, { action: 'resume', resume: 1, lifts: [pause] })
+  fleet.run(3 * MINUTE)
+  t.is(fleet.running(release), 6)
 })
 
 test('a first install takes the newest completed release and does not enrol', (t) => {
-  const { world, first } = fleet({ nodes: 4 })
-  world.release(2, quickPlan(4))
-  const fresh = world.addNode()
-  fresh.nextMs = world.nowMs
-  world.run(2 * SECOND)
+  const { fleet, first } = createFleet({ nodes: 4 })
+  fleet.release(2, quickPlan(4))
+  const fresh = fleet.addNode()
+  fresh.nextMs = fleet.nowMs
+  fleet.run(2 * SECOND)
   t.is(
     toHex(fresh.running ?? new Uint8Array()),
     toHex(first),
     'r1, not the release still rolling out'
   )
-  const enrolled = world.published.filter(
+  const enrolled = fleet.published.filter(
     ({ node, draft }) => node === fresh.index && draft.body.tag === 'enrol'
   )
   t.is(enrolled.length, 0)
 })
 
 test('the very first release of a network installs everywhere without a rollout', (t) => {
-  const testFleet = new TestFleet({ nodes: 3 })
-  const first = testFleet.release(1, quickPlan(3))
-  testFleet.run(2 * SECOND)
-  t.is(testFleet.running(first), 3)
-  t.alike(testFleet.nodes[0]?.decision?.completed, [first])
+  const fleet = new TestFleet({ nodes: 3 })
+  const first = fleet.release(1, quickPlan(3))
+  fleet.run(2 * SECOND)
+  t.is(fleet.running(first), 3)
+  t.alike(fleet.nodes[0]?.decision?.completed, [first])
 })
 
 test('S46 after a halted release a new node installs the previous one', (t) => {
-  const { world, first } = fleet({ nodes: 20, behaves: () => 'crash' })
-  world.release(2, quickPlan(20))
-  world.run(MINUTE)
-  const fresh = world.addNode()
-  fresh.nextMs = world.nowMs
-  world.options.behaves?.(fresh, '', 0)
-  world.step(fresh)
+  const { fleet, first } = createFleet({ nodes: 20, behaves: () => 'crash' })
+  fleet.release(2, quickPlan(20))
+  fleet.run(MINUTE)
+  const fresh = fleet.addNode()
+  fresh.nextMs = fleet.nowMs
+  fleet.options.behaves?.(fresh, '', 0)
+  fleet.step(fresh)
   t.is(fresh.decision?.act.tag, 'fetch')
   t.alike(fresh.decision?.about, first)
   t.is(fresh.decision?.halted.length, 1, 'learned from the majority of verdicts')
 })
 
 test('S45 S105 a node that was offline follows the majority and upgrades', (t) => {
-  const { world } = fleet({ nodes: 20 })
-  const away = world.nodes[7]!
+  const { fleet } = createFleet({ nodes: 20 })
+  const away = fleet.nodes[7]!
   away.off = true
   const policy = quickPlan(20)
-  const release = world.release(2, policy)
+  const release = fleet.release(2, policy)
   // Its census expires after three hours, so the others complete without it.
-  world.run(4 * HOUR)
-  t.is(world.running(release), 19)
+  fleet.run(4 * HOUR)
+  t.is(fleet.running(release), 19)
   away.off = false
-  away.nextMs = world.nowMs
-  world.run(MINUTE)
-  t.is(world.running(release), 20)
-  const enrolments = world.published.filter(
+  away.nextMs = fleet.nowMs
+  fleet.run(MINUTE)
+  t.is(fleet.running(release), 20)
+  const enrolments = fleet.published.filter(
     ({ node, draft }) => node === 7 && draft.body.tag === 'enrol'
   )
   t.is(enrolments.length, 0, 'it does not enrol')
 })
 
 test('a restarting daemon never sends a report twice', (t) => {
-  const { world } = fleet({ nodes: 5 })
-  const release = world.release(2, quickPlan(5))
+  const { fleet } = createFleet({ nodes: 5 })
+  const release = fleet.release(2, quickPlan(5))
   for (let i = 0; i < 200; i++) {
-    world.run(300)
+    fleet.run(300)
     // Round-trip through JSON, as the journal does.
-    for (const node of world.nodes) node.memory = JSON.parse(JSON.stringify(node.memory))
+    for (const node of fleet.nodes) node.memory = JSON.parse(JSON.stringify(node.memory))
   }
-  t.is(world.running(release), 5)
-  const reports = world.published.map(({ node, draft }) => {
+  t.is(fleet.running(release), 5)
+  const reports = fleet.published.map(({ node, draft }) => {
     const { subject, stage, interval, seq, body } = draft
     return [node, toHex(subject), stage, interval, seq, body.tag].join(' ')
   })

@@ -33,13 +33,13 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 
 const beacons = { beacon: { members: [21, 22, 23], threshold: 1 } }
 
-function fleet(options: Partial<TestFleetOptions> = {}): { world: TestFleet; first: Bytes } {
-  const testFleet = new TestFleet({ nodes: 100, latencyMs: 10_000, ...options })
-  const first = testFleet.release(1, quickPlan(testFleet.nodes.length))
-  testFleet.installed(first)
-  if (options.roles?.beacon !== undefined) testFleet.beacon(21, 1)
-  testFleet.run(MINUTE)
-  return { world: testFleet, first }
+function createFleet(options: Partial<TestFleetOptions> = {}): { fleet: TestFleet; first: Bytes } {
+  const fleet = new TestFleet({ nodes: 100, latencyMs: 10_000, ...options })
+  const first = fleet.release(1, quickPlan(fleet.nodes.length))
+  fleet.installed(first)
+  if (options.roles?.beacon !== undefined) fleet.beacon(21, 1)
+  fleet.run(MINUTE)
+  return { fleet, first }
 }
 
 const runOf = (node: TestFleetNode | undefined, release: Bytes) => node?.memory.runs[toHex(release)]
@@ -54,132 +54,132 @@ function conditionOf(
 }
 
 /** A node that has not switched yet. */
-function waitingNode(testFleet: TestFleet, release: Bytes): TestFleetNode {
+function waitingNode(fleet: TestFleet, release: Bytes): TestFleetNode {
   const hex = toHex(release)
-  return testFleet.nodes.find(({ running }) => running === null || toHex(running) !== hex)!
+  return fleet.nodes.find(({ running }) => running === null || toHex(running) !== hex)!
 }
 
 /** Runs until the first stage is baking on every node. */
-function runUntilBaking(testFleet: TestFleet, release: Bytes): void {
-  testFleet.run(2 * HOUR, () => testFleet.nodes.every((node) => phaseOf(node) === 'baking'))
-  if (stageOf(testFleet.nodes[0]) !== 1) throw new Error(`${phaseOf(testFleet.nodes[0])}`)
-  if (testFleet.running(release) === 0) throw new Error('no node upgraded')
+function runUntilBaking(fleet: TestFleet, release: Bytes): void {
+  fleet.run(2 * HOUR, () => fleet.nodes.every((node) => phaseOf(node) === 'baking'))
+  if (stageOf(fleet.nodes[0]) !== 1) throw new Error(`${phaseOf(fleet.nodes[0])}`)
+  if (fleet.running(release) === 0) throw new Error('no node upgraded')
 }
 
-const isCompleted = (testFleet: TestFleet) => () =>
-  testFleet.nodes.every((node) => phaseOf(node) === 'completed')
+const isCompleted = (fleet: TestFleet) => () =>
+  fleet.nodes.every((node) => phaseOf(node) === 'completed')
 
 test('S104 a brake suspends a stage without stalling, and the bake then restarts', (t) => {
-  const { world } = fleet()
-  const release = world.release(2, quickPlan(100))
-  runUntilBaking(world, release)
-  const upgraded = world.running(release)
-  t.is(world.brake(release, 2 * HOUR), 'accepted')
-  const endMs = world.nowMs + 2 * HOUR
-  world.run(HOUR)
-  t.is(world.running(release), upgraded, 'no upgrades while braked')
-  const node = waitingNode(world, release)
+  const { fleet } = createFleet()
+  const release = fleet.release(2, quickPlan(100))
+  runUntilBaking(fleet, release)
+  const upgraded = fleet.running(release)
+  t.is(fleet.brake(release, 2 * HOUR), 'accepted')
+  const endMs = fleet.nowMs + 2 * HOUR
+  fleet.run(HOUR)
+  t.is(fleet.running(release), upgraded, 'no upgrades while braked')
+  const node = waitingNode(fleet, release)
   t.is(phaseOf(node), 'hold', 'held, not stalled')
   t.is(conditionOf(node, 'brake')?.ok, false)
   t.is(conditionOf(node, 'brake')?.code, 'PAUSED')
   t.is(conditionOf(node, 'brake')?.text, 'braked by p1 (outage), 1 h 0 min left')
-  world.run(endMs - world.nowMs + 30 * SECOND)
+  fleet.run(endMs - fleet.nowMs + 30 * SECOND)
   t.is(stageOf(node), 1, 'expiry does not advance the stage')
   t.is(conditionOf(node, 'brake')?.text, 'no brake')
   t.is(runOf(node, release)?.bakeMs, endMs, 'the bake counts from its end')
-  world.run(endMs + 8 * MINUTE - 1 - world.nowMs)
+  fleet.run(endMs + 8 * MINUTE - 1 - fleet.nowMs)
   t.is(stageOf(node), 1, 'one more full bake')
-  world.run(MINUTE)
+  fleet.run(MINUTE)
   t.is(stageOf(node), 2)
-  world.run(6 * HOUR, isCompleted(world))
-  t.ok(isCompleted(world)(), 'the rollout completes')
+  fleet.run(6 * HOUR, isCompleted(fleet))
+  t.ok(isCompleted(fleet)(), 'the rollout completes')
 })
 
 test('S104 a node offline during a brake restarts the bake from its expiry', (t) => {
-  const { world } = fleet()
-  const release = world.release(2, quickPlan(100))
-  runUntilBaking(world, release)
-  const sleeper = waitingNode(world, release)
+  const { fleet } = createFleet()
+  const release = fleet.release(2, quickPlan(100))
+  runUntilBaking(fleet, release)
+  const sleeper = waitingNode(fleet, release)
   sleeper.off = true
-  world.brake(release, 5 * MINUTE)
-  const endMs = world.nowMs + 5 * MINUTE
-  world.run(6 * MINUTE)
+  fleet.brake(release, 5 * MINUTE)
+  const endMs = fleet.nowMs + 5 * MINUTE
+  fleet.run(6 * MINUTE)
   sleeper.off = false
-  sleeper.nextMs = world.nowMs
-  world.run(SECOND)
+  sleeper.nextMs = fleet.nowMs
+  fleet.run(SECOND)
   t.is(runOf(sleeper, release)?.bakeMs, endMs)
   t.is(runOf(sleeper, release)?.lapsedMs, endMs)
 })
 
 test('S104 a brake restarts the fill deadline from its expiry', (t) => {
-  const { world } = fleet()
-  const release = world.release(2, quickPlan(100))
-  world.run(2 * HOUR, () => world.running(release) > 0)
-  t.is(phaseOf(world.nodes[0]), 'filling')
-  world.brake(release, 2 * HOUR)
-  world.run(119 * MINUTE)
-  t.is(phaseOf(world.nodes[0]), 'filling', 'far beyond `fillWithin`, and not stalled')
-  world.run(HOUR, () => phaseOf(world.nodes[0]) !== 'filling')
-  t.is(phaseOf(world.nodes[0]), 'baking')
+  const { fleet } = createFleet()
+  const release = fleet.release(2, quickPlan(100))
+  fleet.run(2 * HOUR, () => fleet.running(release) > 0)
+  t.is(phaseOf(fleet.nodes[0]), 'filling')
+  fleet.brake(release, 2 * HOUR)
+  fleet.run(119 * MINUTE)
+  t.is(phaseOf(fleet.nodes[0]), 'filling', 'far beyond `fillWithin`, and not stalled')
+  fleet.run(HOUR, () => phaseOf(fleet.nodes[0]) !== 'filling')
+  t.is(phaseOf(fleet.nodes[0]), 'baking')
 })
 
 test('halts and rollbacks still happen during a brake', (t) => {
-  const { world, first } = fleet()
-  const release = world.release(2, quickPlan(100))
-  runUntilBaking(world, release)
-  world.brake(release, DAY)
-  world.run(MINUTE)
-  const treated = world.nodes.filter(({ running }) => toHex(running!) === toHex(release))
+  const { fleet, first } = createFleet()
+  const release = fleet.release(2, quickPlan(100))
+  runUntilBaking(fleet, release)
+  fleet.brake(release, DAY)
+  fleet.run(MINUTE)
+  const treated = fleet.nodes.filter(({ running }) => toHex(running!) === toHex(release))
   for (const node of treated) {
-    node.failsAtMs = world.nowMs
-    node.nextMs = world.nowMs
+    node.failsAtMs = fleet.nowMs
+    node.nextMs = fleet.nowMs
   }
-  world.run(10 * MINUTE)
-  t.is(world.running(first), 100)
+  fleet.run(10 * MINUTE)
+  t.is(fleet.running(first), 100)
   t.ok(
-    world.nodes.every(({ decision }) => decision?.halted.length === 1),
+    fleet.nodes.every(({ decision }) => decision?.halted.length === 1),
     'every node halts'
   )
 })
 
 test('a brake on another release, or below the key threshold, has no effect', (t) => {
-  const { world, first } = fleet({ roles: { brake: { members: [1, 2, 3], threshold: 2 } } })
-  const release = world.release(2, quickPlan(100))
-  runUntilBaking(world, release)
-  t.is(world.brake(first, DAY), 'accepted')
-  t.is(world.brake(release, DAY), 'accepted')
-  world.run(9 * MINUTE)
-  const node = waitingNode(world, release)
+  const { fleet, first } = createFleet({ roles: { brake: { members: [1, 2, 3], threshold: 2 } } })
+  const release = fleet.release(2, quickPlan(100))
+  runUntilBaking(fleet, release)
+  t.is(fleet.brake(first, DAY), 'accepted')
+  t.is(fleet.brake(release, DAY), 'accepted')
+  fleet.run(9 * MINUTE)
+  const node = waitingNode(fleet, release)
   t.is(stageOf(node), 2)
   t.is(conditionOf(node, 'brake')?.ok, true)
   t.is(conditionOf(node, 'brake')?.text, 'braked by p1, which is too few keys')
-  world.brake(release, HOUR, 2)
-  world.run(SECOND)
-  t.is(conditionOf(waitingNode(world, release), 'brake')?.ok, false, 'two keys meet the threshold')
+  fleet.brake(release, HOUR, 2)
+  fleet.run(SECOND)
+  t.is(conditionOf(waitingNode(fleet, release), 'brake')?.ok, false, 'two keys meet the threshold')
 })
 
 test('S37 stale beacons pause the bake, and the next beacon resumes it', (t) => {
-  const { world } = fleet({ roles: beacons })
-  const heardMs = world.nowMs - MINUTE
+  const { fleet } = createFleet({ roles: beacons })
+  const heardMs = fleet.nowMs - MINUTE
   const stages = [25, 50, 100].map((share) => ({ share, bake: '2h' }))
-  const release = world.release(2, quickPlan(100, { stages }))
-  runUntilBaking(world, release)
-  const node = waitingNode(world, release)
+  const release = fleet.release(2, quickPlan(100, { stages }))
+  runUntilBaking(fleet, release)
+  const node = waitingNode(fleet, release)
   const bakeMs = runOf(node, release)?.bakeMs ?? 0
   const staleMs = heardMs + HOUR
-  t.ok(world.nowMs < staleMs && staleMs < bakeMs + 2 * HOUR, 'the beacons end in mid-bake')
-  world.run(staleMs - world.nowMs)
-  world.wake()
-  world.run(1)
-  const upgraded = world.running(release)
-  world.run(7 * HOUR)
-  t.is(world.running(release), upgraded, 'no upgrades')
+  t.ok(fleet.nowMs < staleMs && staleMs < bakeMs + 2 * HOUR, 'the beacons end in mid-bake')
+  fleet.run(staleMs - fleet.nowMs)
+  fleet.wake()
+  fleet.run(1)
+  const upgraded = fleet.running(release)
+  fleet.run(7 * HOUR)
+  t.is(fleet.running(release), upgraded, 'no upgrades')
   t.is(stageOf(node), 1)
   t.is(conditionOf(node, 'trust')?.code, 'STALE')
   t.is(phaseOf(node), 'hold', 'the rollout is not stalled')
-  world.beacon(21, 3)
-  const backMs = world.nowMs
-  world.run(SECOND)
+  fleet.beacon(21, 3)
+  const backMs = fleet.nowMs
+  fleet.run(SECOND)
   t.is(conditionOf(node, 'trust')?.ok, true)
   const pausedMs = backMs - staleMs
   const now = runOf(node, release)?.bakeMs ?? 0
@@ -187,58 +187,58 @@ test('S37 stale beacons pause the bake, and the next beacon resumes it', (t) => 
 })
 
 test('S37 a first install proceeds when stale but not when frozen', (t) => {
-  const { world, first } = fleet({ roles: beacons })
-  const fresh = world.addNode()
+  const { fleet, first } = createFleet({ roles: beacons })
+  const fresh = fleet.addNode()
   fresh.off = true
-  world.run(2 * HOUR)
-  const stale = world.step(fresh)
+  fleet.run(2 * HOUR)
+  const stale = fleet.step(fresh)
   t.alike(stale.act, { tag: 'fetch', release: first }, 'stale')
-  world.nowMs += DAY
-  const frozen = world.step(fresh)
+  fleet.nowMs += DAY
+  const frozen = fleet.step(fresh)
   t.is(frozen.act.tag, 'wait', 'frozen')
   t.is(frozen.conditions.find(({ ok }) => ok === false)?.code, 'FROZEN')
-  world.beacon(21, 2)
-  t.is(world.step(fresh).act.tag, 'upgrade', 'a newer beacon ends the suspension')
+  fleet.beacon(21, 2)
+  t.is(fleet.step(fresh).act.tag, 'upgrade', 'a newer beacon ends the suspension')
 })
 
 test('S39 S40 upgrades stop when most beacons name unavailable statements', (t) => {
-  const { world } = fleet({ roles: beacons })
-  const release = world.release(2, quickPlan(100))
-  runUntilBaking(world, release)
-  const node = waitingNode(world, release)
-  for (const by of [21, 22, 23]) world.beacon(by, 5)
-  world.beacon(22, 6, { digest: idOf(7) })
-  world.run(9 * MINUTE)
+  const { fleet } = createFleet({ roles: beacons })
+  const release = fleet.release(2, quickPlan(100))
+  runUntilBaking(fleet, release)
+  const node = waitingNode(fleet, release)
+  for (const by of [21, 22, 23]) fleet.beacon(by, 5)
+  fleet.beacon(22, 6, { digest: idOf(7) })
+  fleet.run(9 * MINUTE)
   t.is(stageOf(node), 2, 'one beacon of three has no effect')
-  world.beacon(23, 6, { digest: idOf(7) })
-  world.run(SECOND)
+  fleet.beacon(23, 6, { digest: idOf(7) })
+  fleet.run(SECOND)
   t.is(conditionOf(node, 'trust')?.code, 'WITHHELD')
   t.is(conditionOf(node, 'trust')?.text, 'no peer provides the statements announced by p22, p23')
-  const upgraded = world.running(release)
+  const upgraded = fleet.running(release)
   const trust = { trustVersion: 2, trustId: idOf(8) }
-  world.beacon(22, 7, trust)
-  world.beacon(23, 7, trust)
-  world.run(20 * MINUTE)
-  t.is(world.running(release), upgraded)
+  fleet.beacon(22, 7, trust)
+  fleet.beacon(23, 7, trust)
+  fleet.run(20 * MINUTE)
+  t.is(fleet.running(release), upgraded)
   t.is(conditionOf(node, 'trust')?.code, 'TRUST_WITHHELD')
-  world.beacon(22, 8)
-  world.beacon(23, 8)
-  world.run(MINUTE)
+  fleet.beacon(22, 8)
+  fleet.beacon(23, 8)
+  fleet.run(MINUTE)
   t.is(conditionOf(node, 'trust')?.ok, true, 'matching beacons clear the condition')
 })
 
 test('S47 a temporary forward clock jump does not shorten the bake', (t) => {
-  const { world } = fleet()
-  const release = world.release(2, quickPlan(100))
-  runUntilBaking(world, release)
-  const node = waitingNode(world, release)
-  const input = world.inputOf(node)
-  const ahead = world.decide({
+  const { fleet } = createFleet()
+  const release = fleet.release(2, quickPlan(100))
+  runUntilBaking(fleet, release)
+  const node = waitingNode(fleet, release)
+  const input = fleet.inputOf(node)
+  const ahead = fleet.decide({
     ...input,
     nowMs: input.nowMs + 5 * HOUR,
     network: { ...input.network, clockSkewMs: -5 * HOUR }
   })
-  const back = world.decide({ ...input, nowMs: input.nowMs + MINUTE, memory: ahead.memory })
+  const back = fleet.decide({ ...input, nowMs: input.nowMs + MINUTE, memory: ahead.memory })
   const before = runOf(node, release)
   const after = back.memory.runs[toHex(release)]
   t.is(after?.stage, 1)
@@ -246,18 +246,18 @@ test('S47 a temporary forward clock jump does not shorten the bake', (t) => {
 })
 
 test('S47 with over an hour of clock skew a node neither reports nor upgrades', (t) => {
-  const { world } = fleet()
-  const release = world.release(2, quickPlan(100))
-  const node = waitingNode(world, release)
-  world.run(10 * MINUTE)
-  const input = world.inputOf(node)
+  const { fleet } = createFleet()
+  const release = fleet.release(2, quickPlan(100))
+  const node = waitingNode(fleet, release)
+  fleet.run(10 * MINUTE)
+  const input = fleet.inputOf(node)
   for (const clockSkewMs of [2 * HOUR, -2 * HOUR]) {
     const off = { ...input, nowMs: input.nowMs + HOUR, network: { ...input.network, clockSkewMs } }
-    const decision = world.decide(off)
+    const decision = fleet.decide(off)
     t.is(decision.say.length, 0, 'no census, no enrolment, no outcome')
     t.is(decision.act.tag, 'wait')
     t.is(decision.conditions.find(({ id }) => id === 'trust')?.code, 'CLOCK_SKEW')
   }
-  const decision = world.decide({ ...input, nowMs: input.nowMs + HOUR })
+  const decision = fleet.decide({ ...input, nowMs: input.nowMs + HOUR })
   t.ok(decision.say.length > 0, 'it reports with a correct clock')
 })

@@ -22,7 +22,7 @@ function policy(overrides: object = { votes }) {
 }
 
 interface Fixture {
-  readonly world: TestFleet
+  readonly fleet: TestFleet
   readonly release: Bytes
 }
 
@@ -32,113 +32,113 @@ function setup(terms: object = { votes }, options: Partial<TestFleetOptions> = {
   for (let i = 0; i < 5; i++) fleet.addNode({ mayVote: true, operator: `o${i % 2}` })
   fleet.installed(fleet.release(1, policy({})))
   fleet.run(5 * SECOND)
-  return { world: fleet, release: fleet.release(2, policy(terms)) }
+  return { fleet, release: fleet.release(2, policy(terms)) }
 }
 
 type Choice = Vote['choice']
 
 function ballot(
-  { world, release }: Fixture,
+  { fleet, release }: Fixture,
   node: TestFleetNode,
   choice: Choice,
-  { seq = 1, resume = 0, atMs = world.nowMs, reason = '' } = {}
+  { seq = 1, resume = 0, atMs = fleet.nowMs, reason = '' } = {}
 ): Evidence {
   const place = { subject: release.slice(0, 16), stage: 0, interval: resume, seq, ttlS: 0 }
   const draft = { ...place, body: { tag: 'vote', vote: { choice, reason } } as const }
-  const bare = encodeEvidence(world.network.id, node.key, Math.floor(atMs / SECOND), draft)
+  const bare = encodeEvidence(fleet.network.id, node.key, Math.floor(atMs / SECOND), draft)
   return sealEvidence(bare, alloc(64))
 }
 
-const voteCondition = ({ world }: Fixture) =>
-  world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'votes')
+const voteCondition = ({ fleet }: Fixture) =>
+  fleet.nodes[0]?.decision?.conditions.find(({ id }) => id === 'votes')
 
 test('no node upgrades until the vote passes', (t) => {
   const fixture = setup()
-  const { world, release } = fixture
-  world.run(HOUR)
-  t.is(world.running(release), 0)
+  const { fleet, release } = fixture
+  fleet.run(HOUR)
+  t.is(fleet.running(release), 0)
   t.alike([voteCondition(fixture)?.ok, voteCondition(fixture)?.code], [false, 'VOTE_NOT_MET'])
   const text = voteCondition(fixture)?.text ?? ''
   t.ok(/^0 yes, 0 no of 5: the vote is open for \d h$/.test(text), text)
-  for (const node of world.nodes.slice(0, 3))
-    t.is(world.deliver(ballot(fixture, node, 1)), 'accepted')
-  world.run(MINUTE)
-  t.is(world.running(release), 0, 'two could still refuse it')
-  world.deliver(ballot(fixture, world.nodes[3]!, 0))
-  world.deliver(ballot(fixture, world.nodes[4]!, 1))
-  world.run(3 * HOUR)
-  t.is(world.running(release), 5)
+  for (const node of fleet.nodes.slice(0, 3))
+    t.is(fleet.deliver(ballot(fixture, node, 1)), 'accepted')
+  fleet.run(MINUTE)
+  t.is(fleet.running(release), 0, 'two could still refuse it')
+  fleet.deliver(ballot(fixture, fleet.nodes[3]!, 0))
+  fleet.deliver(ballot(fixture, fleet.nodes[4]!, 1))
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(release), 5)
 })
 
 test('when the vote closes, turnout and the votes cast decide', (t) => {
   const fixture = setup()
-  for (const node of fixture.world.nodes.slice(0, 3))
-    fixture.world.deliver(ballot(fixture, node, 1))
-  fixture.world.run(6 * HOUR)
-  t.is(fixture.world.running(fixture.release), 5, 'three of five voted, all of them yes')
+  for (const node of fixture.fleet.nodes.slice(0, 3))
+    fixture.fleet.deliver(ballot(fixture, node, 1))
+  fixture.fleet.run(6 * HOUR)
+  t.is(fixture.fleet.running(fixture.release), 5, 'three of five voted, all of them yes')
   const short = setup()
-  for (const node of short.world.nodes.slice(0, 2)) short.world.deliver(ballot(short, node, 1))
-  short.world.run(6 * HOUR)
-  t.is(short.world.running(short.release), 0, 'a turnout of two is too small')
+  for (const node of short.fleet.nodes.slice(0, 2)) short.fleet.deliver(ballot(short, node, 1))
+  short.fleet.run(6 * HOUR)
+  t.is(short.fleet.running(short.release), 0, 'a turnout of two is too small')
   t.ok(voteCondition(short)?.text.includes('closed'), voteCondition(short)?.text)
-  const next = short.world.release(3, policy({}))
-  short.world.run(3 * HOUR)
-  t.is(short.world.running(next), 5, 'the next release is not blocked')
+  const next = short.fleet.release(3, policy({}))
+  short.fleet.run(3 * HOUR)
+  t.is(short.fleet.running(next), 5, 'the next release is not blocked')
 })
 
 test('a veto blocks with its reason, and a later vote replaces it', (t) => {
   const fixture = setup()
-  const { world, release } = fixture
-  const [a, b, ...others] = world.nodes
-  for (const node of others) world.deliver(ballot(fixture, node, 1))
-  world.deliver(ballot(fixture, a!, -1, { reason: 'breaks arm64' }))
-  world.deliver(ballot(fixture, b!, -1))
-  world.run(HOUR)
-  t.is(world.running(release), 0)
+  const { fleet, release } = fixture
+  const [a, b, ...others] = fleet.nodes
+  for (const node of others) fleet.deliver(ballot(fixture, node, 1))
+  fleet.deliver(ballot(fixture, a!, -1, { reason: 'breaks arm64' }))
+  fleet.deliver(ballot(fixture, b!, -1))
+  fleet.run(HOUR)
+  t.is(fleet.running(release), 0)
   t.is(voteCondition(fixture)?.text, '3 yes, 2 no of 5: refused by vote ("breaks arm64")')
-  world.deliver(ballot(fixture, a!, 1, { seq: 2 }))
+  fleet.deliver(ballot(fixture, a!, 1, { seq: 2 }))
   t.is(
-    world.deliver(ballot(fixture, a!, -1, { seq: 1, reason: 'late' })),
+    fleet.deliver(ballot(fixture, a!, -1, { seq: 1, reason: 'late' })),
     'ignored',
     'older sequence number'
   )
-  world.deliver(ballot(fixture, b!, 0, { seq: 2 }))
-  world.run(3 * HOUR)
-  t.is(world.running(release), 5)
+  fleet.deliver(ballot(fixture, b!, 0, { seq: 2 }))
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(release), 5)
 })
 
 test('a resume opens a new vote', (t) => {
   const fixture = setup()
-  const { world, release } = fixture
-  for (const node of world.nodes) world.deliver(ballot(fixture, node, -1))
-  world.run(5 * HOUR)
-  world.control(release, { action: 'resume', resume: 1 })
-  world.run(MINUTE)
+  const { fleet, release } = fixture
+  for (const node of fleet.nodes) fleet.deliver(ballot(fixture, node, -1))
+  fleet.run(5 * HOUR)
+  fleet.control(release, { action: 'resume', resume: 1 })
+  fleet.run(MINUTE)
   t.is(voteCondition(fixture)?.text, '0 yes, 0 no of 5: the vote is open for 3 h')
-  for (const node of world.nodes) world.deliver(ballot(fixture, node, 1, { resume: 1 }))
-  world.run(3 * HOUR)
-  t.is(world.running(release), 5)
+  for (const node of fleet.nodes) fleet.deliver(ballot(fixture, node, 1, { resume: 1 }))
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(release), 5)
 })
 
 test('S60 only established members with voting rights count, once each', (t) => {
   const fixture = setup({ plan: 'short', votes })
-  const { world, release } = fixture
+  const { fleet, release } = fixture
   const hex = toHex(release)
-  const plain = world.addNode()
-  const young = world.addNode({ mayVote: true, issuedMs: world.nowMs })
-  t.is(world.deliver(ballot(fixture, plain, 1)), 'ignored')
-  t.is(world.deliver(ballot(fixture, young, 1)), 'ignored')
-  const [a, b] = world.nodes
-  t.is(world.deliver(ballot(fixture, a!, 1, { atMs: world.nowMs - 2_000 })), 'accepted')
-  t.is(world.pool.votes(hex)?.yes, 1)
-  world.deliver(ballot(fixture, a!, -1))
-  const { yes, no } = world.pool.votes(hex)!
+  const plain = fleet.addNode()
+  const young = fleet.addNode({ mayVote: true, issuedMs: fleet.nowMs })
+  t.is(fleet.deliver(ballot(fixture, plain, 1)), 'ignored')
+  t.is(fleet.deliver(ballot(fixture, young, 1)), 'ignored')
+  const [a, b] = fleet.nodes
+  t.is(fleet.deliver(ballot(fixture, a!, 1, { atMs: fleet.nowMs - 2_000 })), 'accepted')
+  t.is(fleet.pool.votes(hex)?.yes, 1)
+  fleet.deliver(ballot(fixture, a!, -1))
+  const { yes, no } = fleet.pool.votes(hex)!
   t.alike([yes, no], [0, 0], 'conflicting votes cancel out')
-  const late = world.pool.votes(hex)!.endMs + 2 * SECOND
-  world.nowMs = late
-  t.is(world.deliver(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'the vote has closed')
+  const late = fleet.pool.votes(hex)!.endMs + 2 * SECOND
+  fleet.nowMs = late
+  t.is(fleet.deliver(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'the vote has closed')
   t.is(
-    world.deliver(ballot(fixture, b!, 1, { seq: 17 })),
+    fleet.deliver(ballot(fixture, b!, 1, { seq: 17 })),
     'ignored',
     'sequence number above the limit'
   )
@@ -151,7 +151,7 @@ test('S60 with five voting operators, each is capped at a fifth', (t) => {
   }
   fleet.installed(fleet.release(1, policy({})))
   const release = fleet.release(2, policy({ votes: { ...votes, of: 20 } }))
-  const fixture = { world: fleet, release }
+  const fixture = { fleet, release }
   const hex = toHex(release)
   for (const node of fleet.nodes.slice(0, 13)) fleet.deliver(ballot(fixture, node, 1))
   t.is(fleet.pool.votes(hex)?.yes, 13, 'four operators')
@@ -162,33 +162,33 @@ test('S60 with five voting operators, each is capped at a fifth', (t) => {
 
 test('S61 in an open network a vote can only delay a release', (t) => {
   const fixture = setup({ votes, gate: { openHold: '2h' } }, { open: true })
-  const { world, release } = fixture
-  for (const node of world.nodes) world.deliver(ballot(fixture, node, 1))
-  world.run(3 * HOUR)
-  t.is(world.running(release), 0, 'yes votes do not close the vote early')
-  world.run(4 * HOUR)
-  t.is(world.running(release), 5)
+  const { fleet, release } = fixture
+  for (const node of fleet.nodes) fleet.deliver(ballot(fixture, node, 1))
+  fleet.run(3 * HOUR)
+  t.is(fleet.running(release), 0, 'yes votes do not close the vote early')
+  fleet.run(4 * HOUR)
+  t.is(fleet.running(release), 5)
   const no = setup({ votes, gate: { openHold: '2h' } }, { open: true })
-  for (const node of no.world.nodes) no.world.deliver(ballot(no, node, -1))
-  no.world.run(5 * HOUR)
-  t.is(no.world.running(no.release), 0, 'no votes block for `openHold`')
-  no.world.run(4 * HOUR)
-  t.is(no.world.running(no.release), 5, 'and no longer')
+  for (const node of no.fleet.nodes) no.fleet.deliver(ballot(no, node, -1))
+  no.fleet.run(5 * HOUR)
+  t.is(no.fleet.running(no.release), 0, 'no votes block for `openHold`')
+  no.fleet.run(4 * HOUR)
+  t.is(no.fleet.running(no.release), 5, 'and no longer')
 })
 
 test('the tally is independent of order and duplicates', (t) => {
   const fixture = setup()
-  const { world } = fixture
+  const { fleet } = fixture
   const hex = toHex(fixture.release)
   const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0, mayVote: true, weight: 3 }
-  const all = world.nodes.flatMap((node, i) => [
+  const all = fleet.nodes.flatMap((node, i) => [
     ballot(fixture, node, 1),
     ballot(fixture, node, i % 2 === 0 ? -1 : 0, { seq: 2, reason: `r${i}` }),
     ballot(fixture, node, 1, { seq: i < 2 ? 2 : 3 })
   ])
   const count = (votesHeard: readonly Evidence[]) => {
-    const pool = new Pool(world.trustState, { verify: () => true, seatOf: () => seat })
-    for (const vote of votesHeard) pool.add(vote, world.nowMs)
+    const pool = new Pool(fleet.trustState, { verify: () => true, seatOf: () => seat })
+    for (const vote of votesHeard) pool.add(vote, fleet.nowMs)
     return JSON.stringify(pool.votes(hex))
   }
   const expected = count(all)

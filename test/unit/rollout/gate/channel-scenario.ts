@@ -43,7 +43,7 @@ const { policy } = readPolicyFile(
 
 /** Runs a scenario of successive releases on one channel against a simulated fleet. */
 export class ChannelRunner {
-  readonly #world: TestFleet
+  readonly #fleet: TestFleet
   readonly #names = new Map<string, Bytes>()
   readonly #crashes: Set<string>
 
@@ -53,13 +53,13 @@ export class ChannelRunner {
       const [name = ''] = [...this.#names].find(([, id]) => toHex(id) === release) ?? []
       return this.#crashes.has(name) ? 'crash' : 'good'
     }
-    this.#world = new TestFleet({ nodes, latencyMs: 5_000, behaves })
-    this.#world.installed(this.#world.release(1, policy))
-    this.#world.run(MINUTE)
+    this.#fleet = new TestFleet({ nodes, latencyMs: 5_000, behaves })
+    this.#fleet.installed(this.#fleet.release(1, policy))
+    this.#fleet.run(MINUTE)
   }
 
   play({ do: action, after, until }: ChannelStep): void {
-    const host = this.#world
+    const host = this.#fleet
     if (action !== undefined) {
       this.#do(action.split(' '))
       host.run(SECOND)
@@ -72,8 +72,8 @@ export class ChannelRunner {
 
   /** A release's state on the first node: its rollout phase, `queued` or `ended`. */
   stateOf(name: string): string {
-    const node = this.#world.nodes[0]!
-    const input = this.#world.inputOf(node)
+    const node = this.#fleet.nodes[0]!
+    const input = this.#fleet.inputOf(node)
     const hex = toHex(this.#idOf(name))
     const facts = channelReleases(input.trustState, 'stable').find((release) => release.hex === hex)
     if (facts === undefined) return 'unknown'
@@ -83,7 +83,7 @@ export class ChannelRunner {
   }
 
   #do([command = '', name = '', , next = '']: readonly string[]): void {
-    const host = this.#world
+    const host = this.#fleet
     const seq = 2 + this.#names.size
     if (command === 'release') this.#names.set(name, host.release(seq, policy))
     else if (command === 'supersede') {
