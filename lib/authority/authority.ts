@@ -59,7 +59,7 @@ export class Authority {
     this.#log = log
     this.#nowMs = state.nowMs
     this.#trustState = state.trustState
-    this.#history = state.past
+    this.#history = state.history
   }
 
   /**
@@ -83,7 +83,7 @@ export class Authority {
     assertSameBranch(trustState, { network, checkpoint })
     const digests = await files.readDigests()
     const past = new TrustStateHistory(files, heights, digests)
-    const state = { trustState, past, nowMs: options.nowMs }
+    const state = { trustState, history: past, nowMs: options.nowMs }
     const authority = new Authority(files, log, state)
     await authority.#reconcileFiles(storedFiles)
     return authority
@@ -170,7 +170,7 @@ export class Authority {
     const batch = new IntakeBatch({
       start: this.#trustState,
       inUse: this.#inUse(),
-      parked,
+      deferred: parked,
       wants: this.#wants,
       nowMs: this.#nowMs()
     })
@@ -179,7 +179,7 @@ export class Authority {
       const after = batch.finish()
       await this.#commit(after, batch)
       this.#deferred = parked
-      for (const { ruling: result, from } of batch.results) this.#logResult(result, from)
+      for (const { result, from } of batch.results) this.#logResult(result, from)
       return results.map((result) => toAdmissionVerdict(result, this.#trustState))
     } catch (error) {
       this.#wants.clear()
@@ -300,7 +300,7 @@ function restoreState(
 
 interface InitialState {
   readonly trustState: TrustState
-  readonly past: TrustStateHistory
+  readonly history: TrustStateHistory
   readonly nowMs: () => number
 }
 

@@ -74,7 +74,7 @@ function busiestSender(arrivals: readonly Arrival[]): string {
 /** A statement's hex id and admission result. */
 interface Evaluated {
   readonly hex: string
-  readonly ruling: AdmissionResult
+  readonly result: AdmissionResult
 }
 
 /**
@@ -82,11 +82,11 @@ interface Evaluated {
  * resolve, or it carries signatures by keys not listed yet, such as those of incoming signers.
  */
 export function shouldDefer(
-  { hex, ruling }: Evaluated,
+  { hex, result }: Evaluated,
   { entries }: Statement,
   { held }: Pick<TrustState, 'held'>
 ): boolean {
-  if (ruling.tag === 'refused' || ruling.tag === 'pending') return retryableCodes.has(ruling.code)
+  if (result.tag === 'refused' || result.tag === 'pending') return retryableCodes.has(result.code)
   const signers = held.get(hex)?.parsed.known.signers ?? []
   return entries.some((entry) => {
     if (signers.some((key) => startsWith(entry.bytes, key))) return false

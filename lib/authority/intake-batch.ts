@@ -13,7 +13,7 @@ export interface IncomingStatement {
 }
 
 export interface BatchResult {
-  readonly ruling: AdmissionResult
+  readonly result: AdmissionResult
   readonly from: string
 }
 
@@ -21,7 +21,7 @@ export interface IntakeBatchOptions {
   readonly start: TrustState
   /** Releases exempt from eviction. */
   readonly inUse: readonly Bytes[]
-  readonly parked: DeferredStatements
+  readonly deferred: DeferredStatements
   readonly wants: StatementRequests
   readonly nowMs: number
 }
@@ -39,9 +39,9 @@ export class IntakeBatch {
   /** The last sender of each statement, by hex id. */
   readonly #senders = new Map<string, string>()
 
-  constructor({ start, inUse, parked, wants, nowMs }: IntakeBatchOptions) {
+  constructor({ start, inUse, deferred, wants, nowMs }: IntakeBatchOptions) {
     this.#admission = new Admission(start, { inUse })
-    this.#deferred = parked
+    this.#deferred = deferred
     this.#wants = wants
     this.#nowMs = nowMs
   }
@@ -89,7 +89,7 @@ export class IntakeBatch {
     this.#senders.set(hex, from)
     const isNewlyPending = ruling.tag === 'pending' && ruling.isNew
     const earlier = isNewlyPending ? this.#deferred.takeById(id) : []
-    if (shouldDefer({ hex, ruling }, statement, view)) this.#deferred.add({ id, bytes, from })
+    if (shouldDefer({ hex, result: ruling }, statement, view)) this.#deferred.add({ id, bytes, from })
     return this.#mergeDeferred(ruling, earlier)
   }
 
@@ -107,7 +107,7 @@ export class IntakeBatch {
   }
 
   #record(ruling: AdmissionResult, from: string): AdmissionResult {
-    this.#results.push({ ruling, from })
+    this.#results.push({ result: ruling, from })
     return ruling
   }
 }

@@ -31,14 +31,14 @@ export function createEraAdapter(disk: Disk, deployer: Deployer): EraPorts {
       const [first, second] = routed === 'b' ? [slots.a, slots.b] : [slots.b, slots.a]
       return { ...first?.word?.counters, ...second?.word?.counters }
     },
-    tell: async (list, changes) => {
+    notifyApp: async (list, changes) => {
       await disk.writeDurable(`${path}.new`, fromText(list.map((line) => `${line}\n`).join('')))
       // The app may run as another user, and era names are not secret.
       await disk.chmod(`${path}.new`, 0o644)
       await disk.rename(`${path}.new`, path)
       for (const line of changes) {
         const [state = '', ...rest] = line.split(' ')
-        await deployer.tellApps(`OTA=${messageNames[state] ?? 'era'}:${rest.join(' ')}`)
+        await deployer.notifyApps(`OTA=${messageNames[state] ?? 'era'}:${rest.join(' ')}`)
       }
     }
   }

@@ -59,11 +59,11 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const node: Node = new Node(
     { clock, disk, log },
     {
-      unfitText: async (name) =>
+      explainIneligible: async (name) =>
         await explainIncompatibility(name, { disk, home: deployer.home, local, facts: hostFacts }),
       authority,
       pool,
-      said: ownEvidence,
+      ownEvidence,
       readings,
       ...deployerDeps(deployer),
       store,
@@ -81,7 +81,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const bundles = new BundleService(storage, { channel: config.channel, onImported })
   const readDeployment = createDeploymentReader(disk, deployer, user)
   const params: ControlDeps['params'] = async (release, current) =>
-    await previewParamsChange(disk, deployer.home, { about: release, running: current })
+    await previewParamsChange(disk, deployer.home, { release, running: current })
   const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
   const callbacks = { machine: readDeployment, params, self, quit }
   const controlDeps = { clock, identity, authority, pool, store, wire, mirrors, ...callbacks }
@@ -142,12 +142,12 @@ async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeDeps['buil
 /** The dependencies of the `Node` that the deployer provides. */
 function deployerDeps(
   deployer: Deployer
-): Pick<NodeDeps, 'machine' | 'responsibility' | 'lacksRoom' | 'roomText' | 'verify'> {
+): Pick<NodeDeps, 'machine' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify'> {
   return {
     machine: deployer,
     responsibility: () => deployer.responsibility,
-    lacksRoom: async () => await deployer.lacksRoom(),
-    roomText: async (release) => await deployer.roomText(release),
+    isMemoryLow: async () => await deployer.isMemoryLow(),
+    describeDiskShortfall: async (release) => await deployer.describeDiskShortfall(release),
     verify: async (release) => await deployer.verify(release)
   }
 }

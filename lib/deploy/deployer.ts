@@ -164,7 +164,7 @@ export class Deployer extends Resource {
   }
 
   /** Sends a line to every app that has a control stream. */
-  async tellApps(line: string): Promise<void> {
+  async notifyApps(line: string): Promise<void> {
     for (const slot of ['a', 'b'] as const) await this.#processes?.control.tell(slot, line)
   }
 
@@ -180,12 +180,12 @@ export class Deployer extends Resource {
   }
 
   /** Describes the disk space missing for a release; empty if none or unknown. */
-  async roomText(release: string): Promise<string> {
-    return await this.#files.roomText(release)
+  async describeDiskShortfall(release: string): Promise<string> {
+    return await this.#files.describeDiskShortfall(release)
   }
 
   /** Whether two versions of the app at once would need more memory than there is. */
-  async lacksRoom(): Promise<boolean> {
+  async isMemoryLow(): Promise<boolean> {
     const { live } = this.#state ?? this.recovered.state
     const pid = await this.#launcher().pidOf(live)
     return pid !== null && (await lacksMemory(await residentBytes(pid)))
@@ -233,7 +233,7 @@ export class Deployer extends Resource {
       failures: this.failures,
       emit: (event) => this.#emit(event),
       verify: async (release) => await this.#files.verifyInstalled(release),
-      meet: async (release) => {
+      reapplyConfig: async (release) => {
         this.#configFault = await this.#files.reapplyConfig(release)
       },
       read: this.#options.onMetric,

@@ -124,7 +124,7 @@ export class FileExecutor {
   }
 
   /** Describes the disk space missing for a release; empty if there is enough. */
-  async roomText(release: string): Promise<string> {
+  async describeDiskShortfall(release: string): Promise<string> {
     try {
       if (this.#options.release(release) !== null) await this.#preflight(release)
       return ''
@@ -302,7 +302,7 @@ export class FileExecutor {
       await action()
     } catch (error) {
       if (!isOtaError(error, 'NO_SPACE')) throw error
-      await this.#home.spendReserve()
+      await this.#home.freeReserve()
       await action()
     }
   }

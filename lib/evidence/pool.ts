@@ -182,7 +182,7 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   /** The census data used to decide on eras. */
-  eraHeard(nowMs: number): EraCensus {
+  eraCensus(nowMs: number): EraCensus {
     return mergeEraCensus(this.#census, this.#eraCensus, nowMs)
   }
 

@@ -23,9 +23,9 @@ import type { FetchView } from './status/views.ts'
 
 export interface CutoverExecutorDeps {
   readonly ports: NodePorts
-  readonly parts: Pick<
+  readonly services: Pick<
     NodeDeps,
-    'authority' | 'machine' | 'store' | 'builder' | 'homes' | 'lacksRoom'
+    'authority' | 'machine' | 'store' | 'builder' | 'homes' | 'isMemoryLow'
   >
   readonly options: Pick<NodeOptions, 'platform'>
   readonly queue: FailStopQueue
@@ -53,17 +53,17 @@ export class CutoverExecutor {
 
   constructor(deps: CutoverExecutorDeps) {
     this.#deps = deps
-    const { ports, parts } = deps
-    this.#state = parts.machine.recovered.state
-    this.#persisted = readPersistedState(parts.machine.notes)
+    const { ports, services } = deps
+    this.#state = services.machine.recovered.state
+    this.#persisted = readPersistedState(services.machine.notes)
     this.#fetcher = new ReleaseFetcher({
       clock: ports.clock,
       disk: ports.disk,
       log: ports.log,
-      store: parts.store,
-      builder: parts.builder ?? null,
-      machine: parts.machine,
-      homes: parts.homes ?? [],
+      store: services.store,
+      builder: services.builder ?? null,
+      machine: services.machine,
+      homes: services.homes ?? [],
       emit: (event) => this.push(event),
       publish: (event, facts) => deps.events.publish(event, facts),
       knownArtifacts: () => this.#knownArtifacts(),
@@ -87,8 +87,8 @@ export class CutoverExecutor {
 
   /** Executes the recovery step, then handles host events, including any buffered meanwhile. */
   async recover(): Promise<void> {
-    const { queue, parts, nowMs } = this.#deps
-    const { machine } = parts
+    const { queue, services, nowMs } = this.#deps
+    const { machine } = services
     await queue.add(async () => await this.#execute(machine.recovered, nowMs()))
     machine.onEvent((event) => this.push(event))
   }
@@ -131,15 +131,15 @@ export class CutoverExecutor {
   /** Persists state as journal notes. Must run on the queue. */
   async persist(after: PersistedState): Promise<void> {
     for (const [key, text] of changedNotes(this.#persisted, after)) {
-      await this.#deps.parts.machine.note(key, text)
+      await this.#deps.services.machine.note(key, text)
     }
     this.#persisted = after
   }
 
   /** Journals a step, then executes its idempotent commands. */
   async #execute(next: Step, nowMs: number): Promise<void> {
-    const { parts, events, onChange } = this.#deps
-    const { machine, authority } = parts
+    const { services, events, onChange } = this.#deps
+    const { machine, authority } = services
     const { trustState } = authority
     const resumeOf = (release: string) => resumeNumber(trustState, fromZ32(release))
     const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf })
@@ -180,7 +180,7 @@ export class CutoverExecutor {
     if (result.tag === 'confirmed') {
       const mayPause = this.#deps.mayPause(fromZ32(release))
       this.#deps.queue.push(async () => {
-        const alone = (await this.#deps.parts.lacksRoom?.()) === true
+        const alone = (await this.#deps.services.isMemoryLow?.()) === true
         await this.step({ tag: 'confirmed', op, mayPause, alone })
       })
     } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })
@@ -188,7 +188,7 @@ export class CutoverExecutor {
   }
 
   #checkRelease(release: string): GuardResult {
-    const known = findHeldRelease(this.#deps.parts.authority.trustState, fromZ32(release))
+    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(release))
     const result = known === null ? unknownReleaseResult : this.#deps.checkRelease(known)
     const why = 'why' in result ? result.why : ''
     this.#deps.events.publish('guards', { release, verdict: result.tag, why })
@@ -206,7 +206,7 @@ export class CutoverExecutor {
   }
 
   #find(name: string) {
-    const known = findHeldRelease(this.#deps.parts.authority.trustState, fromZ32(name))
+    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(name))
     const artifact = known === null ? null : this.#platformArtifact(known)
     return known === null || artifact === null ? null : { known, artifact }
   }
@@ -220,7 +220,7 @@ export class CutoverExecutor {
   }
 
   #knownArtifacts(): readonly Artifact[] {
-    const { held } = this.#deps.parts.authority.trustState
+    const { held } = this.#deps.services.authority.trustState
     return [...held.values()].flatMap(({ parsed }) => {
       const artifact = parsed.tag === 'release' ? this.#platformArtifact(parsed.known) : null
       return artifact === null ? [] : [artifact]

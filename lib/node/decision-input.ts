@@ -63,7 +63,7 @@ export function buildDecisionInput(
       skipped: decodeIds(overrides.skipped),
       applied: decodeIds(persisted.applied),
       appliedNow: decodeIds(overrides.now),
-      wishes: buildOperatorPolicy(options, overrides, current.unfit),
+      operatorPolicy: buildOperatorPolicy(options, overrides, current.unfit),
       labels: overrides.labels,
       daemon: options.daemon,
       attest: options.attest ?? 0,

@@ -24,7 +24,7 @@ export interface NodePorts {
 export interface NodeDeps {
   readonly authority: Authority
   readonly pool: Pool
-  readonly said: OwnEvidenceLog
+  readonly ownEvidence: OwnEvidenceLog
   readonly machine: Pick<
     Deployer,
     'home' | 'recovered' | 'notes' | 'onEvent' | 'append' | 'note' | 'perform' | 'view'
@@ -48,15 +48,15 @@ export interface NodeDeps {
   /** How critical the app currently is, from 0 to 100. Default: 0. */
   readonly responsibility?: () => number
   /** Whether memory is too low to run two versions at once. Default: false. */
-  readonly lacksRoom?: () => Promise<boolean>
+  readonly isMemoryLow?: () => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */
-  readonly roomText?: (release: string) => Promise<string>
+  readonly describeDiskShortfall?: (release: string) => Promise<string>
   /** Verifies an installed tree. Returns a reason if it differs from the signed one. */
   readonly verify?: (release: string) => Promise<Reason | null>
   /** Metrics reported by the app. Without them this node contributes no measurements. */
   readonly readings?: MetricHistory
   /** Describes the requirements of a release that this host does not meet. */
-  readonly unfitText?: (release: string) => Promise<string>
+  readonly explainIneligible?: (release: string) => Promise<string>
   /** Host support for eras. Without it the app is neither checked nor notified. */
   readonly eras?: EraPorts
   readonly wire: Pick<

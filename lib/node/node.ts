@@ -76,7 +76,7 @@ export class Node extends Resource {
     this.#alarms = new AlarmMonitor({ pool, wire, events, platform })
     const executor = (this.#executor = new CutoverExecutor({
       ports,
-      parts,
+      services: parts,
       options,
       queue,
       events,
@@ -86,21 +86,21 @@ export class Node extends Resource {
       mayPause: (release) => this.#controller.mayPause(release),
       onChange: () => this.#controller.scheduleReconcile()
     }))
-    const { machine, unfitText = noText } = parts
+    const { machine, explainIneligible = noText } = parts
     const changed = () => this.#controller.scheduleReconcile()
     const operator = new OperatorSettings({
       machine,
       queue,
       executor,
       events,
-      unfitText,
+      explainIneligible,
       onChange: changed
     })
     this.#operator = operator
     const { clock } = ports
     this.#eras = new EraController({
       clock,
-      parts,
+      services: parts,
       queue,
       executor,
       events,
@@ -112,7 +112,7 @@ export class Node extends Resource {
     const saveEvidence = async () => await this.#evidence?.write()
     this.#controller = new RolloutController({
       ports,
-      parts,
+      services: parts,
       options,
       queue,
       executor,
@@ -367,7 +367,7 @@ export class Node extends Resource {
     const { state, persisted } = this.#executor
     return {
       options: this.#options,
-      moment: this.#authorityInput(),
+      authorityInput: this.#authorityInput(),
       state,
       persisted,
       overrides: this.#operator.overrides,

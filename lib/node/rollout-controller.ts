@@ -31,7 +31,7 @@ const maxIntervalMs = 60_000
 
 export interface RolloutControllerDeps {
   readonly ports: NodePorts
-  readonly parts: NodeDeps
+  readonly services: NodeDeps
   readonly options: NodeOptions
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
@@ -61,17 +61,17 @@ export class RolloutController {
 
   constructor(deps: RolloutControllerDeps) {
     this.#deps = deps
-    const { executor, parts } = deps
+    const { executor, services } = deps
     this.#participant = new Participant({
-      ...parts,
+      ...services,
       nodeKey: deps.options.pair.key,
       persist: (memory, nowMs) => this.#persist(memory, nowMs)
     })
     this.#diskSpace = new DiskSpaceMonitor({
       executor,
-      describeShortfall: parts.roomText ?? noShortfall
+      describeShortfall: services.describeDiskShortfall ?? noShortfall
     })
-    this.#memory = rolloutNote.read(deps.parts.machine.notes)
+    this.#memory = rolloutNote.read(deps.services.machine.notes)
   }
 
   get decision(): Decision | null {
@@ -153,8 +153,8 @@ export class RolloutController {
   }
 
   async #reconcile(): Promise<void> {
-    const { ports, parts, options, executor, events, alarms, nowMs: now } = this.#deps
-    const { trustState } = parts.authority
+    const { ports, services, options, executor, events, alarms, nowMs: now } = this.#deps
+    const { trustState } = services.authority
     const steadyMs = ports.clock.steadyMs()
     const nowMs = now()
     const leftMs = this.#settleMs(steadyMs)
@@ -168,7 +168,7 @@ export class RolloutController {
     await this.#deps.eras.reconcile()
     await this.#diskSpace.poll(steadyMs)
     await this.#deps.saveEvidence()
-    const input = buildDecisionInput(parts, options, this.#decisionState(leftMs === 0), {
+    const input = buildDecisionInput(services, options, this.#decisionState(leftMs === 0), {
       nowMs,
       steadyMs
     })
@@ -184,24 +184,24 @@ export class RolloutController {
   }
 
   #input(): DecideInput {
-    const { ports, parts, options, nowMs } = this.#deps
+    const { ports, services, options, nowMs } = this.#deps
     const time = { nowMs: nowMs(), steadyMs: ports.clock.steadyMs() }
-    return buildDecisionInput(parts, options, this.#decisionState(true), time)
+    return buildDecisionInput(services, options, this.#decisionState(true), time)
   }
 
   async #persist(memory: RolloutMemory, nowMs: number): Promise<void> {
     if (memory === this.#memory) return
-    const { parts } = this.#deps
-    await parts.machine.note(rolloutNote.key, rolloutNote.encode(memory))
+    const { services } = this.#deps
+    await services.machine.note(rolloutNote.key, rolloutNote.encode(memory))
     const isEnrolled = countEnrolments(memory) > countEnrolments(this.#memory)
     this.#memory = memory
-    if (isEnrolled) await parts.readings?.cut(nowMs)
+    if (isEnrolled) await services.readings?.cut(nowMs)
   }
 
   #decisionState(trustSettled: boolean): DecisionState {
-    const { parts, executor, operator, eras } = this.#deps
+    const { services, executor, operator, eras } = this.#deps
     return {
-      trustState: parts.authority.trustState,
+      trustState: services.authority.trustState,
       state: executor.state,
       memory: this.#memory,
       persisted: executor.persisted,
@@ -214,9 +214,9 @@ export class RolloutController {
 
   /** Time until the newest trust may be relied on: 0 if now, null if waiting is not enough. */
   #settleMs(steadyMs: number): number | null {
-    const { parts, executor } = this.#deps
-    const { trustState } = parts.authority
-    const observed = { peers: parts.wire.peers(), isInstalled: executor.state.pointer !== null }
+    const { services, executor } = this.#deps
+    const { trustState } = services.authority
+    const observed = { peers: services.wire.peers(), isInstalled: executor.state.pointer !== null }
     return this.#firstInstall.leftMs(trustState, observed, steadyMs)
   }
 

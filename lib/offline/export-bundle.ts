@@ -65,7 +65,7 @@ export async function exportBundle(
   const { network } = trustState
   const { file, signal, onBytes } = options
   const optional = { ...(signal && { signal }), ...(onBytes && { onBytes }) }
-  await writeBundle(disk, file, { network, papers: records, cores, ...optional })
+  await writeBundle(disk, file, { network, records, cores, ...optional })
   const bytes = cores.reduce((sum, { core }) => sum + core.bytes, 0)
   const labels = releases.map(({ body }) => `"${escapeText(body.label)}"`).join(', ')
   const contents = releases.length === 0 ? 'no release' : labels

@@ -66,14 +66,14 @@ export async function importBundle(
   const { network } = authority.trustState
   const { file, signal } = options
   const bundle = await readBundle(disk, file, { network, ...(signal && { signal }) })
-  const after = simulateAdmission(authority.trustState, bundle.papers, storage.nowMs())
+  const after = simulateAdmission(authority.trustState, bundle.records, storage.nowMs())
   const wanted = selectCores(bundle, after, options.platform)
   const cores = await storeCores(
     storage,
-    wanted.map(({ carried }) => carried)
+    wanted.map(({ source }) => source)
   )
-  const verdicts = await importStatements(storage, bundle.papers)
-  const evidence = importEvidence(storage, bundle.papers)
+  const verdicts = await importStatements(storage, bundle.records)
+  const evidence = importEvidence(storage, bundle.records)
   await dropUnreferenced(storage, cores.stored)
   const left = bundle.cores.length - wanted.length
   const releases = wanted.map(({ release }) => release)
@@ -103,7 +103,7 @@ function simulateAdmission(
 }
 
 interface SelectedCore {
-  readonly carried: CoreSource
+  readonly source: CoreSource
   readonly release: KnownRelease
 }
 
@@ -117,7 +117,7 @@ function selectCores(
     const release = releases.find((candidate) =>
       referencedCores(candidate, platform).some(matchesCore(carried.core))
     )
-    return release === undefined ? [] : [{ carried, release }]
+    return release === undefined ? [] : [{ source: carried, release }]
   })
 }
 

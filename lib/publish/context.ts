@@ -23,7 +23,7 @@ export interface PublisherContext {
   readonly disk: Disk
   readonly random: Random
   readonly clock: Clock
-  readonly places: PublisherPaths
+  readonly paths: PublisherPaths
 }
 
 /** Layout with everything in one folder (`--home`). */

@@ -41,6 +41,6 @@ export async function loadExcludePatterns(
   return bytes === null ? [] : toText(bytes).split('\0')
 }
 
-function pathOf({ places }: PublisherContext, digest: Bytes): string {
-  return `${places.packs}/${toZ32(digest)}.exclude`
+function pathOf({ paths }: PublisherContext, digest: Bytes): string {
+  return `${paths.packs}/${toZ32(digest)}.exclude`
 }

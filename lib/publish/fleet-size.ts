@@ -12,7 +12,7 @@ const FRESH_MS = 3 * HOUR
 export interface FleetSize {
   readonly nodes: number
   /** A warning if the size is not from a recent census. */
-  readonly doubt: string | null
+  readonly warning: string | null
 }
 
 /**
@@ -20,30 +20,30 @@ export interface FleetSize {
  * unsafe: a one-node plan has no canaries.
  */
 export async function estimateFleetSize(
-  { disk, clock, places }: PublisherContext,
+  { disk, clock, paths }: PublisherContext,
   { releases }: TrustState
 ): Promise<FleetSize> {
-  const bytes = await disk.read(`${places.home}/census`)
+  const bytes = await disk.read(`${paths.home}/census`)
   const match = /^(\d+) (\d+)\n$/.exec(bytes === null ? '' : toText(bytes))
   const ageMs = clock.wallMs() - Number(match?.[2] ?? 0)
   const remedy = 'pass --nodes, or count them: ota-publish watch --once'
   if (match !== null) {
     const nodes = Number(match[1])
-    if (ageMs <= FRESH_MS) return { nodes, doubt: null }
+    if (ageMs <= FRESH_MS) return { nodes, warning: null }
     const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
-    return { nodes, doubt: `the plan is for ${seen}; if the fleet has changed, ${remedy}` }
+    return { nodes, warning: `the plan is for ${seen}; if the fleet has changed, ${remedy}` }
   }
   const [newest] = releases.toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
-  if (newest === undefined) return { nodes: 0, doubt: null }
+  if (newest === undefined) return { nodes: 0, warning: null }
   const { nodes } = newest.body.policy.plan
   const size = `${pluralize(nodes, 'node')}, like the last one`
-  return { nodes, doubt: `the fleet has not been counted, and the plan is for ${size}: ${remedy}` }
+  return { nodes, warning: `the fleet has not been counted, and the plan is for ${size}: ${remedy}` }
 }
 
 /** Saves the count for `propose`, which runs offline. */
 export async function writeCensus(
-  { disk, clock, places }: PublisherContext,
+  { disk, clock, paths }: PublisherContext,
   nodes: number
 ): Promise<void> {
-  await disk.writeDurable(`${places.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
+  await disk.writeDurable(`${paths.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
 }

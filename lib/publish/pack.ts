@@ -81,9 +81,9 @@ export async function cachePack(
   { artifact, folder }: PackFile,
   { manifest }: Pick<Pack, 'manifest'>
 ): Promise<void> {
-  const { disk, places } = publisher
-  const base = `${places.packs}/${toZ32(artifact.treeDigest)}`
-  await disk.makeFolder(places.packs, 0o700)
+  const { disk, paths } = publisher
+  const base = `${paths.packs}/${toZ32(artifact.treeDigest)}`
+  await disk.makeFolder(paths.packs, 0o700)
   await disk.writeDurable(`${base}.manifest`, encodeManifest(manifest, artifact.platform))
   await disk.writeDurable(`${base}.folder`, fromText(folder))
   const otaJson = await disk.read(`${folder}/ota.json`)
@@ -95,11 +95,11 @@ export async function cachePack(
 
 /** Removes a tree's cached metadata. */
 export async function removeCachedPack(
-  { disk, places }: PublisherContext,
+  { disk, paths }: PublisherContext,
   digest: Bytes
 ): Promise<void> {
   for (const end of ['manifest', 'folder', 'ota', 'params']) {
-    await disk.remove(`${places.packs}/${toZ32(digest)}.${end}`)
+    await disk.remove(`${paths.packs}/${toZ32(digest)}.${end}`)
   }
 }
 
@@ -108,7 +108,7 @@ export async function cachedManifest(
   publisher: PublisherContext,
   digest: Bytes
 ): Promise<Manifest | null> {
-  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.manifest`)
+  const bytes = await publisher.disk.read(`${publisher.paths.packs}/${toZ32(digest)}.manifest`)
   if (bytes === null || !equal(treeDigest(bytes), digest)) return null
   return decodeManifest(bytes)
 }
@@ -118,7 +118,7 @@ export async function cachedOtaJson(
   publisher: PublisherContext,
   digest: Bytes
 ): Promise<OtaJson | null> {
-  const bytes = await cachedFile(publisher, digest, { path: 'ota.json', end: 'ota' })
+  const bytes = await cachedFile(publisher, digest, { path: 'ota.json', extension: 'ota' })
   return bytes === null ? null : decodeOtaJson(bytes)
 }
 
@@ -127,17 +127,17 @@ export async function cachedParams(
   publisher: PublisherContext,
   digest: Bytes
 ): Promise<Bytes | null> {
-  return await cachedFile(publisher, digest, { path: paramsFile, end: 'params' })
+  return await cachedFile(publisher, digest, { path: paramsFile, extension: 'params' })
 }
 
 async function cachedFile(
   publisher: PublisherContext,
   digest: Bytes,
-  { path, end }: { readonly path: string; readonly end: string }
+  { path, extension }: { readonly path: string; readonly extension: string }
 ): Promise<Bytes | null> {
   const manifest = await cachedManifest(publisher, digest)
   const entry = manifest?.entries.find((item) => item.path === path)
-  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.${end}`)
+  const bytes = await publisher.disk.read(`${publisher.paths.packs}/${toZ32(digest)}.${extension}`)
   return bytes !== null && entry?.tag === 'file' && equal(hash([bytes]), entry.hash) ? bytes : null
 }
 
@@ -146,7 +146,7 @@ export async function packedFolder(
   publisher: PublisherContext,
   digest: Bytes
 ): Promise<string | null> {
-  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toZ32(digest)}.folder`)
+  const bytes = await publisher.disk.read(`${publisher.paths.packs}/${toZ32(digest)}.folder`)
   return bytes === null ? null : toText(bytes)
 }
 

@@ -64,7 +64,7 @@ export async function signDraft(
 ): Promise<Entry> {
   const proof = proofFor(draft, key, trust)
   const places = signingSlots(draft.network, draft.body)
-  await journalSignature(publisher, key.label, { id: draft.id, places })
+  await journalSignature(publisher, key.label, { id: draft.id, slots: places })
   if (draft.body.tag === 'trust') await saveTrustDraft(publisher, draft)
   const signature = await key.sign(draft.statement.canonical)
   return encodeEntry({ key: key.key, signature, proof })
@@ -75,14 +75,14 @@ export async function readTrustDraft(
   publisher: PublisherContext,
   id: Bytes
 ): Promise<Bytes | null> {
-  return await publisher.disk.read(`${publisher.places.drafts}/${toZ32(id)}`)
+  return await publisher.disk.read(`${publisher.paths.drafts}/${toZ32(id)}`)
 }
 
 /** Lists locally signed trusts of all networks. */
 export async function listTrustDrafts(publisher: PublisherContext): Promise<readonly Bytes[]> {
   const found: Bytes[] = []
-  for (const name of await publisher.disk.list(publisher.places.drafts)) {
-    const bytes = await publisher.disk.read(`${publisher.places.drafts}/${name}`)
+  for (const name of await publisher.disk.list(publisher.paths.drafts)) {
+    const bytes = await publisher.disk.read(`${publisher.paths.drafts}/${name}`)
     // Skip files left by interrupted writes.
     if (bytes !== null && !name.endsWith('.tmp')) found.push(bytes)
   }
@@ -90,9 +90,9 @@ export async function listTrustDrafts(publisher: PublisherContext): Promise<read
 }
 
 async function saveTrustDraft(publisher: PublisherContext, draft: Draft): Promise<void> {
-  await publisher.disk.makeFolder(publisher.places.drafts, 0o700)
+  await publisher.disk.makeFolder(publisher.paths.drafts, 0o700)
   const bytes = encodeStatement(draft.statement)
-  await publisher.disk.writeDurable(`${publisher.places.drafts}/${toZ32(draft.id)}`, bytes)
+  await publisher.disk.writeDurable(`${publisher.paths.drafts}/${toZ32(draft.id)}`, bytes)
 }
 
 function proofFor(draft: Draft, key: SigningKey, trust: Trust | null): Bytes | null {

@@ -17,7 +17,7 @@ export async function cacheSource(
   { bundle, tree }: { readonly bundle: string; readonly tree: string }
 ): Promise<void> {
   const { disk } = publisher
-  await disk.makeFolder(publisher.places.packs, 0o700)
+  await disk.makeFolder(publisher.paths.packs, 0o700)
   const recipe = await disk.read(`${tree}/${recipeFile}`)
   if (recipe !== null) await disk.writeDurable(recipePath(publisher, source), recipe)
   const stored = bundlePath(publisher, source)
@@ -55,10 +55,10 @@ export function readSourceFile(bytes: Bytes, path: string): Source | null {
   return decodeSource(fromLine(bytes.subarray(HEAD.length + 1), path))
 }
 
-export function bundlePath({ places }: PublisherContext, { bundleHash }: Source): string {
-  return `${places.packs}/${toZ32(bundleHash)}.bundle`
+export function bundlePath({ paths }: PublisherContext, { bundleHash }: Source): string {
+  return `${paths.packs}/${toZ32(bundleHash)}.bundle`
 }
 
-function recipePath({ places }: PublisherContext, { recipeHash }: Source): string {
-  return `${places.packs}/${toZ32(recipeHash)}.recipe`
+function recipePath({ paths }: PublisherContext, { recipeHash }: Source): string {
+  return `${paths.packs}/${toZ32(recipeHash)}.recipe`
 }

@@ -29,7 +29,7 @@ export interface QuorumProgress {
 
 export interface Tally {
   /** All must be met. Empty if the trust is unknown. */
-  readonly sides: readonly QuorumProgress[]
+  readonly quorums: readonly QuorumProgress[]
   /** Valid entries of eligible keys, in canonical order. */
   readonly entries: readonly Entry[]
   /** Number of valid signatures from ineligible keys. */
@@ -58,7 +58,7 @@ export function tally(draft: Draft, entries: readonly Entry[], options: TallyOpt
   const counted =
     trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
   return {
-    sides,
+    quorums: sides,
     entries: normaliseEntries(counted),
     idle: valid.length - counted.length,
     drawers: drawers.filter((drawer) => !hasValue(draft, drawer, signatures))
@@ -66,8 +66,8 @@ export function tally(draft: Draft, entries: readonly Entry[], options: TallyOpt
 }
 
 /** Returns the quorum furthest from its threshold; null if the trust is unknown. */
-export function weakestQuorum({ sides }: Tally): QuorumProgress | null {
-  const open = sides.toSorted((a, b) => a.have - a.need - (b.have - b.need))
+export function weakestQuorum({ quorums }: Tally): QuorumProgress | null {
+  const open = quorums.toSorted((a, b) => a.have - a.need - (b.have - b.need))
   return open[0] ?? null
 }
 

@@ -13,17 +13,17 @@ import { formatJoin, parseJoin, type Join } from '../trust/join-string.ts'
 import { findByIdPrefix } from '../trust/find-by-id-prefix.ts'
 
 /** Reads this home's join string. Returns null before `init` or `join`. */
-export async function readJoin({ disk, places }: PublisherContext): Promise<Join | null> {
-  const bytes = await disk.read(`${places.home}/network`)
+export async function readJoin({ disk, paths }: PublisherContext): Promise<Join | null> {
+  const bytes = await disk.read(`${paths.home}/network`)
   return bytes === null ? null : parseJoin(toText(bytes))
 }
 
 /** Stores the join string. Throws `USAGE` if this home belongs to another network. */
 export async function writeJoin(publisher: PublisherContext, join: Join): Promise<void> {
   await refuseOtherNetwork(publisher, join.network)
-  await publisher.disk.makeFolder(publisher.places.home, 0o700)
+  await publisher.disk.makeFolder(publisher.paths.home, 0o700)
   const text = `${formatJoin(join.network, join.checkpoint)}\n`
-  await publisher.disk.writeDurable(`${publisher.places.home}/network`, fromText(text))
+  await publisher.disk.writeDurable(`${publisher.paths.home}/network`, fromText(text))
 }
 
 /** A home follows only one network. Pass null when creating a new one. */
@@ -34,7 +34,7 @@ export async function refuseOtherNetwork(
   const before = await readJoin(publisher)
   if (before === null || (network !== null && equal(before.network, network))) return
   const other = formatJoin(before.network).slice(0, 8)
-  throw new OtaError('USAGE', `${publisher.places.home} follows network ${other}`, {
+  throw new OtaError('USAGE', `${publisher.paths.home} follows network ${other}`, {
     hint: 'use a separate --home for each network'
   })
 }
@@ -58,12 +58,12 @@ export async function openAuthorityFor(
   publisher: PublisherContext,
   join: Join
 ): Promise<Authority> {
-  const { disk, clock, places } = publisher
+  const { disk, clock, paths } = publisher
   for (const folder of ['trusted', 'pending']) {
-    await disk.makeFolder(`${places.home}/${folder}`, 0o700)
+    await disk.makeFolder(`${paths.home}/${folder}`, 0o700)
   }
   return await Authority.open(disk, noop, {
-    folder: places.home,
+    folder: paths.home,
     join: formatJoin(join.network, join.checkpoint),
     nowMs: () => clock.wallMs()
   })

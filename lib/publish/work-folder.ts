@@ -5,10 +5,10 @@ import type { PublisherContext } from './context.ts'
 
 /** Runs with a new work folder and always removes it afterwards. */
 export async function withWorkFolder<T>(
-  { disk, random, places }: PublisherContext,
+  { disk, random, paths }: PublisherContext,
   run: (folder: string) => Promise<T>
 ): Promise<T> {
-  const folder = `${places.home}/work/${process.pid}-${toHex(random.fill(alloc(8)))}`
+  const folder = `${paths.home}/work/${process.pid}-${toHex(random.fill(alloc(8)))}`
   await disk.makeFolder(folder, 0o700)
   try {
     return await run(folder)
@@ -23,11 +23,11 @@ export async function withWorkFolder<T>(
  */
 export async function removeAbandonedWorkFolders({
   disk,
-  places
+  paths
 }: PublisherContext): Promise<void> {
-  for (const name of await disk.list(`${places.home}/work`)) {
+  for (const name of await disk.list(`${paths.home}/work`)) {
     const pid = /^([1-9]\d*)-/.exec(name)?.[1]
-    if (pid !== undefined && !isAlive(Number(pid))) await disk.remove(`${places.home}/work/${name}`)
+    if (pid !== undefined && !isAlive(Number(pid))) await disk.remove(`${paths.home}/work/${name}`)
   }
 }
 

@@ -27,7 +27,7 @@ export const bundleSumBytes = 32
 export interface BundleHead {
   readonly network: Bytes
   /** The number of statement and evidence frames, which come first. */
-  readonly papers: number
+  readonly records: number
   /** The cores whose blocks follow in this order, one block per frame. */
   readonly cores: readonly CoreRef[]
 }
@@ -41,7 +41,7 @@ export const coreRef: Codec<CoreRef> = struct({
 
 const head: Codec<BundleHead> = struct({
   network: id,
-  papers: within(uint, { min: 0, max: offlineRecordsMax, code: 'OVER_LIMIT' }),
+  records: within(uint, { min: 0, max: offlineRecordsMax, code: 'OVER_LIMIT' }),
   cores: list(offlineCoresMax, coreRef)
 })
 

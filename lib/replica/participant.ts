@@ -15,7 +15,7 @@ import type { RolloutMemory } from '../rollout/decide/memory.ts'
 interface ParticipantDeps {
   readonly authority: Pick<Authority, 'trustState'>
   readonly pool: Pool
-  readonly said: OwnEvidenceLog
+  readonly ownEvidence: OwnEvidenceLog
   readonly wire: Pick<GossipNetwork, 'publish'>
   readonly nodeKey: Bytes
   /** Called synchronously by every step. Must reject unless `memory` is on disk. */
@@ -44,8 +44,8 @@ export class Participant {
 
   /** Publishes the evidence signed before a restart, which peers may have lost. */
   republish(): void {
-    const { said, wire } = this.#deps
-    for (const evidence of said.all()) wire.publish(evidence.wire)
+    const { ownEvidence, wire } = this.#deps
+    for (const evidence of ownEvidence.all()) wire.publish(evidence.wire)
   }
 
   step(input: DecideInput): Step {
@@ -54,7 +54,7 @@ export class Participant {
     // The write may fail before the queued task awaits it.
     persisted.catch(noop)
     const published = this.#queue.run(async () => {
-      for (const draft of decision.say) this.#unsigned.set(draftKey(draft), draft)
+      for (const draft of decision.evidence) this.#unsigned.set(draftKey(draft), draft)
       await persisted
       const drafts = [...this.#unsigned.values()]
       await this.#publish(drafts, input.nowMs)
@@ -66,10 +66,10 @@ export class Participant {
 
   /** Signs and publishes a vote; false if it repeats the current one. Throws as `draftVote`. */
   async vote(ballot: VoteRequest, nowMs: number): Promise<boolean> {
-    const { authority, pool, said, nodeKey } = this.#deps
+    const { authority, pool, ownEvidence, nodeKey } = this.#deps
     return await this.#queue.run(async () => {
       const { trustState } = authority
-      const draft = draftVote({ trustState, pool, nodeKey, said: said.all(), nowMs }, ballot)
+      const draft = draftVote({ trustState, pool, nodeKey, ownEvidence: ownEvidence.all(), nowMs }, ballot)
       if (draft !== null) await this.#publish([draft], nowMs)
       return draft !== null
     })
@@ -80,8 +80,8 @@ export class Participant {
   }
 
   async #publish(drafts: readonly EvidenceDraft[], nowMs: number): Promise<void> {
-    const { said, wire } = this.#deps
-    const signed = await said.signOnce(drafts, Math.floor(nowMs / 1_000))
+    const { ownEvidence, wire } = this.#deps
+    const signed = await ownEvidence.signOnce(drafts, Math.floor(nowMs / 1_000))
     for (const evidence of signed) wire.publish(evidence.wire)
   }
 }

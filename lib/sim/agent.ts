@@ -81,7 +81,7 @@ export class Agent {
     const { nowMs } = input
     this.memory = decision.memory
     this.#untilMs = decision.untilMs ?? Infinity
-    for (const { body, stage } of decision.say) {
+    for (const { body, stage } of decision.evidence) {
       if (body.tag !== 'enrol' || body.enrol.arm !== 'control') continue
       this.#oldFailure = earlierFailure(this.#oldFailure, model.oldFails(this.index, stage, nowMs))
     }

@@ -265,8 +265,8 @@ export class Simulation {
       agent.sleeps = true
       this.#scheduleAgent(agent, agent.nextEventMs, nowMs)
     } else {
-      const { say } = this.#decide(agent, side, nowMs)
-      for (const draft of say) this.#publish(agent, draft, nowMs)
+      const { evidence } = this.#decide(agent, side, nowMs)
+      for (const draft of evidence) this.#publish(agent, draft, nowMs)
     }
     const isDone = agent.nextMs === Infinity && !agent.follows
     if (!isDone || this.#wakesAll || !equal(agent.running, this.network.release)) return

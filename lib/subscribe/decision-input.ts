@@ -14,7 +14,7 @@ interface DecisionState {
   readonly trustState: TrustState
   readonly pool: Pool
   readonly wire: GossipNetwork
-  readonly remembered: SubscriptionState
+  readonly persisted: SubscriptionState
   readonly staged: Bytes | null
   readonly eras: EraFacts
   readonly platform: string
@@ -27,8 +27,8 @@ export function buildSubscriptionInput(
   state: DecisionState,
   { nowMs, steadyMs }: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput {
-  const { identity, trustState, pool, wire, remembered, eras } = state
-  const { running, previous, failed, rollout } = remembered
+  const { identity, trustState, pool, wire, persisted, eras } = state
+  const { running, previous, failed, rollout } = persisted
   const { key } = identity.pair
   return {
     nowMs,
@@ -55,7 +55,7 @@ export function buildSubscriptionInput(
       quarantine: failed.map((name) => ({ release: fromZ32(name), why: 'own', retryAtMs: null })),
       staged: state.staged,
       busy: null,
-      treatment: toTreatment(remembered)
+      treatment: toTreatment(persisted)
     },
     network: {
       peers: wire.peers().length,

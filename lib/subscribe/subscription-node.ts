@@ -134,7 +134,7 @@ export class SubscriptionNode extends Resource {
     const participant = new Participant({
       authority,
       pool,
-      said: ownEvidence,
+      ownEvidence,
       wire,
       nodeKey: pair.key,
       persist
@@ -360,7 +360,7 @@ export class SubscriptionNode extends Resource {
       trustState,
       pool,
       wire,
-      remembered: memory.value,
+      persisted: memory.value,
       staged: this.#staged,
       eras,
       platform: this.#platform,

@@ -29,7 +29,7 @@ export interface BoxOptions {
   readonly nonce: Bytes
   readonly cost: BoxCost
   /** Authenticated but not encrypted: the file's label and public key. */
-  readonly beside: Bytes
+  readonly associatedData: Bytes
 }
 
 /** Encrypts `secret` with XChaCha20-Poly1305 under a key derived with Argon2id. */
@@ -44,7 +44,7 @@ export async function sealSecret(
     sodium.crypto_aead_xchacha20poly1305_ietf_encrypt(
       box,
       secret,
-      options.beside,
+      options.associatedData,
       null,
       options.nonce,
       key
@@ -72,7 +72,7 @@ export async function openSecret(
       secret,
       null,
       box,
-      options.beside,
+      options.associatedData,
       options.nonce,
       key
     )

@@ -63,7 +63,7 @@ function admitBatched(before: TrustState, cases: readonly Case[]): TrustState {
   for (let at = 0; at < cases.length; at += roundMax) {
     const parts = {
       inUse: [],
-      parked: new DeferredStatements(),
+      deferred: new DeferredStatements(),
       wants: new StatementRequests(),
       nowMs: testNowMs
     }

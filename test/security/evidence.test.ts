@@ -176,10 +176,10 @@ test('S98 a signer never reuses a release number, trust version or draw number',
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
   const random = { next: () => 0, fill: (bytes: Bytes) => bytes }
   const disk = new MemoryDisk()
-  const context: PublisherContext = { disk, clock, random, places: pathsInHome('/desk') }
+  const context: PublisherContext = { disk, clock, random, paths: pathsInHome('/desk') }
   const ask = async (n: number, body: Body): Promise<string> => {
     try {
-      await journalSignature(context, 'a', { id: idOf(n), places: signingSlots(network.id, body) })
+      await journalSignature(context, 'a', { id: idOf(n), slots: signingSlots(network.id, body) })
       return 'signed'
     } catch (error) {
       return (error as { readonly code: string }).code

@@ -143,7 +143,7 @@ async function contextWith(contents: Bytes): Promise<PublisherContext> {
   return {
     disk,
     clock,
-    places: pathsInHome('/desk'),
+    paths: pathsInHome('/desk'),
     random: { next: () => 0, fill: (bytes) => bytes }
   }
 }

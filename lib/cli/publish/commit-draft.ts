@@ -79,8 +79,8 @@ export async function commitDraft(
     : await requireAuthority(publisher)
   const alone = commit.wait === 'alone' || isFirst
   const online = alone ? null : await readNetworkOptions(context, publisher)
-  return await withPeer(context, { desk: publisher, authority, network: online }, async (peer) => {
-    await buildCores(context, publisher, { station: peer, trustState: authority.trustState }, draft)
+  return await withPeer(context, { publisher, authority, network: online }, async (peer) => {
+    await buildCores(context, publisher, { peer, trustState: authority.trustState }, draft)
     requireAdmitted(draft, await authority.intake(bytes, 'commit'))
     // Releases must follow the trust that authorises their new signers.
     const updated = await addReleaseSignatures(context, authority, commit)

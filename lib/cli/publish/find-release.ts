@@ -59,9 +59,9 @@ async function fetchFromPeers(
   const request = {
     what: 'looking up the release',
     withinMs: Math.min(context.timeoutMs ?? FIND_MS, FIND_MS),
-    isHere: () => isStored(authority.trustState, arg)
+    isDone: () => isStored(authority.trustState, arg)
   }
-  await withPeer(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
-    await syncUntil(context, { desk: publisher, station: peer }, request)
+  await withPeer(context, { publisher, authority, network, feeds: false }, async (peer) => {
+    await syncUntil(context, { publisher, peer }, request)
   })
 }

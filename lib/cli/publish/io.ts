@@ -31,7 +31,7 @@ export function createPublisherContext(context: CommandContext): PublisherContex
     disk: withStdin,
     random: realRandom(),
     clock: realClock(),
-    places: resolvePaths(context)
+    paths: resolvePaths(context)
   }
 }
 
@@ -66,12 +66,12 @@ export async function resolveTree(
   publisher: PublisherContext,
   path: string
 ): Promise<string> {
-  const { disk, places } = publisher
-  const tree = await unpackInput(disk, absolute(path), places.laid)
+  const { disk, paths } = publisher
+  const tree = await unpackInput(disk, absolute(path), paths.laid)
   const signatures = flags.text('signatures')
   if (signatures === null) return tree
-  const stages = { tree, signatures: await unpackInput(disk, absolute(signatures), places.laid) }
-  const { folder, added } = await addSignatures(disk, stages, places.laid)
+  const stages = { tree, signatures: await unpackInput(disk, absolute(signatures), paths.laid) }
+  const { folder, added } = await addSignatures(disk, stages, paths.laid)
   out.note(`added signature files: ${added.map(escapeText).join(', ')}`)
   return folder
 }

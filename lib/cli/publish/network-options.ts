@@ -31,8 +31,8 @@ async function loadIdentity(
   { flags }: CommandContext,
   publisher: PublisherContext
 ): Promise<Identity | null> {
-  const { disk, random, clock, places } = publisher
-  const folder = `${places.home}/member`
+  const { disk, random, clock, paths } = publisher
+  const folder = `${paths.home}/member`
   const path = flags.text('invite')
   if (path === null && (await disk.stat(`${folder}/membership`)) === null) return null
   const invite = path === null ? null : await readInvite(disk, absolute(path))

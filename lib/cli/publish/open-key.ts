@@ -63,7 +63,7 @@ export async function openKey(
   options: { readonly passphrases: Passphrases; readonly draws: boolean }
 ): Promise<SigningKey> {
   const sign = externalSignerFor(context, info.key)
-  if (sign === null && info.isElsewhere) {
+  if (sign === null && info.isExternal) {
     throw new OtaError('USAGE', `key "${info.label}" is external: its file has no seed`, {
       hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
     })

@@ -36,7 +36,7 @@ export async function queryPeers(
   const network = await readNetworkOptions(context, publisher)
   return await withPeer(
     context,
-    { desk: publisher, authority, network, feeds: false },
+    { publisher, authority, network, feeds: false },
     async (peer) => {
       if (counted === null) await waitForInitialSync(context, publisher, peer)
       else await syncUntilStable(context, publisher, peer, counted)

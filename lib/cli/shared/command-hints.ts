@@ -26,12 +26,12 @@ export function formatHomeFlags(argv: readonly string[]): string {
  */
 export function insertHomeFlags(
   text: string,
-  { program, names, place }: { program: string; names: readonly string[]; place: string }
+  { program, names, homeFlags }: { program: string; names: readonly string[]; homeFlags: string }
 ): string {
   const longest = names.toSorted((a, b) => b.length - a.length).join('|')
   const pattern = `\\b(${program} (?:${longest}))(?![\\w-])`
   const command = new RegExp(`${pattern}(?! --home /)( --home DIR)?`, 'g')
-  return text.replace(command, (_, invocation: string) => `${invocation}${place}`)
+  return text.replace(command, (_, invocation: string) => `${invocation}${homeFlags}`)
 }
 
 /** Removes the given flags and their values from `args`. */

@@ -29,7 +29,7 @@ export interface OutputOptions {
   /** False with `--no-progress`. */
   readonly progress: boolean
   /** Adds the current home flags to the commands in a hint. */
-  readonly hinted?: (text: string) => string
+  readonly addHomeFlags?: (text: string) => string
 }
 
 /** The last line of every `--json` command. */
@@ -123,7 +123,7 @@ export class Output {
 
   /** Adds the current home flags to the commands in `text`. */
   withHomeFlags(text: string): string {
-    return this.options.hinted?.(text) ?? text
+    return this.options.addHomeFlags?.(text) ?? text
   }
 
   /** Ends the command: the error and its hint on stderr, and the `final` line with `--json`. */

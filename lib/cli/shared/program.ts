@@ -229,7 +229,7 @@ function createContext(
     },
     secret: async (question, flag) => {
       if (terminal.stdin.isTTY !== true) {
-        throw new OtaError('USAGE', 'a pass phrase is needed and there is no terminal', {
+        throw new OtaError('USAGE', 'a passphrase is needed and there is no terminal', {
           hint: `pass it on a file descriptor with --${flag} N, for example: --${flag} 3 3<FILE`
         })
       }
@@ -248,7 +248,7 @@ function createOutput(program: Program, terminal: Terminal): Output {
   const names = program.commands.map(({ name }) => name)
   return new Output(terminal.stdout, terminal.stderr, {
     program: program.name,
-    hinted: (text) => insertHomeFlags(text, { program: program.name, names, place: homeFlags }),
+    addHomeFlags: (text) => insertHomeFlags(text, { program: program.name, names, homeFlags }),
     json: has('--json'),
     long: has('--long'),
     quiet: has('-q', '--quiet'),

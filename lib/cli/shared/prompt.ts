@@ -1,4 +1,4 @@
-/** Interactive prompts for confirmations and pass phrases. */
+/** Interactive prompts for confirmations and passphrases. */
 import { alloc, concat, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { OutputStream } from './output.ts'
@@ -92,10 +92,10 @@ function cancelledError(): Error {
   return new OtaError('USAGE', 'the prompt was cancelled')
 }
 
-/** Returns the first line of a pass phrase file, without its line ending. */
+/** Returns the first line of a passphrase file, without its line ending. */
 export function firstLine(bytes: Bytes): Bytes {
   const end = bytes.findIndex((byte) => ENTER.includes(byte))
   const line = end < 0 ? bytes : bytes.subarray(0, end)
-  if (line.byteLength === 0) throw new OtaError('USAGE', 'the pass phrase is empty')
+  if (line.byteLength === 0) throw new OtaError('USAGE', 'the passphrase is empty')
   return line
 }

@@ -28,12 +28,12 @@ export interface MachineFacts {
   readonly modes: readonly PathPermissions[]
   readonly space: { readonly freeBytes: number; readonly needBytes: number }
   readonly capabilities: Capabilities
-  readonly means: ConfinementSupport
+  readonly confinement: ConfinementSupport
   /** Whether systemd is running, and the unit that starts this home. */
   readonly systemd: { readonly runs: boolean; readonly unit: string | null }
   readonly launcherPid: number | null
   /** Whether the running launcher manages a cgroup for the app. */
-  readonly isGrouped: boolean
+  readonly hasCgroup: boolean
   /** The soft open-file limit of the launcher, or of this process if none is running. */
   readonly openFiles: number | null
   /** The rollback target, or null if there is none. */
@@ -56,10 +56,10 @@ export async function inspectMachine(disk: Disk, home: string): Promise<MachineF
     modes: await readPermissions(home),
     space: await measureSpace(disk, home, pointer),
     capabilities: await probeHome(home),
-    means: await detectConfinement({ readOnly: true }),
+    confinement: await detectConfinement({ readOnly: true }),
     systemd: await inspectSystemd(home),
     launcherPid,
-    isGrouped: await managesCgroup(launcherPid),
+    hasCgroup: await managesCgroup(launcherPid),
     openFiles: await readOpenFileLimit(launcherPid),
     previous: await inspectPrevious(disk, home, pointer?.prev?.release ?? null),
     running: pointer?.release ?? null

@@ -120,21 +120,21 @@ function checkSnapshot({ capabilities: { has } }: MachineFacts): Finding {
   )
 }
 
-function checkIsolation({ means }: MachineFacts, { user }: DoctorPolicy): Finding {
-  if (user !== null && means.isRoot) {
-    const privilegeNote = means.setpriv === null ? '' : ', and cannot gain privileges'
+function checkIsolation({ confinement }: MachineFacts, { user }: DoctorPolicy): Finding {
+  if (user !== null && confinement.isRoot) {
+    const privilegeNote = confinement.setpriv === null ? '' : ', and cannot gain privileges'
     return finding('isolation', 'ok', `the app runs as ${user}${privilegeNote}`)
   }
   const text = 'isolation: none, the app is the same user as the daemon and can read its keys'
-  const next = means.isRoot
+  const next = confinement.isRoot
     ? 'set [app] user to a dedicated user: useradd --system --no-create-home NAME'
     : 'run the launcher as root and set [app] user'
   return finding('isolation', 'warn', text, next)
 }
 
-function checkLimits({ means, isGrouped }: MachineFacts): Finding {
-  if (isGrouped) return finding('limits', 'ok', 'limits are enforced by a control group')
-  if (means.prlimit !== null) {
+function checkLimits({ confinement, hasCgroup }: MachineFacts): Finding {
+  if (hasCgroup) return finding('limits', 'ok', 'limits are enforced by a control group')
+  if (confinement.prlimit !== null) {
     const text = 'limits are enforced by prlimit: the memory limit is per process'
     return finding('limits', 'ok', text)
   }

@@ -30,15 +30,15 @@ export async function readActiveParams(
 export async function previewParamsChange(
   disk: Disk,
   home: Home,
-  { about, running }: { readonly about: string | null; readonly running: string | null }
+  { release, running }: { readonly release: string | null; readonly running: string | null }
 ): Promise<ParamsChange | null> {
-  if (about === null || about === running) return null
-  if ((await disk.stat(home.tree(about))) === null) return null
+  if (release === null || release === running) return null
+  if ((await disk.stat(home.tree(release))) === null) return null
   try {
-    const ota = await readOtaJson(disk, home.tree(about))
+    const ota = await readOtaJson(disk, home.tree(release))
     if (ota.params.size === 0) return null
     const before = running === null ? null : await paramsOf(disk, home, running)
-    const next = await resolveParams(disk, home, { release: about, ota, from: running })
+    const next = await resolveParams(disk, home, { release, ota, from: running })
     return { changes: describeChanges(before ?? new Map(), next), refused: null }
   } catch (error) {
     if (isOtaError(error)) return { changes: [], refused: error.message }

@@ -64,7 +64,7 @@ export class HealthMonitor {
   }
 
   /** Probes now instead of at the next interval. */
-  nudge(): void {
+  probeNow(): void {
     if (this.#polling || this.#stopped) return
     this.#cancel()
     this.start()

@@ -64,7 +64,7 @@ export interface ProcessExecutorDeps {
   readonly emit: (event: Event) => void
   readonly verify: (release: string) => Promise<Reason | null>
   /** Applies the current configuration before a committed release restarts. */
-  readonly meet?: (release: string) => Promise<void>
+  readonly reapplyConfig?: (release: string) => Promise<void>
   /** Defaults to the daemon's user. */
   readonly user?: AppUser | null
   /** Receives every metric that the app reports. */
@@ -265,7 +265,7 @@ export class ProcessExecutor {
     }
     if (message.tag === 'state') running.isPrimary = isPrimary(running.spec, running.report)
     this.control.onMessage(slot, message)
-    running.prober?.nudge()
+    running.prober?.probeNow()
   }
 
   async #hold(): Promise<void> {
@@ -293,7 +293,7 @@ export class ProcessExecutor {
       return
     }
     try {
-      if (restart) await this.#deps.meet?.(release)
+      if (restart) await this.#deps.reapplyConfig?.(release)
       else this.#deps.failures?.clear(release)
       const spec = await readRunSpec(this.#disk, this.#deps.home.runSpec(release))
       this.#running[slot] = createAppProcess(spec, gen, { waits: mode === 'wait' })

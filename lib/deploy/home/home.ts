@@ -161,7 +161,7 @@ export class Home {
   }
 
   /** Frees space so that a rollback can be written on a full disk (S75). */
-  async spendReserve(): Promise<void> {
+  async freeReserve(): Promise<void> {
     await this.#disk.remove(join(this.path, 'reserve'))
   }
 

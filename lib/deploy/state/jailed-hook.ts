@@ -22,7 +22,7 @@ export interface HookJob {
   /** More variables. */
   readonly env: Readonly<Record<string, string>>
   /** Whether the hook must write a file at `OTA_RESULT`. */
-  readonly owesResult: boolean
+  readonly requiresResult: boolean
   readonly limits: Limits
   /** A temporary folder for this run. */
   readonly scratch: string
@@ -99,8 +99,8 @@ async function outcomeOf(
   end: JailExit,
   at: { readonly file: string; readonly room: HookOutcome['room'] }
 ): Promise<HookOutcome> {
-  const result = job.owesResult ? await readResult(at.file) : null
-  const hasResult = job.owesResult ? result !== null : null
+  const result = job.requiresResult ? await readResult(at.file) : null
+  const hasResult = job.requiresResult ? result !== null : null
   return {
     verdict: interpretHookExit({ ...end, hasResult }),
     result,

@@ -151,7 +151,7 @@ class TransitionRunner {
       hook,
       reads: { OTA_STATE_OLD: this.#old },
       writes: { OTA_STATE_NEW: made },
-      owesResult: true
+      requiresResult: true
     })
     if (room === 'none') return this.#failed('disk', `${label}: the disk is full`)
     if (room === 'over') return this.#failed('migrate', `${label}: exceeded the disk limit`)
@@ -177,7 +177,7 @@ class TransitionRunner {
       hook: check,
       reads: { OTA_STATE_DIR: state },
       writes: {},
-      owesResult: true
+      requiresResult: true
     })
     if (verdict.tag === 'retry') return { tag: 'retry' }
     if (room === 'none') return this.#failed('disk', `check ${when}: the disk is full`)
@@ -195,7 +195,7 @@ class TransitionRunner {
 
   async #runHook(
     { tree, limits }: InstalledVersion,
-    job: Pick<HookJob, 'hook' | 'reads' | 'writes' | 'owesResult'>
+    job: Pick<HookJob, 'hook' | 'reads' | 'writes' | 'requiresResult'>
   ): ReturnType<typeof runHook> {
     const { before, after, scratch } = this.#transition
     const env = {

@@ -36,7 +36,7 @@ export interface CensusMember {
   readonly heldBack: boolean
   /** Bit mask of the eras its release supports. */
   readonly eraBits: number
-  readonly saidMs: number
+  readonly signedMs: number
 }
 
 /** A census record, stored compactly because there are thousands. */
@@ -44,7 +44,7 @@ interface Entry {
   readonly hex: string
   readonly key: Bytes
   readonly ticket: bigint
-  readonly saidMs: number
+  readonly signedMs: number
   readonly census: Census
   readonly idHex: string
   /** The wire form, one character per byte. */
@@ -86,7 +86,7 @@ export class CensusSet {
     if (body.tag !== 'census' || this.#equivocations.has(hex)) return false
     const { census } = body
     const idHex = toHex(id)
-    const entry = { hex, key, ticket, saidMs: tsS * 1_000, census, idHex, chars: toChars(wire) }
+    const entry = { hex, key, ticket, signedMs: tsS * 1_000, census, idHex, chars: toChars(wire) }
     this.version++
     const existing = this.entries.get(hex)
     if (existing !== undefined) {
@@ -144,10 +144,10 @@ export function estimateSize(tickets: readonly bigint[], k = censusMax): number 
 
 export function toCensusMember(
   { ref }: CensusSet,
-  { hex, key, saidMs, census }: Entry
+  { hex, key, signedMs, census }: Entry
 ): CensusMember {
   const { running, flags, eraBits } = census
   const heldBack = (flags & 19) !== 0
   const about = toHex(ref.subject)
-  return { hex, key, running: toHex(running), about, heldBack, eraBits, saidMs }
+  return { hex, key, running: toHex(running), about, heldBack, eraBits, signedMs }
 }

@@ -101,11 +101,11 @@ export class CensusStore {
     let until = Infinity
     for (const set of this.#sets.values()) {
       for (const entry of set.members()) {
-        const endMs = entry.saidMs + censusTtlMs(this.#schedule)
+        const endMs = entry.signedMs + censusTtlMs(this.#schedule)
         if (endMs <= nowMs) continue
         until = Math.min(until, endMs)
         const previous = newest.get(entry.hex)
-        if (previous === undefined || previous.saidMs <= entry.saidMs) {
+        if (previous === undefined || previous.signedMs <= entry.signedMs) {
           newest.set(entry.hex, toCensusMember(set, entry))
         }
       }
@@ -124,7 +124,7 @@ export class CensusStore {
         if (set.ref.a !== interval) continue
         for (const entry of set.members()) {
           const previous = newest.get(entry.hex)
-          if (previous === undefined || previous.saidMs <= entry.saidMs) {
+          if (previous === undefined || previous.signedMs <= entry.signedMs) {
             newest.set(entry.hex, toCensusMember(set, entry))
           }
         }
@@ -217,7 +217,7 @@ export function mergeEraCensus(
 ): EraCensus {
   const newest = new Map(hourlyStore.members(nowMs).map((member) => [member.hex, member]))
   for (const member of frequentStore.members(nowMs)) {
-    if ((newest.get(member.hex)?.saidMs ?? 0) <= member.saidMs) newest.set(member.hex, member)
+    if ((newest.get(member.hex)?.signedMs ?? 0) <= member.signedMs) newest.set(member.hex, member)
   }
   return {
     now: [...newest.values()],

@@ -19,7 +19,7 @@ export interface SignerRecords<T> {
   readonly hex: string
   readonly key: Bytes
   readonly rank: U64
-  readonly words: readonly VerifiedRecord<T>[]
+  readonly records: readonly VerifiedRecord<T>[]
 }
 
 /**
@@ -44,7 +44,7 @@ export class RankedRecords<T> {
   }
 
   has(hex: string, idHex: string): boolean {
-    return this.#find(hex)?.words.some((record) => record.idHex === idHex) ?? false
+    return this.#find(hex)?.records.some((record) => record.idHex === idHex) ?? false
   }
 
   /** Whether a record could be stored. Called before its signature is verified. */
@@ -65,9 +65,9 @@ export class RankedRecords<T> {
     const { wire, seq } = evidence
     const record: VerifiedRecord<T> = { id: details.id, idHex, wire, seq, payload: details.payload }
     const existing = this.#find(hex)
-    const records = newest([...(existing?.words ?? []), record])
+    const records = newest([...(existing?.records ?? []), record])
     if (!records.includes(record)) return false
-    const signer = { hex, key: evidence.signer, rank: details.rank, words: records }
+    const signer = { hex, key: evidence.signer, rank: details.rank, records }
     const others = this.#order.filter((other) => other !== existing)
     const order = [...others, signer].toSorted(compare).slice(0, this.#max)
     this.#setOrder(order)
@@ -91,7 +91,7 @@ export class RankedRecords<T> {
 
   view(ref: SetRef): SetView {
     const worst = this.#order[this.#max - 1]
-    const members = this.#order.flatMap(({ words: records }) =>
+    const members = this.#order.flatMap(({ records }) =>
       records.map(({ id, wire }) => ({ id, wire }))
     )
     this.#view ??= {
@@ -115,11 +115,11 @@ export class RankedRecords<T> {
 }
 
 /** A signer's record, or null if it has equivocated. */
-export function soleRecord<T>({ words: records }: SignerRecords<T>): VerifiedRecord<T> | null {
+export function soleRecord<T>({ records }: SignerRecords<T>): VerifiedRecord<T> | null {
   return records.length === 1 ? (records[0] ?? null) : null
 }
 
-function seqOf<T>({ words: records }: SignerRecords<T>): number {
+function seqOf<T>({ records }: SignerRecords<T>): number {
   return records[0]?.seq ?? 0
 }
 

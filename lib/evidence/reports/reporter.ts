@@ -34,7 +34,7 @@ export interface Reporter {
   /** Operator whose failures are capped together (S102). */
   readonly operator: string
   /** When its enrolment was first received, in ms. Affects widening only, never a halt. */
-  heardMs: number
+  receivedMs: number
   reports: readonly StageReport[]
   /** The report with the highest sequence number. */
   live: StageReport

@@ -118,7 +118,7 @@ export class RolloutEvidence {
       rank: this.#rank(evidence),
       ownStage: this.#ownStage(evidence, arm, seat),
       operator: seat.operator,
-      heardMs: nowMs,
+      receivedMs: nowMs,
       reports: [report],
       live: report,
       conflict: false

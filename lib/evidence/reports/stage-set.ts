@@ -214,10 +214,10 @@ function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number):
 }
 
 function nextDeadline(
-  { heardMs, live }: Reporter,
+  { receivedMs, live }: Reporter,
   { checkpointsMs, graceMs }: ReportDeadlines
 ): number {
-  return heardMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
+  return receivedMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
 }
 
 /** Encodes a rank as eight big-endian bytes, which preserves order. */

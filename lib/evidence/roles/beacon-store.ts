@@ -20,7 +20,7 @@ const maxSeqsPerKey = 4
 /** A key's beacons with one sequence number. If there are two, neither counts. */
 interface Entry {
   readonly seq: number
-  readonly acts: readonly BeaconRecord[]
+  readonly records: readonly BeaconRecord[]
 }
 
 /** The newest beacons of each key. Replaying an older sequence number has no effect (S38). */
@@ -49,11 +49,11 @@ export class BeaconStore implements RoleStore<Beacon> {
 
   has(record: BeaconRecord): boolean {
     const entry = this.#entries(record.signer).find(({ seq }) => seq === record.seq)
-    return entry?.acts.some(({ idHex }) => idHex === record.idHex) ?? false
+    return entry?.records.some(({ idHex }) => idHex === record.idHex) ?? false
   }
 
   hasRoom(record: BeaconRecord): boolean {
-    return merge(this.#entries(record.signer), record).some(({ acts }) => acts.includes(record))
+    return merge(this.#entries(record.signer), record).some(({ records }) => records.includes(record))
   }
 
   add(record: BeaconRecord): 'news' | 'quiet' {
@@ -72,16 +72,16 @@ export class BeaconStore implements RoleStore<Beacon> {
 
   /** A key's beacons, newest first, omitting sequence numbers that were used twice. */
   signedBy(signer: string): readonly BeaconRecord[] {
-    return this.#entries(signer).flatMap(({ acts }) => (acts.length === 1 ? acts : []))
+    return this.#entries(signer).flatMap(({ records }) => (records.length === 1 ? records : []))
   }
 
   advertised(nowMs: number): readonly BeaconRecord[] {
-    const newest = [...this.#keys.values()].flatMap(([entry]) => entry?.acts ?? [])
+    const newest = [...this.#keys.values()].flatMap(([entry]) => entry?.records ?? [])
     return newest.filter(({ endMs }) => nowMs <= endMs)
   }
 
   persistent(): readonly BeaconRecord[] {
-    return [...this.#keys.values()].flatMap((entries) => entries.flatMap(({ acts }) => acts))
+    return [...this.#keys.values()].flatMap((entries) => entries.flatMap(({ records }) => records))
   }
 
   #entries(signer: string): readonly Entry[] {
@@ -91,7 +91,7 @@ export class BeaconStore implements RoleStore<Beacon> {
 
 function merge(entries: readonly Entry[], record: BeaconRecord): readonly Entry[] {
   const same = entries.find(({ seq }) => seq === record.seq)
-  const entry = { seq: record.seq, acts: conflictProof([...(same?.acts ?? []), record]) }
+  const entry = { seq: record.seq, records: conflictProof([...(same?.records ?? []), record]) }
   const others = entries.filter(({ seq }) => seq !== record.seq)
   return [entry, ...others].toSorted((a, b) => b.seq - a.seq).slice(0, maxSeqsPerKey)
 }

@@ -213,10 +213,10 @@ export class RoleEvidence {
 
   #makeViews(): ViewCache {
     const advertised = this.#stores.flatMap((store) =>
-      store.advertised(this.#nowMs).map((record) => ({ act: record, ref: store.refOf(record) }))
+      store.advertised(this.#nowMs).map((record) => ({ record, ref: store.refOf(record) }))
     )
     const sets = new Map<string, RecordSet>()
-    for (const { act: record, ref } of advertised) {
+    for (const { record, ref } of advertised) {
       const name = `${ref.type} ${toHex(ref.subject)}`
       const set = sets.get(name) ?? { ref, members: [] }
       set.members.push(record)
@@ -227,7 +227,7 @@ export class RoleEvidence {
       [...sets].map(([name, set]) => [name, buildView(set, previous?.get(name))])
     )
     const list = [...byName.values()]
-    const untilMs = Math.min(Infinity, ...advertised.map(({ act: record }) => record.endMs))
+    const untilMs = Math.min(Infinity, ...advertised.map(({ record }) => record.endMs))
     return { version: this.#version, untilMs, list, byName }
   }
 }

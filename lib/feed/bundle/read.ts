@@ -28,7 +28,7 @@ const retryHint = 'copy it again, or export it again'
 export interface Bundle {
   readonly network: Bytes
   /** In order: trusts by version, other statements, evidence. */
-  readonly papers: readonly SignedRecord[]
+  readonly records: readonly SignedRecord[]
   /** Blocks are reread from the file, so the consumer must verify them again. */
   readonly cores: readonly CoreSource[]
 }
@@ -85,7 +85,7 @@ export async function readBundle(
         core
       )
   }))
-  return { network: head.network, papers: records, cores }
+  return { network: head.network, records, cores }
 }
 
 function corruptError(path: string, detail: string): OtaError {
@@ -122,7 +122,7 @@ export function checkNetwork(
 
 async function readRecords(
   file: HashingFileReader,
-  { papers: count }: BundleHead
+  { records: count }: BundleHead
 ): Promise<SignedRecord[]> {
   const records: SignedRecord[] = []
   let bytes = 0

@@ -24,7 +24,7 @@ export interface CoreSource {
 export interface BundleContents {
   readonly network: Bytes
   /** Statements and evidence in any order. Duplicates are written once. */
-  readonly papers: readonly Bytes[]
+  readonly records: readonly Bytes[]
   readonly cores: readonly CoreSource[]
   readonly signal?: AbortSignal
   /** Bytes of blocks written so far. */
@@ -41,11 +41,11 @@ export async function writeBundle(
   path: string,
   contents: BundleContents
 ): Promise<void> {
-  const records = sortRecords(contents.papers)
+  const records = sortRecords(contents.records)
   const cores = sortCores(contents.cores)
   const head = encodeBundleHead({
     network: contents.network,
-    papers: records.length,
+    records: records.length,
     cores: cores.map(({ core }) => core)
   })
   await writeAtomically(disk, path, async (file) => {

@@ -57,7 +57,7 @@ export async function readMirror(
       })
     }
   }
-  return { network: index.network, papers: records.toSorted(compareSignedRecords), cores }
+  return { network: index.network, records: records.toSorted(compareSignedRecords), cores }
 }
 
 async function* readBlocks(mirror: MirrorClient, core: CoreRef): AsyncGenerator<Bytes> {

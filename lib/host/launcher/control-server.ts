@@ -35,7 +35,7 @@ export class ControlServer {
   }
 
   /** Whether a daemon is in control now. */
-  get isDriven(): boolean {
+  get hasController(): boolean {
     return this.#controller !== null
   }
 

@@ -109,7 +109,7 @@ export class DaemonSupervisor {
     writePidFile(this.#pids, 'daemon', pid)
     if (this.#selector?.started(pid) !== true) return
     this.#helloTimer = setTimeout(() => {
-      if (this.#selector?.isGreeted === false) signalGroup(pid, 'SIGKILL')
+      if (this.#selector?.hasTakenControl === false) signalGroup(pid, 'SIGKILL')
     }, helloTimeoutMs)
   }
 

@@ -74,7 +74,7 @@ export class FallbackStarter {
     this.#listens.set(name, request)
   }
 
-  unlistens(name: string): void {
+  forgetListener(name: string): void {
     this.#listens.delete(name)
   }
 

@@ -245,7 +245,7 @@ export class Launcher {
     switch (command) {
       case 'hello':
         this.#fallback.disable()
-        this.#selector?.greeted()
+        this.#selector?.onHello()
         return this.#view()
       case 'list':
         return this.#view()
@@ -319,7 +319,7 @@ export class Launcher {
 
   #unlisten(name: string): void {
     this.#front.unlisten(name)
-    this.#fallback.unlistens(name)
+    this.#fallback.forgetListener(name)
   }
 
   #saveApp(name: 'a' | 'b'): void {

@@ -20,7 +20,7 @@ import type { EraMemory } from '../../rollout/eras/memory-format.ts'
 
 export interface EraControllerDeps {
   readonly clock: Clock
-  readonly parts: Pick<NodeDeps, 'authority' | 'machine' | 'pool' | 'wire' | 'eras'>
+  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'pool' | 'wire' | 'eras'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -58,7 +58,7 @@ export class EraController {
 
   constructor(deps: EraControllerDeps) {
     this.#deps = deps
-    this.#memory = erasNote.read(deps.parts.machine.notes)
+    this.#memory = erasNote.read(deps.services.machine.notes)
   }
 
   close(): void {
@@ -103,8 +103,8 @@ export class EraController {
 
   /** Active and upcoming eras, for `status`. */
   get view(): readonly EraView[] {
-    const { parts, nowMs } = this.#deps
-    const signals = collectEraReports(parts.pool, nowMs())
+    const { services, nowMs } = this.#deps
+    const signals = collectEraReports(services.pool, nowMs())
     const running = this.#running
     return this.#states.map(({ plan, phase, begunMs, waitsForClock }) => {
       const share = eraShare(signals.now, plan.bit, signals.nodes)
@@ -124,20 +124,20 @@ export class EraController {
 
   /** Persists changes, notifies the app, then stops it if necessary. Must run on the queue. */
   async reconcile(): Promise<void> {
-    const { clock, parts, queue, nowMs, onChange } = this.#deps
-    const { trustState } = parts.authority
+    const { clock, services, queue, nowMs, onChange } = this.#deps
+    const { trustState } = services.authority
     const before = this.#states
     const plans = trustState.trust === null ? null : eraPlans(trustState)
     const step = stepEras({
       plans,
       memory: this.#memory,
       nowMs: nowMs(),
-      isClockOff: isClockOff(parts.wire.clockSkewMs()),
-      counters: this.#needsCounters(plans) ? ((await parts.eras?.counters()) ?? {}) : {},
-      backing: (plan) => (parts.wire.settled(0) ? eraBacking(parts.pool, plan, nowMs()) : noBacking)
+      isClockOff: isClockOff(services.wire.clockSkewMs()),
+      counters: this.#needsCounters(plans) ? ((await services.eras?.counters()) ?? {}) : {},
+      backing: (plan) => (services.wire.settled(0) ? eraBacking(services.pool, plan, nowMs()) : noBacking)
     })
     if (step.memory !== this.#memory) {
-      await parts.machine.note(erasNote.key, erasNote.encode(step.memory))
+      await services.machine.note(erasNote.key, erasNote.encode(step.memory))
       this.#memory = step.memory
     }
     this.#states = step.eras
@@ -182,12 +182,12 @@ export class EraController {
 
   /** Loads the supported eras of the current, previous and incoming releases. */
   async #loadSupportedEras(): Promise<void> {
-    const { executor, parts } = this.#deps
+    const { executor, services } = this.#deps
     const { pointer, op } = executor.state
     if (this.#states.length === 0) return
     for (const release of [pointer?.release, pointer?.prev?.release, op?.release]) {
       if (release === undefined || this.#supports.has(release)) continue
-      const eras = (await parts.eras?.supportedBy(release)) ?? null
+      const eras = (await services.eras?.supportedBy(release)) ?? null
       if (eras !== null) this.#supports.set(release, eras)
     }
   }
@@ -207,7 +207,7 @@ export class EraController {
       .filter((name) => !list.some((line) => line.split(' ')[1] === name))
     const added = list.filter((line) => !before.includes(line))
     this.#list = list
-    await this.#deps.parts.eras?.tell(list, [...removed.map((name) => `off ${name}`), ...added])
+    await this.#deps.services.eras?.notifyApp(list, [...removed.map((name) => `off ${name}`), ...added])
   }
 
   #publishChanges(before: readonly EraState[]): void {

@@ -8,7 +8,7 @@ export interface EraPorts {
   /** The counters last reported by the app. */
   readonly counters: () => Promise<Readonly<Record<string, number>>>
   /** Sends the app the full era list and the lines that changed. */
-  readonly tell: (list: readonly string[], changes: readonly string[]) => Promise<void>
+  readonly notifyApp: (list: readonly string[], changes: readonly string[]) => Promise<void>
 }
 
 /** Throws `ERA_UNSUPPORTED` if an active era forbids the release. */

@@ -18,7 +18,7 @@ export interface OperatorSettingsDeps {
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
   /** Describes the unmet requirements of a release that was found ineligible. */
-  readonly unfitText: (release: string) => Promise<string>
+  readonly explainIneligible: (release: string) => Promise<string>
   readonly onChange: () => void
 }
 
@@ -163,11 +163,11 @@ export class OperatorSettings {
     const { release, reason } = facts
     if (event !== 'report' || reason !== 'not-eligible' || typeof release !== 'string') return
     if (this.#unfit.some((entry) => entry.release === release)) return
-    const { queue, unfitText, onChange } = this.#deps
+    const { queue, explainIneligible, onChange } = this.#deps
     const text = 'this machine does not meet the requirements in its ota.json'
     this.#unfit = [...this.#unfit, { release, text }]
     queue.push(async () => {
-      const details = await unfitText(release)
+      const details = await explainIneligible(release)
       const others = this.#unfit.filter((entry) => entry.release !== release)
       this.#unfit = [...others, { release, text: details === '' ? text : details }]
       onChange()

@@ -8,19 +8,19 @@ import type { NodeSnapshot } from './snapshot.ts'
 import type { QueuedView } from './views.ts'
 
 /** Describes the rollout that a release is queued behind; null if it is not queued. */
-export function queueText({ moment, decision }: NodeSnapshot, { id }: KnownRelease): string | null {
+export function queueText({ authorityInput, decision }: NodeSnapshot, { id }: KnownRelease): string | null {
   const isQueued = decision?.view.queued.some((other) => equal(other, id)) ?? false
   const live = decision?.view.release ?? null
-  const blocking = isQueued && live !== null ? findHeldRelease(moment.trustState, live) : null
+  const blocking = isQueued && live !== null ? findHeldRelease(authorityInput.trustState, live) : null
   if (decision === null || blocking === null) return null
-  return describeQueueWait(blocking, decision.memory, moment.nowMs)
+  return describeQueueWait(blocking, decision.memory, authorityInput.nowMs)
 }
 
 /** The newest queued release. Older ones will be skipped. */
 export function queuedView(snapshot: NodeSnapshot): QueuedView | null {
-  const { decision, moment, state } = snapshot
+  const { decision, authorityInput, state } = snapshot
   const id = decision?.view.queued.at(-1) ?? null
-  const known = id === null ? null : findHeldRelease(moment.trustState, id)
+  const known = id === null ? null : findHeldRelease(authorityInput.trustState, id)
   const text = known === null ? null : queueText(snapshot, known)
   if (known === null || text === null) return null
   const release = toZ32(known.id)

@@ -12,7 +12,7 @@ import type { IneligibleRelease, OperatorOverrides } from '../operator/overrides
 /** The node state from which `status` and `why` are built. */
 export interface NodeSnapshot {
   readonly options: NodeOptions
-  readonly moment: AuthorityCheckInput
+  readonly authorityInput: AuthorityCheckInput
   readonly state: CutoverState
   readonly persisted: PersistedState
   readonly overrides: OperatorOverrides
@@ -34,7 +34,7 @@ export interface NodeSnapshot {
 }
 
 /** Whether the node or the release has level `notify`, which prevents installation. */
-export function isNotifyOnly({ moment, options }: NodeSnapshot, id: Bytes): boolean {
-  const releaseLevel = rolloutsOf(moment.trustState).get(toHex(id))?.policy.how.level
+export function isNotifyOnly({ authorityInput, options }: NodeSnapshot, id: Bytes): boolean {
+  const releaseLevel = rolloutsOf(authorityInput.trustState).get(toHex(id))?.policy.how.level
   return options.level === 'notify' || releaseLevel === 'notify'
 }

@@ -22,8 +22,8 @@ import type { AppView, FreshnessView, ReleaseView, RolloutStatus, StatusView } f
 
 /** Builds the result of `ota-node status`. */
 export function buildStatus(snapshot: NodeSnapshot): StatusView {
-  const { options, moment, state, persisted, decision, launcher, wire, overrides } = snapshot
-  const { trustState } = moment
+  const { options, authorityInput, state, persisted, decision, launcher, wire, overrides } = snapshot
+  const { trustState } = authorityInput
   const { op, pointer } = state
   const release = (name: string | null | undefined) => releaseView(trustState, name ?? null)
   const alarms = alarmCodes(snapshot)
@@ -48,10 +48,10 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     stateDigest: snapshot.stateDigest ?? null,
     wayBack: pointer?.prev?.back ?? null,
     rehearsal: op?.verdicts ?? null,
-    app: appView(launcher, state, moment.nowMs),
+    app: appView(launcher, state, authorityInput.nowMs),
     treatment: treatmentView(persisted),
     restarted: restartedView(persisted),
-    rollout: decision === null ? null : rolloutView(moment, decision),
+    rollout: decision === null ? null : rolloutView(authorityInput, decision),
     queued: queuedView(snapshot),
     quarantine: state.quarantine
       .filter(({ active }) => active)
@@ -68,11 +68,11 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
       count
     })),
     trust: trustView(trustState),
-    freshness: freshnessView(moment),
+    freshness: freshnessView(authorityInput),
     worst: mostSevere([...alarms, ...conditionCodes(snapshot)]),
     eras: snapshot.eras ?? [],
     peers: wire.peers().length,
-    clockSkewMs: moment.clockSkewMs,
+    clockSkewMs: authorityInput.clockSkewMs,
     daemon: options.daemon,
     address: wire.address(),
     pids: options.pids,
@@ -166,8 +166,8 @@ function freshnessView({ trustState, pool, nowMs }: AuthorityCheckInput): Freshn
   }
 }
 
-function alarmCodes({ moment, alarms, slotClashes }: NodeSnapshot): readonly string[] {
-  const { trustState, nowMs, clockSkewMs } = moment
+function alarmCodes({ authorityInput, alarms, slotClashes }: NodeSnapshot): readonly string[] {
+  const { trustState, nowMs, clockSkewMs } = authorityInput
   const codes = new Set(alarms)
   if (trustState.fork.length > 0) codes.add('TRUST_FORK')
   if (isTrustExpired(trustState, nowMs)) codes.add('TRUST_EXPIRED')
@@ -183,8 +183,8 @@ function alarmCodes({ moment, alarms, slotClashes }: NodeSnapshot): readonly str
 }
 
 /** Codes of conditions that affect the exit status even without an alarm. */
-function conditionCodes({ moment, state, decision }: NodeSnapshot): readonly Code[] {
-  const { trustState, pool, nowMs } = moment
+function conditionCodes({ authorityInput, state, decision }: NodeSnapshot): readonly Code[] {
+  const { trustState, pool, nowMs } = authorityInput
   const codes: Code[] = []
   if (trustState.trust === null) codes.push('TRUST_UNSETTLED')
   const fresh = pool.freshness(nowMs).state

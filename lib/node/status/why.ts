@@ -25,7 +25,7 @@ import type { CheckOutcome } from '../../rollout/decide/check-outcome.ts'
  */
 export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null): WhyView {
   const { decision, state } = snapshot
-  const { trustState } = snapshot.moment
+  const { trustState } = snapshot.authorityInput
   const id = requested ?? decision?.about ?? null
   if (decision === null || id === null) return explainNoRelease(trustState)
   const release = toZ32(id)
@@ -182,11 +182,11 @@ function seedOf(known: KnownRelease): Bytes | null {
  * This node's rollout position and its proof: the draw values determine the seed, and the seed and
  * node key determine the position.
  */
-function positionView({ moment, options }: NodeSnapshot, known: KnownRelease): PositionView | null {
+function positionView({ authorityInput, options }: NodeSnapshot, known: KnownRelease): PositionView | null {
   const seed = seedOf(known)
   if (seed === null) return null
   const u = drawPosition(seed, options.pair.key)
-  const proof = drawProof(moment.trustState, known)
+  const proof = drawProof(authorityInput.trustState, known)
   return {
     ppm: Number((u * BigInt(PPM)) >> 64n),
     u: u.toString(16).padStart(16, '0'),
@@ -212,12 +212,12 @@ function staticConditions(
   known: KnownRelease | null
 ): readonly ConditionView[] {
   if (known === null) return []
-  const { moment, decision, options, state } = snapshot
+  const { authorityInput, decision, options, state } = snapshot
   const halted = decision?.halted.some((other) => equal(other, known.id)) ?? false
   const context = { first: state.pointer === null, halted }
   const results = runAuthorityChecks(
-    moment,
-    releaseAuthorization(moment.trustState, known),
+    authorityInput,
+    releaseAuthorization(authorityInput.trustState, known),
     context
   )
   const condition = (id: AuthorityCheckId): ConditionView => ({
@@ -254,11 +254,11 @@ function queueCondition(snapshot: NodeSnapshot, known: KnownRelease): ConditionV
 }
 
 function barrierConditions(
-  { moment, state }: NodeSnapshot,
+  { authorityInput, state }: NodeSnapshot,
   { body }: KnownRelease
 ): readonly ConditionView[] {
   const running = state.pointer === null ? null : fromZ32(state.pointer.release)
-  const results = checkUpgradePath({ trustState: moment.trustState, running }, body.policy)
+  const results = checkUpgradePath({ trustState: authorityInput.trustState, running }, body.policy)
   return [
     { id: 'barrier', ...results.barrier },
     { id: 'dead-end', ...results['dead-end'] }
@@ -290,9 +290,9 @@ function operatorConditions(
   ]
 }
 
-function orderCondition({ moment, state }: NodeSnapshot, known: KnownRelease): ConditionView {
+function orderCondition({ authorityInput, state }: NodeSnapshot, known: KnownRelease): ConditionView {
   const running =
-    state.pointer && findHeldRelease(moment.trustState, fromZ32(state.pointer.release))
+    state.pointer && findHeldRelease(authorityInput.trustState, fromZ32(state.pointer.release))
   const isOlder = running ? compareOrder(known.body, running.body) < 0 : false
   return {
     id: 'order',

@@ -118,7 +118,7 @@ async function readArchive(disk: Disk, path: string, source: string): Promise<In
   try {
     const isFolder = (await disk.stat(path))?.type === 'folder'
     const archive = await (isFolder ? readMirror : readBundle)(disk, path, { network: null })
-    const records = archive.papers.map(({ tag, bytes }, index) => ({
+    const records = archive.records.map(({ tag, bytes }, index) => ({
       tag,
       source: `${source}:${index + 1}`,
       bytes

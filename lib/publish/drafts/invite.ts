@@ -137,8 +137,8 @@ export async function readInvite(disk: Disk, path: string): Promise<Invite> {
   return invite
 }
 
-function invitesPath({ places }: PublisherContext): string {
-  return `${places.home}/invites`
+function invitesPath({ paths }: PublisherContext): string {
+  return `${paths.home}/invites`
 }
 
 function checkLabels(labels: readonly Label[]): void {

@@ -23,7 +23,7 @@ export interface ReleaseAnswer {
 /** Releases to drop and extra signatures to publish with a new trust. */
 export interface TrustCarryover {
   /** Releases that may lose their quorum. */
-  readonly givenUp: readonly Bytes[]
+  readonly dropped: readonly Bytes[]
   readonly answers: readonly ReleaseAnswer[]
 }
 
@@ -98,7 +98,7 @@ export function countUnlistedAnswers(next: Trust, answers: readonly ReleaseAnswe
 function findOrphans(
   trustState: TrustState,
   next: Trust,
-  { givenUp, answers }: TrustCarryover
+  { dropped: givenUp, answers }: TrustCarryover
 ): readonly Orphan[] {
   return releasesInUse(trustState)
     .filter(({ body }) => body.epoch >= next.epoch)

@@ -82,7 +82,7 @@ export function checkBrakeLimits(
 export function draftBrake(
   trustState: TrustState,
   release: KnownRelease,
-  { wish: request, seq }: { readonly wish: BrakeRequest; readonly seq: number }
+  { request, seq }: { readonly request: BrakeRequest; readonly seq: number }
 ): EvidenceDraft {
   checkBrakeTime(request.forMs)
   const { reason, note } = request

@@ -65,9 +65,9 @@ export function nextSeq(
 export async function reserveBeaconSeq(
   publisher: PublisherContext,
   label: string,
-  { network, heard }: { readonly network: Bytes; readonly heard: number }
+  { network, seenSeq }: { readonly network: Bytes; readonly seenSeq: number }
 ): Promise<number> {
-  const path = `${publisher.places.keys}/${label}.beacon`
+  const path = `${publisher.paths.keys}/${label}.beacon`
   const bytes = await publisher.disk.read(path)
   const stored = new Map<string, number>()
   for (const line of bytes === null ? [] : toText(bytes).split('\n').slice(0, -1)) {
@@ -76,7 +76,7 @@ export async function reserveBeaconSeq(
     stored.set(match[1] ?? '', Number(match[2]))
   }
   const name = toZ32(network)
-  const seq = Math.max(stored.get(name) ?? 0, heard) + 1
+  const seq = Math.max(stored.get(name) ?? 0, seenSeq) + 1
   stored.set(name, seq)
   const text = [...stored].map(([networkId, number]) => `${networkId} ${number}\n`).join('')
   await publisher.disk.writeDurable(path, fromText(text))
@@ -108,5 +108,5 @@ function damagedError(path: string): OtaError {
 }
 
 function journalPath(publisher: PublisherContext, label: string): string {
-  return `${publisher.places.keys}/${label}.acts`
+  return `${publisher.paths.keys}/${label}.acts`
 }

@@ -29,15 +29,15 @@ interface SignOptions {
 export async function signBrake(
   publisher: PublisherContext,
   trustState: TrustState,
-  subject: { readonly release: KnownRelease; readonly wish: BrakeRequest },
+  subject: { readonly release: KnownRelease; readonly request: BrakeRequest },
   { key, nowMs }: SignOptions
 ): Promise<Evidence> {
   const { network } = trustState
-  const { release, wish: request } = subject
+  const { release, request } = subject
   const journal = await readEvidenceJournal(publisher, key.label)
   checkBrakeLimits(journal, { network, release, nowMs })
   const seq = nextSeq(journal, { kind: 'brake', network })
-  const draft = draftBrake(trustState, release, { wish: request, seq })
+  const draft = draftBrake(trustState, release, { request, seq })
   const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft)
   await appendEvidenceJournal(publisher, key.label, {
     kind: 'brake',
@@ -80,7 +80,7 @@ export async function signBeacon(
   { key, nowMs }: SignOptions
 ): Promise<Evidence> {
   const { network } = trustState
-  const seq = await reserveBeaconSeq(publisher, key.label, { network, heard: seenSeq })
+  const seq = await reserveBeaconSeq(publisher, key.label, { network, seenSeq })
   const draft = draftBeacon(trustState, seq)
   return await seal(encodeEvidence(network, key.key, inSeconds(nowMs), draft), key)
 }

@@ -9,7 +9,7 @@ import { readLineFile } from '../z32-file.ts'
 import { checkFileKind } from '../drafts/request.ts'
 
 export async function createCard(
-  info: Omit<KeyInfo, 'isElsewhere'>,
+  info: Omit<KeyInfo, 'isExternal'>,
   sign: (message: Bytes) => Promise<Bytes>
 ): Promise<Bytes> {
   const { label, key, feed, drawRoot } = info

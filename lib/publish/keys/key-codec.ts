@@ -15,7 +15,7 @@ export interface KeyInfo {
   /** Anchor of this key's one-time values, should it be listed as a drawer. */
   readonly drawRoot: Bytes
   /** True if an agent or external program holds the signing key. */
-  readonly isElsewhere: boolean
+  readonly isExternal: boolean
 }
 
 export interface KeyFile extends KeyInfo {
@@ -41,7 +41,7 @@ export function checkLabel(label: string): void {
 
 /** Encodes the public header, which the encrypted box authenticates. */
 export function encodePublic(
-  info: Omit<KeyInfo, 'isElsewhere'>,
+  info: Omit<KeyInfo, 'isExternal'>,
   { salt, nonce, cost }: BoxOptions
 ): Bytes {
   const writer = new Writer('key file')
@@ -75,6 +75,6 @@ export function decodeKeyFile(bytes: Bytes, fileName: string): KeyFile {
   const box = reader.raw(reader.remaining)
   if (!isKey(key)) reader.fail('BAD_KEY', 'contains an invalid key')
   const isElsewhere = box.byteLength === DRAW_BOX_BYTES
-  const options = { salt, nonce, cost, beside }
-  return { label, key, feed, drawRoot, isElsewhere, options, box, bytes }
+  const options = { salt, nonce, cost, associatedData: beside }
+  return { label, key, feed, drawRoot, isExternal: isElsewhere, options, box, bytes }
 }

@@ -50,7 +50,7 @@ export interface NewKey {
   /** The hypercore key of a feed's public key. */
   readonly feedKeyOf: (publicKey: Bytes) => Bytes
   /** An external key to use; null generates one. */
-  readonly elsewhere: { readonly key: Bytes; readonly sign: ExternalSigner } | null
+  readonly external: { readonly key: Bytes; readonly sign: ExternalSigner } | null
 }
 
 /**
@@ -60,7 +60,7 @@ export interface NewKey {
  */
 export async function createKey(
   publisher: PublisherContext,
-  { label, passphrase, memory, feedKeyOf, elsewhere }: NewKey
+  { label, passphrase, memory, feedKeyOf, external }: NewKey
 ): Promise<{ info: KeyInfo; card: Bytes }> {
   checkLabel(label)
   await checkLabelFree(publisher, label)
@@ -85,12 +85,12 @@ export async function createKey(
       key,
       seed,
       sign: signer
-    } = elsewhere === null ? generateKey() : { ...elsewhere, seed: null }
+    } = external === null ? generateKey() : { ...external, seed: null }
     if (!isKey(key)) throw new OtaError('BAD_KEY', `key "${label}" is not a valid Ed25519 key`)
     const [feedSeed, drawSecret] = [random(), random()]
     const feed = feedKeyOf(pairOf(feedSeed).key)
     const drawRoot = buildAnchor(key, drawSecret).root
-    const info = { label, key, feed, drawRoot, isElsewhere: seed === null }
+    const info = { label, key, feed, drawRoot, isExternal: seed === null }
     const card = await createCard(info, verified(info, signer))
     const secret = concat(seed === null ? [drawSecret] : [seed, drawSecret])
     secrets.push(secret)
@@ -99,8 +99,8 @@ export async function createKey(
       passphrase,
       memory: memory ?? boxCost.memory
     })
-    await publisher.disk.makeFolder(publisher.places.keys, 0o700)
-    await publisher.disk.makeFolder(publisher.places.feeds, 0o700)
+    await publisher.disk.makeFolder(publisher.paths.keys, 0o700)
+    await publisher.disk.makeFolder(publisher.paths.feeds, 0o700)
     const line = toLine(feedSeed)
     secrets.push(line)
     await publisher.disk.create(feedPath(publisher, label), line, 0o600)
@@ -112,7 +112,7 @@ export async function createKey(
 }
 
 export async function listKeys(publisher: PublisherContext): Promise<readonly KeyInfo[]> {
-  const names = await publisher.disk.list(publisher.places.keys)
+  const names = await publisher.disk.list(publisher.paths.keys)
   const labels = names.filter((name) => name.endsWith('.key')).map((name) => name.slice(0, -4))
   const found: KeyInfo[] = []
   for (const label of labels) found.push(await readKeyFile(publisher, label))
@@ -129,7 +129,7 @@ export async function unlockKey(
   passphrase: Bytes
 ): Promise<UnlockedKey> {
   const file = await readKeyFile(publisher, label)
-  if (file.isElsewhere) {
+  if (file.isExternal) {
     throw new OtaError('USAGE', `key "${label}" is external: its file has no seed`, {
       hint: 'pass --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
     })
@@ -179,9 +179,9 @@ export function wipeKey(key: Pick<SigningKey, 'drawSecret'> & { readonly pair?: 
 export async function feedPairs(publisher: PublisherContext): Promise<readonly KeyPair[]> {
   const pairs: KeyPair[] = []
   try {
-    for (const name of await publisher.disk.list(publisher.places.feeds)) {
+    for (const name of await publisher.disk.list(publisher.paths.feeds)) {
       if (!name.endsWith('.feed')) continue
-      const seed = await readLineFile(publisher.disk, `${publisher.places.feeds}/${name}`)
+      const seed = await readLineFile(publisher.disk, `${publisher.paths.feeds}/${name}`)
       pairs.push(keyPairFromSeed(seed))
       wipe(seed)
     }
@@ -205,13 +205,13 @@ export async function importKey(
 ): Promise<KeyInfo> {
   const file = decodeKeyFile(fromLine(line, fileName), fileName)
   await checkLabelFree(publisher, file.label)
-  await publisher.disk.makeFolder(publisher.places.keys, 0o700)
+  await publisher.disk.makeFolder(publisher.paths.keys, 0o700)
   await publisher.disk.create(keyPath(publisher, file.label), toLine(file.bytes), 0o600)
   return toKeyInfo(file)
 }
 
-function toKeyInfo({ label, key, feed, drawRoot, isElsewhere }: KeyInfo): KeyInfo {
-  return { label, key, feed, drawRoot, isElsewhere }
+function toKeyInfo({ label, key, feed, drawRoot, isExternal }: KeyInfo): KeyInfo {
+  return { label, key, feed, drawRoot, isExternal }
 }
 
 /** Wraps a signer to verify each signature it returns. */
@@ -244,16 +244,16 @@ async function seal(
 ): Promise<Bytes> {
   const salt = publisher.random.fill(alloc(boxSaltBytes))
   const nonce = publisher.random.fill(alloc(boxNonceBytes))
-  const options = { salt, nonce, cost: { ...boxCost, memory: input.memory }, beside: alloc(0) }
+  const options = { salt, nonce, cost: { ...boxCost, memory: input.memory }, associatedData: alloc(0) }
   const beside = encodePublic(info, options)
-  const box = await sealSecret(input.secret, input.passphrase, { ...options, beside })
+  const box = await sealSecret(input.secret, input.passphrase, { ...options, associatedData: beside })
   return concat([beside, box])
 }
 
 async function openBox(file: KeyFile, passphrase: Bytes): Promise<Bytes> {
   const secret = await openSecret(file.box, passphrase, file.options)
   if (secret !== null) return secret
-  throw new OtaError('NO_PERMISSION', `wrong pass phrase for key "${file.label}"`)
+  throw new OtaError('NO_PERMISSION', `wrong passphrase for key "${file.label}"`)
 }
 
 async function readKeyFile(publisher: PublisherContext, label: string): Promise<KeyFile> {
@@ -269,9 +269,9 @@ async function readKeyFile(publisher: PublisherContext, label: string): Promise<
 }
 
 function keyPath(publisher: PublisherContext, label: string): string {
-  return `${publisher.places.keys}/${label}.key`
+  return `${publisher.paths.keys}/${label}.key`
 }
 
 function feedPath(publisher: PublisherContext, label: string): string {
-  return `${publisher.places.feeds}/${label}.feed`
+  return `${publisher.paths.feeds}/${label}.feed`
 }

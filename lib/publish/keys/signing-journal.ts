@@ -58,16 +58,16 @@ export function signingSlots(network: Bytes, body: Body): readonly SigningSlot[]
 export async function journalSignature(
   publisher: PublisherContext,
   label: string,
-  { id, places }: { readonly id: Bytes; readonly places: readonly SigningSlot[] }
+  { id, slots }: { readonly id: Bytes; readonly slots: readonly SigningSlot[] }
 ): Promise<void> {
   const name = toZ32(id)
   const before = await readJournal(publisher, label)
-  checkSlotsFree(before, label, { name, places })
-  const fresh = places.filter(({ slot }) => !before.has(slot))
+  checkSlotsFree(before, label, { name, slots })
+  const fresh = slots.filter(({ slot }) => !before.has(slot))
   if (fresh.length === 0) return
   const lines = fresh.map(({ slot }) => `${name} ${slot}\n`).join('')
   await publisher.disk.append(pathOf(publisher, label), fromText(lines))
-  checkSlotsFree(await readJournal(publisher, label), label, { name, places })
+  checkSlotsFree(await readJournal(publisher, label), label, { name, slots })
 }
 
 /**
@@ -81,7 +81,7 @@ export async function highestSigned(
 ): Promise<number | null> {
   const prefix = `${slotOf(network, kind)} `
   let highest: number | null = null
-  for (const file of await publisher.disk.list(publisher.places.keys)) {
+  for (const file of await publisher.disk.list(publisher.paths.keys)) {
     if (!file.endsWith('.journal')) continue
     const signed = await readJournal(publisher, file.slice(0, -'.journal'.length))
     for (const slot of signed.keys()) {
@@ -102,9 +102,9 @@ function slotOf(network: Bytes, kind: SequenceKind): string {
 function checkSlotsFree(
   signed: ReadonlyMap<string, string>,
   label: string,
-  { name, places }: { readonly name: string; readonly places: readonly SigningSlot[] }
+  { name, slots }: { readonly name: string; readonly slots: readonly SigningSlot[] }
 ): void {
-  for (const { slot, text } of places) {
+  for (const { slot, text } of slots) {
     const other = signed.get(slot)
     if (other === undefined || other === name) continue
     throw new OtaError('EQUIVOCATION', `"${label}" already signed another ${text}`, {
@@ -140,5 +140,5 @@ async function readJournal(
 }
 
 function pathOf(publisher: PublisherContext, label: string): string {
-  return `${publisher.places.keys}/${label}.journal`
+  return `${publisher.paths.keys}/${label}.journal`
 }

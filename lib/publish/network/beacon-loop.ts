@@ -16,13 +16,13 @@ export const beaconEveryMs = 10 * MINUTE
 /** Random variation of the interval, so beacons do not synchronise. */
 const JITTER = 0.1
 
-export interface BeaconPorts {
+export interface BeaconDeps {
   readonly trustState: () => TrustState
   /** Stored evidence, including this key's beacons. */
-  readonly kept: () => readonly PersistedRecord[]
-  readonly say: (evidence: Evidence) => Promise<unknown>
+  readonly storedEvidence: () => readonly PersistedRecord[]
+  readonly publish: (evidence: Evidence) => Promise<unknown>
   /** Called after each beacon is published. */
-  readonly told: (evidence: Evidence) => void
+  readonly onPublished: (evidence: Evidence) => void
 }
 
 export interface BeaconOptions {
@@ -37,17 +37,17 @@ export interface BeaconOptions {
  */
 export async function runBeacon(
   publisher: PublisherContext,
-  deps: BeaconPorts,
+  deps: BeaconDeps,
   { key, everyMs, signal }: BeaconOptions
 ): Promise<void> {
   while (!signal.aborted) {
     const trustState = deps.trustState()
     requireBeaconRole(trustState, key)
-    const seenSeq = highestSeq(beaconsOf(deps.kept(), trustState.network), key.key)
+    const seenSeq = highestSeq(beaconsOf(deps.storedEvidence(), trustState.network), key.key)
     const nowMs = publisher.clock.wallMs()
     const evidence = await signBeacon(publisher, trustState, seenSeq, { key, nowMs })
-    await deps.say(evidence)
-    deps.told(evidence)
+    await deps.publish(evidence)
+    deps.onPublished(evidence)
     const share = 1 - JITTER + 2 * JITTER * publisher.random.next()
     await sleep(publisher.clock, everyMs * share, signal)
   }

@@ -9,11 +9,11 @@ export function createExportDeps(
   peer: PublisherPeer,
   authority: Authority
 ): BundleStorage {
-  const { disk, clock, places } = publisher
+  const { disk, clock, paths } = publisher
   const nowMs = (): number => clock.wallMs()
   return {
     disk,
-    home: places.home,
+    home: paths.home,
     authority,
     pool: peer.pool,
     store: peer.store,

@@ -21,7 +21,7 @@ export async function appendAnswer(
   const authority = await requireAuthority(publisher)
   const { network, type, body } = draft.statement
   const bytes = encodeStatement({ network, type, body, entries: normaliseEntries(entries) })
-  return await withPeer(context, { desk: publisher, authority, network: null }, async (peer) => {
+  return await withPeer(context, { publisher, authority, network: null }, async (peer) => {
     await authority.intake(bytes, 'sign')
     return await peer.append(bytes, 0)
   })

@@ -21,13 +21,13 @@ export class MirrorUpdater {
     context: OperationOptions,
     {
       folder,
-      desk: publisher,
-      station: peer,
+      publisher,
+      peer,
       authority
     }: {
       readonly folder: string
-      readonly desk: PublisherContext
-      readonly station: PublisherPeer
+      readonly publisher: PublisherContext
+      readonly peer: PublisherPeer
       readonly authority: Authority
     }
   ) {

@@ -66,10 +66,10 @@ export class PublisherPeer extends Resource {
     this.#authority = authority
     this.#network = network
     this.#log = log
-    const { clock, random, disk, places } = publisher
+    const { clock, random, disk, paths } = publisher
     this.store = new ReleaseStore(clock, random, log, {
       disk,
-      folder: places.store,
+      folder: paths.store,
       uploadBytesPerSecond
     })
     this.pool = new Pool(authority.trustState)
@@ -108,7 +108,7 @@ export class PublisherPeer extends Resource {
   }
 
   async #createWire(network: PublisherNetworkOptions): Promise<GossipNetwork> {
-    const { clock, random, disk, places } = this.#publisher
+    const { clock, random, disk, paths } = this.#publisher
     const { identity, ...connection } = network
     if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
       throw new OtaError('USAGE', 'this network accepts connections from members only', {
@@ -117,7 +117,7 @@ export class PublisherPeer extends Resource {
     }
     // A fixed port is part of an address that peers are configured with, so the key must persist.
     const keyPair =
-      network.port === null ? null : await openKeyPair(disk, random, `${places.home}/swarm`)
+      network.port === null ? null : await openKeyPair(disk, random, `${paths.home}/swarm`)
     return createNetwork(
       { clock, random, log: this.#log },
       { authority: this.#authority, pool: this.pool, identity, channel: null },
@@ -181,8 +181,8 @@ export async function openEvidenceStore(
   pool: Pool,
   log: Log
 ): Promise<EvidenceStore> {
-  const { disk, clock, places } = publisher
-  const path = `${places.home}/evidence`
+  const { disk, clock, paths } = publisher
+  const path = `${paths.home}/evidence`
   return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })
 }
 

@@ -17,9 +17,9 @@ export async function buildCores(
   context: OperationOptions,
   publisher: PublisherContext,
   {
-    station: peer,
+    peer,
     trustState
-  }: { readonly station: PublisherPeer; readonly trustState: TrustState },
+  }: { readonly peer: PublisherPeer; readonly trustState: TrustState },
   draft: Draft
 ): Promise<void> {
   if (draft.body.tag !== 'release') return

@@ -8,7 +8,7 @@ import { pluralize } from '../../base/format-text.ts'
 import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts'
 
 interface WithPeerOptions {
-  readonly desk: PublisherContext
+  readonly publisher: PublisherContext
   readonly authority: Authority
   /** Null stays offline. */
   readonly network: PublisherNetworkOptions | null
@@ -21,7 +21,7 @@ interface WithPeerOptions {
 /** Runs `work` with an open publisher peer and always closes it. */
 export async function withPeer<T>(
   { out }: OperationOptions,
-  { desk: publisher, authority, ...options }: WithPeerOptions,
+  { publisher, authority, ...options }: WithPeerOptions,
   work: (peer: PublisherPeer) => Promise<T>
 ): Promise<T> {
   const log: Log = (event, facts) =>
@@ -39,13 +39,13 @@ export async function withPeer<T>(
 export async function syncUntil(
   { out, signal }: OperationOptions,
   {
-    desk: publisher,
-    station: peer
-  }: { readonly desk: PublisherContext; readonly station: PublisherPeer },
-  request: { readonly what: string; readonly withinMs: number; readonly isHere: () => boolean }
+    publisher,
+    peer
+  }: { readonly publisher: PublisherContext; readonly peer: PublisherPeer },
+  request: { readonly what: string; readonly withinMs: number; readonly isDone: () => boolean }
 ): Promise<void> {
   const endMs = publisher.clock.steadyMs() + request.withinMs
-  while (!request.isHere() && publisher.clock.steadyMs() < endMs) {
+  while (!request.isDone() && publisher.clock.steadyMs() < endMs) {
     signal.throwIfAborted()
     out.progress(request.what, pluralize(peer.wire?.peers().length ?? 0, 'peer'))
     await sleep(publisher.clock, SECOND / 4, signal)

@@ -82,9 +82,9 @@ class LazyTreeStore {
     into: string,
     signal: AbortSignal
   ): Promise<TreeOnDisk | MissingTree['why']> {
-    const { disk, places } = this.#publisher
+    const { disk, paths } = this.#publisher
     if (this.#isLocked) return 'locked'
-    if ((await disk.stat(`${places.store}/cores`)) === null) return 'gone'
+    if ((await disk.stat(`${paths.store}/cores`)) === null) return 'gone'
     const store = await this.#open()
     if (store === null) return 'locked'
     if (!(await store.hasWhole(artifact.tree))) return 'gone'
@@ -98,10 +98,10 @@ class LazyTreeStore {
 
   async #open(): Promise<ReleaseStore | null> {
     if (this.#store !== null) return this.#store
-    const { clock, random, disk, places } = this.#publisher
+    const { clock, random, disk, paths } = this.#publisher
     // Imported lazily to avoid loading hypercore unless needed.
     const { ReleaseStore: Opened } = await import('../../feed/release-store.ts')
-    const store = new Opened(clock, random, noop, { disk, folder: places.store })
+    const store = new Opened(clock, random, noop, { disk, folder: paths.store })
     try {
       await store.ready()
     } catch (error) {

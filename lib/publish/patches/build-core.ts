@@ -46,11 +46,11 @@ export async function makePatchCore(
   request: PatchCoreRequest,
   options: MakeOptions
 ): Promise<PatchCoreResult> {
-  const { disk, places } = publisher
+  const { disk, paths } = publisher
   const { folder, platform, pack, bases, memoryBytes } = request
   const { signal } = options
   await removeAbandonedWorkFolders(publisher)
-  await disk.makeFolder(places.packs, 0o700)
+  await disk.makeFolder(paths.packs, 0o700)
   return await withWorkFolder(publisher, async (work) => {
     const output = `${work}/patches`
     const { trees, missing } = await findBaseTrees(publisher, bases, { scratch: work, signal })

@@ -10,8 +10,8 @@ import type { PublisherContext } from '../context.ts'
 /** Cached patch cores per platform. */
 const CORES_KEPT = 10
 
-export function patchFile({ places }: PublisherContext, key: Bytes): string {
-  return `${places.packs}/${toZ32(key)}.patches`
+export function patchFile({ paths }: PublisherContext, key: Bytes): string {
+  return `${paths.packs}/${toZ32(key)}.patches`
 }
 
 /** Returns the cached blocks, or null if they are unavailable. */
@@ -67,8 +67,8 @@ interface LedgerEntry {
 }
 
 /** Lists cached cores, oldest first. */
-async function readLedger({ disk, places }: PublisherContext): Promise<readonly LedgerEntry[]> {
-  const bytes = await disk.read(`${places.packs}/patches`)
+async function readLedger({ disk, paths }: PublisherContext): Promise<readonly LedgerEntry[]> {
+  const bytes = await disk.read(`${paths.packs}/patches`)
   const lines = bytes === null ? [] : toText(bytes).split('\n')
   return lines.flatMap((line) => {
     const [platform, name] = line.split(' ')
@@ -77,18 +77,18 @@ async function readLedger({ disk, places }: PublisherContext): Promise<readonly 
 }
 
 async function writeLedger(
-  { disk, places }: PublisherContext,
+  { disk, paths }: PublisherContext,
   lines: readonly LedgerEntry[]
 ): Promise<void> {
   const text = lines.map(({ platform, name }) => `${platform} ${name}\n`).join('')
-  await disk.writeDurable(`${places.packs}/patches`, fromText(text))
+  await disk.writeDurable(`${paths.packs}/patches`, fromText(text))
 }
 
-async function removeFiles({ disk, places }: PublisherContext, name: string): Promise<void> {
-  await disk.remove(`${places.packs}/${name}.patches`)
-  await disk.remove(`${places.packs}/${name}.index`)
+async function removeFiles({ disk, paths }: PublisherContext, name: string): Promise<void> {
+  await disk.remove(`${paths.packs}/${name}.patches`)
+  await disk.remove(`${paths.packs}/${name}.index`)
 }
 
-function indexFile({ places }: PublisherContext, key: Bytes): string {
-  return `${places.packs}/${toZ32(key)}.index`
+function indexFile({ paths }: PublisherContext, key: Bytes): string {
+  return `${paths.packs}/${toZ32(key)}.index`
 }

@@ -125,12 +125,12 @@ export function withReadCache<T extends object>(codec: Codec<T>): Codec<T> {
 export function refine<T>(codec: Codec<T>, check: (value: T, fail: Fail) => void): Codec<T> {
   return {
     write(writer, value) {
-      check(value, writer.refuse)
+      check(value, writer.reject)
       codec.write(writer, value)
     },
     read(reader) {
       const value = codec.read(reader)
-      check(value, reader.refuse)
+      check(value, reader.reject)
       return value
     }
   }

@@ -16,7 +16,7 @@ export class Reader {
   readonly #bytes: Bytes
   readonly #path: (string | number)[] = []
   /** `fail` bound to this reader, for passing to validators. */
-  readonly refuse = (code: Code, reason: string): never => this.fail(code, reason)
+  readonly reject = (code: Code, reason: string): never => this.fail(code, reason)
 
   /** `what` names the record in errors. */
   constructor(bytes: Bytes, what: string) {

@@ -17,7 +17,7 @@ export class Writer {
   readonly #state: State
 
   /** `fail` bound to this writer, for passing to validators. */
-  readonly refuse = (code: Code, reason: string): never => this.fail(code, reason)
+  readonly reject = (code: Code, reason: string): never => this.fail(code, reason)
 
   /** `what` names the record in errors; `size` is the initial capacity. */
   constructor(what: string, size = 256) {

@@ -27,7 +27,7 @@ export interface Voter {
   readonly trustState: TrustState
   readonly pool: Pick<PoolView, 'seatOf' | 'votes'>
   readonly nodeKey: Bytes
-  readonly said: readonly Evidence[]
+  readonly ownEvidence: readonly Evidence[]
   readonly nowMs: number
 }
 
@@ -41,7 +41,7 @@ export function draftVote(
   voter: Voter,
   { release, choice, reason }: VoteRequest
 ): EvidenceDraft | null {
-  const { trustState, pool, nodeKey, said: published, nowMs } = voter
+  const { trustState, pool, nodeKey, ownEvidence: published, nowMs } = voter
   const releaseName = `release ${toShortZ32(release)}`
   const rollout = rolloutsOf(trustState).get(toHex(release))
   if (rollout === undefined) {

@@ -19,7 +19,7 @@ import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
  * release, the live rollout, catching up with a completed release.
  */
 export function chooseAction(state: DecisionState): ChosenAction {
-  const { draft: builder, releases, live, alarm: wakeup } = state
+  const { builder, releases, live, wakeup } = state
   const undo = chooseRollback(state)
   if (undo !== null) return { act: undo, about: null, conditions: () => [] }
   const { input } = builder
@@ -36,8 +36,8 @@ export function chooseAction(state: DecisionState): ChosenAction {
   const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
   if (late !== undefined && late !== live) {
     const run = builder.getRun(late.hex)
-    const turn = lateTurn({ input, facts: late, alarm: wakeup }, run)
-    const catchUp = actionForRelease(state, late, { way: 'catch-up', turn })
+    const turn = lateTurn({ input, facts: late, wakeup }, run)
+    const catchUp = actionForRelease(state, late, { mode: 'catch-up', turn })
     if (catchUp.act.tag !== 'wait' || (liveAction === null && manual === null)) return catchUp
   }
   return manual ?? liveAction ?? waitOnNewest(state)
@@ -49,7 +49,7 @@ export function chooseAction(state: DecisionState): ChosenAction {
  * queued behind the first one.
  */
 function chooseManual(state: DecisionState): ChosenAction | null {
-  const { draft: builder, releases, live } = state
+  const { builder, releases, live } = state
   const { input } = builder
   const facts = releases.findLast(
     (candidate) =>
@@ -58,14 +58,14 @@ function chooseManual(state: DecisionState): ChosenAction | null {
       isNewer(input, candidate) &&
       !['halted', 'ended'].includes(rolloutStatus(input, candidate))
   )
-  return facts === undefined ? null : actionForRelease(state, facts, { way: 'by-hand', turn: null })
+  return facts === undefined ? null : actionForRelease(state, facts, { mode: 'by-hand', turn: null })
 }
 
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
 function chooseRollback({
-  draft: builder,
+  builder,
   releases,
-  alarm: wakeup
+  wakeup
 }: DecisionState): RolloutAction | null {
   const { input } = builder
   const { running, previous } = input.node
@@ -75,7 +75,7 @@ function chooseRollback({
   const { policy } = facts.rollout
   const run = builder.getRun(facts.hex)
   const abortedMs = input.memory.aborted[facts.hex]
-  const context = { input, facts, alarm: wakeup }
+  const context = { input, facts, wakeup }
   const isHalt =
     run?.phase === 'halted' &&
     run.resume === facts.rollout.resume &&
@@ -94,7 +94,7 @@ function chooseRollback({
  * only. A braked, paused, disputed or below-floor release is skipped if there is another (S46).
  */
 function chooseFirstInstall(state: DecisionState): ChosenAction {
-  const { draft: builder, releases } = state
+  const { builder, releases } = state
   const { input } = builder
   const candidates = releases.filter(
     (facts) =>
@@ -113,11 +113,11 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
     completed.findLast(isAllowed) ?? others.findLast(isAllowed) ?? completed.at(-1) ?? others.at(-1)
   return facts === undefined
     ? waitOnNewest(state)
-    : actionForRelease(state, facts, { way: 'first', turn: null })
+    : actionForRelease(state, facts, { mode: 'first', turn: null })
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
-function lateTurn({ facts, input, alarm: wakeup }: RolloutContext, run: Run | null): Turn {
+function lateTurn({ facts, input, wakeup }: RolloutContext, run: Run | null): Turn {
   const { lottery, policy, bands } = facts.rollout
   const last = bands.list[bands.list.length - 1]
   const windowMs = ((last?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
@@ -138,10 +138,10 @@ function lateTurn({ facts, input, alarm: wakeup }: RolloutContext, run: Run | nu
 
 /** Waits, and explains why with the conditions of the newest release. */
 function waitOnNewest({
-  draft: builder,
+  builder,
   releases,
   live,
-  alarm: wakeup
+  wakeup
 }: DecisionState): ChosenAction {
   const facts = releases[releases.length - 1]
   const act: RolloutAction = { tag: 'wait', untilMs: null }
@@ -150,9 +150,9 @@ function waitOnNewest({
   const behind =
     live !== null && live !== facts ? describeQueueWait(live.known, memory, nowMs) : null
   const run = builder.getRun(facts.hex)
-  const context = { input: builder.input, facts, alarm: wakeup }
+  const context = { input: builder.input, facts, wakeup }
   const conditions = once(() =>
-    listConditions(evaluateConditions(context, { way: 'live', run, turn: null, behind }))
+    listConditions(evaluateConditions(context, { mode: 'live', run, turn: null, behind }))
   )
   return { act, about: facts.id, conditions }
 }

@@ -32,7 +32,7 @@ import { canMigrateSchema, checkUpgradePath } from './upgrade-path.ts'
 export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand'
 
 export interface ConditionQuery {
-  readonly way: InstallMode
+  readonly mode: InstallMode
   readonly run: Run | null
   readonly turn: Turn | null
   /** Describes the rollout that the release is queued behind. */
@@ -54,7 +54,7 @@ export function evaluateConditions(
   return {
     ...authorityConditions(context, query),
     ...eligibilityConditions(context),
-    ...evaluateOperatorConditions(context, query.way === 'first'),
+    ...evaluateOperatorConditions(context, query.mode === 'first'),
     weight: weightCondition(context, query),
     tier: result(true, `tier ${context.input.self.tier}`),
     ...fleetConditions(context, query)
@@ -80,7 +80,7 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
   const { input, facts } = context
   const { network, node } = input
   const { drawers } = facts.known.body
-  const first = query.way === 'first'
+  const first = query.mode === 'first'
   const checks = runAuthorityChecks(authorityCheckInput(input), facts, {
     first,
     halted: isHalted(context)
@@ -126,7 +126,7 @@ function isHalted({ input, facts }: RolloutContext): boolean {
 /** A `fleet` quarantine ends with a resume. An `own` one blocks unless the plan grants a retry. */
 function isBlocking(
   entry: RolloutContext['input']['node']['quarantine'][number],
-  { input, facts, alarm: wakeup }: RolloutContext,
+  { input, facts, wakeup }: RolloutContext,
   { run }: ConditionQuery
 ): boolean {
   if (!equal(entry.release, facts.id)) return false
@@ -156,7 +156,7 @@ export function awaitsRetry(run: Run): boolean {
 /** Heavy nodes may have to wait, so that a small stage never exposes much of the fleet's weight. */
 function weightCondition(
   context: RolloutContext,
-  { way: mode, run }: ConditionQuery
+  { mode, run }: ConditionQuery
 ): Omit<Condition, 'id'> {
   const weight = context.input.pool.seatOf(context.input.self.nodeKey)?.weight ?? 1
   const from = mode === 'live' && run !== null ? stageByWeight(context) : 0
@@ -213,7 +213,7 @@ function requiredText({ who }: Policy, supportsProtocol: boolean): string {
  * A release waits until the eras it requires are active. A trial must not span the start of an era,
  * because a failure could then be caused by either (S82).
  */
-function eraCondition({ input, facts, alarm: wakeup }: RolloutContext): Omit<Condition, 'id'> {
+function eraCondition({ input, facts, wakeup }: RolloutContext): Omit<Condition, 'id'> {
   const { who, time } = facts.rollout.policy
   const active = input.self.eras?.active ?? []
   const nextMs = input.self.eras?.nextMs ?? null
@@ -226,7 +226,7 @@ function eraCondition({ input, facts, alarm: wakeup }: RolloutContext): Omit<Con
 
 function fleetConditions(
   context: RolloutContext,
-  { way: mode, run, turn }: ConditionQuery
+  { mode, run, turn }: ConditionQuery
 ): ConditionResults {
   const { input, facts } = context
   // The tree is also present if the release is being installed or is running.

@@ -39,28 +39,28 @@ export function decide(input: DecideInput): Decision {
   builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
   builder.recordAborts(releases)
   const live = findLiveRelease(builder.input, releases)
-  const context = live === null ? null : { input: builder.input, facts: live, alarm: wakeup }
+  const context = live === null ? null : { input: builder.input, facts: live, wakeup }
   if (context !== null) stepLive(context, builder)
   recordCompletions(builder, releases)
   const open = live !== null && rolloutStatus(builder.input, live) === 'open' ? live : null
   // Publish nothing with a skewed clock: peers would reject it and its ages are wrong (S47).
   if (!isClockOff(input.network.clockSkewMs)) {
     for (const facts of releases)
-      queueEvidence({ input: builder.input, facts, alarm: wakeup }, builder)
+      queueEvidence({ input: builder.input, facts, wakeup }, builder)
     const newest = releases[releases.length - 1] ?? null
-    const census = takeCensus(builder.input, open, { alarm: wakeup, newest })
+    const census = takeCensus(builder.input, open, { wakeup, newest })
     builder.setCensus(census.memory)
-    builder.addEvidence(census.say)
-    const eraSignal = takeEraCensus(builder.input, { alarm: wakeup, newest })
+    builder.addEvidence(census.evidence)
+    const eraSignal = takeEraCensus(builder.input, { wakeup, newest })
     builder.setEraSignal(eraSignal.memory)
-    builder.addEvidence(eraSignal.say)
+    builder.addEvidence(eraSignal.evidence)
   }
-  const chosen = chooseAction({ draft: builder, releases, live: open, alarm: wakeup })
+  const chosen = chooseAction({ builder, releases, live: open, wakeup })
   const statuses = releases.map((facts) => rolloutStatus(builder.input, facts))
   const queued = queuedBehind(builder.input, releases, open)
   const view = once(() =>
     buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), {
-      alarm: wakeup,
+      wakeup,
       queued
     })
   )
@@ -71,7 +71,7 @@ export function decide(input: DecideInput): Decision {
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
     completed: idsOf(releases.filter((_, i) => statuses[i] === 'completed')),
-    say: builder.evidence,
+    evidence: builder.evidence,
     about: chosen.about,
     // Computed lazily, because they are only needed for display.
     get conditions() {
@@ -144,9 +144,9 @@ function queueEvidence(context: RolloutContext, builder: DecisionBuilder): void 
   const stored = builder.getRun(context.facts.hex)
   if (stored === null || stored.resume !== context.facts.rollout.resume) return
   const shadowed = reportShadow(context, stored)
-  builder.addEvidence(shadowed.say)
+  builder.addEvidence(shadowed.evidence)
   const outcomes = reportOutcomes(context, shadowed.run)
   const verdicts = reportVerdict(context, outcomes.run)
-  builder.addEvidence([...outcomes.say, ...verdicts.say])
+  builder.addEvidence([...outcomes.evidence, ...verdicts.evidence])
   builder.setRun(context.facts.hex, verdicts.run)
 }

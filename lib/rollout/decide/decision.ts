@@ -110,7 +110,7 @@ export interface Decision {
   /** Releases whose rollout is completed in the fleet. */
   readonly completed: readonly Bytes[]
   /** Evidence to sign, add to the local pool and publish. `memory` prevents duplicates. */
-  readonly say: readonly EvidenceDraft[]
+  readonly evidence: readonly EvidenceDraft[]
   /** The release that `conditions` describes, or null. */
   readonly about: Bytes | null
   /** Computed on first access from the live pool, so read it before the next event. */

@@ -63,7 +63,7 @@ export interface SelfFacts {
   readonly daemon?: string
   /** The operator's minimum number of attesting organisations. Defaults to 0. */
   readonly attest?: number
-  readonly wishes?: OperatorPolicy
+  readonly operatorPolicy?: OperatorPolicy
   /** Hours since the last census at which the node was online. Defaults to 0. */
   readonly absentFor?: number
   /** Absent if no era is known. */

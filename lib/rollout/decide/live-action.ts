@@ -15,43 +15,43 @@ import type { OwnEnrolment, Run } from './memory.ts'
 
 /** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
 export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
-  const { draft: builder, alarm: wakeup } = state
-  const context = { input: builder.input, facts, alarm: wakeup }
+  const { builder, wakeup } = state
+  const context = { input: builder.input, facts, wakeup }
   const run = builder.getRun(facts.hex)
   const { running } = builder.input.node
   if (run === null) return null
   const position = rolloutPosition(context)
   if (running !== null && equal(running, facts.id)) {
-    enrolRunning(context, builder, { run, standing: position })
+    enrolRunning(context, builder, { run, position })
     return null
   }
   const turn = evaluateTurn(context, run, position)
   if (isShadowTurn(context, run, position)) {
-    return actionForRelease(state, facts, { way: 'live', turn, shadows: true })
+    return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
   }
-  const chosen = actionForRelease(state, facts, { way: 'live', turn })
+  const chosen = actionForRelease(state, facts, { mode: 'live', turn })
   if (chosen.act.tag === 'upgrade') {
     const stage = position.stage ?? run.stage
     const counted = turn.counted && !isTreated(run) && !isExcludedFromArms(context)
     const enrolled = counted
-      ? enrol(context, run, { arm: 'treated', stage, standing: position })
-      : { run: isTreated(run) ? run : enrolSilently(run, stage, builder.input.nowMs), say: [] }
+      ? enrol(context, run, { arm: 'treated', stage, position })
+      : { run: isTreated(run) ? run : enrolSilently(run, stage, builder.input.nowMs), evidence: [] }
     builder.setRun(facts.hex, enrolled.run)
-    builder.addEvidence(enrolled.say)
+    builder.addEvidence(enrolled.evidence)
     return chosen
   }
   // A node that is ineligible for treatment must not be a control either.
   const isEligible = () => {
-    const results = chosen.answers()
+    const results = chosen.results()
     return eligibilityConditions.every((id) => results[id]?.ok === true)
   }
   const isDue = isControlDue(context, run, position.stage)
   let updated = run
   if (isDue && !isClockOff(builder.input.network.clockSkewMs) && isEligible()) {
-    const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, standing: position })
+    const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, position })
     updated = enrolled.run
     builder.setRun(facts.hex, updated)
-    builder.addEvidence(enrolled.say)
+    builder.addEvidence(enrolled.evidence)
   }
   // The host runs one operation at a time, and a pending download goes first.
   const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
@@ -62,7 +62,7 @@ export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): Cho
 function enrolRunning(
   context: RolloutContext,
   builder: DecisionBuilder,
-  { run, standing: position }: { readonly run: Run; readonly standing: RolloutPosition }
+  { run, position }: { readonly run: Run; readonly position: RolloutPosition }
 ): void {
   const { facts, input } = context
   const { treatment } = input.node
@@ -73,9 +73,9 @@ function enrolRunning(
   if (run.phase !== 'filling' || run.stage < 1) return
   const stage = facts.rollout.bands.small ? 1 : position.stage
   if (stage === null || isInQuietPeriod(context, run)) return
-  const enrolled = enrol(context, run, { arm: 'treated', stage, standing: position })
+  const enrolled = enrol(context, run, { arm: 'treated', stage, position })
   builder.setRun(facts.hex, enrolled.run)
-  builder.addEvidence(enrolled.say)
+  builder.addEvidence(enrolled.evidence)
 }
 
 function isTreated(run: Run): boolean {
@@ -98,7 +98,7 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 
 /** Controls enrol after the same kind of jitter delay as treated nodes. */
 function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
-  const { facts, input, alarm: wakeup } = context
+  const { facts, input, wakeup } = context
   if (facts.rollout.bands.small || run.away || run.solo || isExcludedFromArms(context)) return false
   if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false

@@ -35,7 +35,7 @@ export function evaluateOperatorConditions(context: RolloutContext, first: boole
   const { input, facts } = context
   const { self } = input
   const { how } = facts.rollout.policy
-  const operator = self.wishes ?? defaultOperatorPolicy
+  const operator = self.operatorPolicy ?? defaultOperatorPolicy
   const isApplied = includesId(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
   const levelIndex = Math.min(levels.indexOf(self.level), levels.indexOf(how.level))
   const level = levels[levelIndex] ?? 'notify'
@@ -90,7 +90,7 @@ export function findOperatorBlock(input: DecideInput, release: Bytes): Condition
     equal(id, release)
   )
   if (facts === undefined) return null
-  return firstOperatorBlock({ input, facts, alarm: new NextWakeup(input.nowMs) })
+  return firstOperatorBlock({ input, facts, wakeup: new NextWakeup(input.nowMs) })
 }
 
 /** Like `findOperatorBlock`, for a release that is already resolved. */
@@ -117,7 +117,7 @@ export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
     : releases.find(({ id }) => equal(id, release))
   if (!facts) return false
   const { how, time } = facts.rollout.policy
-  const { windows } = self.wishes ?? defaultOperatorPolicy
+  const { windows } = self.operatorPolicy ?? defaultOperatorPolicy
   const isApplied = includesId(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
   return isApplied || how.urgent || time.windows.length + windows.length > 0
 }
@@ -126,7 +126,7 @@ export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
 export function isCandidateRelease(input: DecideInput, facts: ReleaseFacts): boolean {
   const { self } = input
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
-  const { unfit } = self.wishes ?? defaultOperatorPolicy
+  const { unfit } = self.operatorPolicy ?? defaultOperatorPolicy
   return (
     !isPinned &&
     !includesId(facts.id, self.skipped) &&
@@ -149,7 +149,7 @@ export function matchesSelector(input: DecideInput, { rollout }: ReleaseFacts): 
 
 /** The unmet requirement found when the release was unpacked, or null. */
 export function unmetRequirement({ input, facts }: RolloutContext): string | null {
-  const { unfit } = input.self.wishes ?? defaultOperatorPolicy
+  const { unfit } = input.self.operatorPolicy ?? defaultOperatorPolicy
   return unfit.find(({ release }) => equal(release, facts.id))?.text ?? null
 }
 
@@ -158,9 +158,9 @@ export function unmetRequirement({ input, facts }: RolloutContext): string | nul
  * restarts, and counts from when the stage (or else the release) was first seen.
  */
 export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolean {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { self } = input
-  const operator = self.wishes ?? defaultOperatorPolicy
+  const operator = self.operatorPolicy ?? defaultOperatorPolicy
   const { jitterMs: maxMs } = operator
   if (maxMs === 0 || run === null || includesId(facts.id, self.appliedNow ?? [])) return true
   if (isExpedited(facts, operator)) return true
@@ -172,7 +172,7 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
 
 /** The release's and the operator's windows must both be open. An empty list is always open. */
 function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: boolean): Result {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { how, time } = facts.rollout.policy
   const isSkipped = includesId(facts.id, operator.skipWindow)
   // Operators can always skip their own windows, but the release's only if its policy allows.

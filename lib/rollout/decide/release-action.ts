@@ -21,10 +21,10 @@ import { isNewer, rolloutStatus } from './release-queue.ts'
 
 /** The decision so far and the channel's releases. */
 export interface DecisionState {
-  readonly draft: DecisionBuilder
+  readonly builder: DecisionBuilder
   readonly releases: readonly ReleaseFacts[]
   readonly live: ReleaseFacts | null
-  readonly alarm: NextWakeup
+  readonly wakeup: NextWakeup
 }
 
 export interface ChosenAction {
@@ -36,28 +36,28 @@ export interface ChosenAction {
 
 /** An action together with the condition results it is based on. */
 export interface ReleaseAction extends ChosenAction {
-  readonly answers: () => ConditionResults
+  readonly results: () => ConditionResults
 }
 
 /** Returns the next action for a release: fetch, shadow, upgrade or wait. */
 export function actionForRelease(
-  { draft: builder, alarm: wakeup }: DecisionState,
+  { builder, wakeup }: DecisionState,
   facts: ReleaseFacts,
   options: {
-    readonly way: InstallMode
+    readonly mode: InstallMode
     readonly turn: Turn | null
     /** It is this node's turn to run a shadow, before any node cuts over. */
     readonly shadows?: boolean
   }
 ): ReleaseAction {
-  const { way: mode, turn, shadows = false } = options
+  const { mode, turn, shadows = false } = options
   const { input } = builder
   const run = builder.getRun(facts.hex)
-  const context = { input, facts, alarm: wakeup }
-  const results = once(() => evaluateConditions(context, { way: mode, run, turn, behind: null }))
+  const context = { input, facts, wakeup }
+  const results = once(() => evaluateConditions(context, { mode, run, turn, behind: null }))
   const conditions = once(() => listConditions(results()))
   const act: RolloutAction = { tag: 'wait', untilMs: null }
-  const wait: ReleaseAction = { about: facts.id, answers: results, conditions, act }
+  const wait: ReleaseAction = { about: facts.id, results, conditions, act }
   const { busy, staged } = input.node
   const isTurn = shadows || turn === null || (turn.place && turn.shadow && turn.jitter)
   if (busy !== null) return wait
@@ -112,7 +112,7 @@ const ignoredForFetch = [
   'window'
 ] as const
 
-function shouldPrefetch({ input, facts, alarm: wakeup }: RolloutContext, run: Run | null): boolean {
+function shouldPrefetch({ input, facts, wakeup }: RolloutContext, run: Run | null): boolean {
   // Only one tree is staged at a time. If it is a completed release still waiting out its delay, a
   // prefetch would make the two releases evict each other repeatedly.
   const staged = channelReleases(input.trustState, input.self.channel).find(

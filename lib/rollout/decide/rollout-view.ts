@@ -10,7 +10,7 @@ import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 
 interface ViewOptions {
-  readonly alarm: NextWakeup
+  readonly wakeup: NextWakeup
   readonly queued: readonly ReleaseFacts[]
 }
 
@@ -18,7 +18,7 @@ interface ViewOptions {
 export function buildRolloutView(
   input: DecideInput,
   live: ReleaseFacts | null,
-  { alarm: wakeup, queued }: ViewOptions
+  { wakeup, queued }: ViewOptions
 ): RolloutView {
   const members = input.pool.members(input.nowMs).length
   const run = live === null ? undefined : input.memory.runs[live.hex]
@@ -47,7 +47,7 @@ export function buildRolloutView(
     members,
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
-    reasons: blockingReasons(input, live, { run, alarm: wakeup }),
+    reasons: blockingReasons(input, live, { run, wakeup }),
     queued: queued.map(({ id }) => id)
   }
 }
@@ -55,9 +55,9 @@ export function buildRolloutView(
 function blockingReasons(
   input: DecideInput,
   facts: ReleaseFacts,
-  { run, alarm: wakeup }: { readonly run: Run; readonly alarm: NextWakeup }
+  { run, wakeup }: { readonly run: Run; readonly wakeup: NextWakeup }
 ): readonly string[] {
-  const context = { input, facts, alarm: wakeup }
+  const context = { input, facts, wakeup }
   if (facts.rollout.bands.small) return smallReasons(context, smallPlanProgress(context, run))
   const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'

@@ -12,7 +12,7 @@ const signalAfterStartMs = 7 * DAY
 
 /** The fleet's support for an era's date, according to the local pool. */
 export function eraBacking(
-  pool: Pick<Pool, 'eraHeard' | 'seatOf'>,
+  pool: Pick<Pool, 'eraCensus' | 'seatOf'>,
   plan: EraPlan,
   nowMs: number
 ): Backing {

@@ -41,10 +41,10 @@ export interface Readiness {
 
 /** Collects the pool's era reports and attaches each node's weight. */
 export function collectEraReports(
-  pool: Pick<Pool, 'eraHeard' | 'seatOf'>,
+  pool: Pick<Pool, 'eraCensus' | 'seatOf'>,
   nowMs: number
 ): EraReports {
-  const { now, hours, nodes } = pool.eraHeard(nowMs)
+  const { now, hours, nodes } = pool.eraCensus(nowMs)
   const reports = (members: readonly CensusMember[]): readonly EraReport[] =>
     members.map(({ key, eraBits }) => ({ bits: eraBits, weight: pool.seatOf(key)?.weight ?? 1 }))
   return { now: reports(now), hours: hours.map(reports), nodes }

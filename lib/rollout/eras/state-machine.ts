@@ -73,7 +73,7 @@ export function stepEras(input: EraInput): EraStep {
     ...memory.eras.map(({ plan }) => plan.name)
   ])
   const results = [...names].map((name) => evaluateEra(name, input))
-  const stored = results.map((era) => era.kept).toSorted(compareEraStart)
+  const stored = results.map((era) => era.stored).toSorted(compareEraStart)
   const isSame =
     stored.length === memory.eras.length && stored.every((era, index) => era === memory.eras[index])
   const eras = results.map((era) => era.state).toSorted(compareEraStart)
@@ -95,7 +95,7 @@ const pendingPhases: ReadonlySet<EraPhase> = new Set([
   'postponed'
 ])
 
-function evaluateEra(name: string, input: EraInput): { kept: StoredEra; state: EraState } {
+function evaluateEra(name: string, input: EraInput): { stored: StoredEra; state: EraState } {
   const previous = input.memory.eras.find(({ plan }) => plan.name === name) ?? null
   if (previous !== null && previous.begunMs !== null) return withPhase(previous, 'active')
   const signed = input.plans?.find((plan) => plan.name === name) ?? null
@@ -114,7 +114,7 @@ function evaluateDated(
   stored: StoredEra,
   date: EraDate,
   input: EraInput
-): { kept: StoredEra; state: EraState } {
+): { stored: StoredEra; state: EraState } {
   const { plan } = stored
   const signals = needsLockIn(plan)
   const { nowMs } = input
@@ -145,9 +145,9 @@ function withPhase(
   stored: StoredEra,
   phase: EraPhase,
   waitsForClock = false
-): { kept: StoredEra; state: EraState } {
+): { stored: StoredEra; state: EraState } {
   const { plan, begunMs } = stored
-  return { kept: stored, state: { plan, phase, begunMs, waitsForClock } }
+  return { stored, state: { plan, phase, begunMs, waitsForClock } }
 }
 
 /** Compares content too, because conflicting statements can share a name and sequence number. */

@@ -43,11 +43,11 @@ const delayMsMax = MINUTE
 export function takeCensus(
   input: DecideInput,
   open: ReleaseFacts | null,
-  options: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
-): { readonly memory: CensusMemory | null; readonly say: readonly EvidenceDraft[] } {
+  options: { readonly wakeup: NextWakeup; readonly newest: ReleaseFacts | null }
+): { readonly memory: CensusMemory | null; readonly evidence: readonly EvidenceDraft[] } {
   const { nowMs, memory, self, trustState } = input
-  if (!self.member) return { memory: memory.census, say: [] }
-  const { alarm: wakeup, newest } = options
+  if (!self.member) return { memory: memory.census, evidence: [] }
+  const { wakeup, newest } = options
   const anchor = open?.id ?? trustState.network
   const name = open?.hex ?? toHex(anchor)
   const interval = censusInterval(nowMs)
@@ -71,13 +71,13 @@ export function takeCensus(
       }
   // Wait until this node's membership is known; the entry would not count without it.
   const isReady = wakeup.reached(due.dueMs) && input.pool.seatOf(self.nodeKey) !== null
-  if (due.said || !isReady) return { memory: due, say: [] }
+  if (due.said || !isReady) return { memory: due, evidence: [] }
   // Small fleets are counted in full, including nodes that have just returned.
   const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
-  if (isQuiet) return { memory: due, say: [] }
+  if (isQuiet) return { memory: due, evidence: [] }
   const sampled = isSampled(input, anchor, { interval, newest })
   const updated = { ...due, said: true, told: [...due.told, due.anchor] }
-  return { memory: updated, say: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : [] }
+  return { memory: updated, evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : [] }
 }
 
 /**
@@ -87,13 +87,13 @@ export function takeCensus(
  */
 export function takeEraCensus(
   input: DecideInput,
-  { alarm: wakeup, newest }: { readonly alarm: NextWakeup; readonly newest: ReleaseFacts | null }
-): { readonly memory: EraSignalMemory | null; readonly say: readonly EvidenceDraft[] } {
+  { wakeup, newest }: { readonly wakeup: NextWakeup; readonly newest: ReleaseFacts | null }
+): { readonly memory: EraSignalMemory | null; readonly evidence: readonly EvidenceDraft[] } {
   const { nowMs, memory, self, trustState, pool } = input
   const stored = memory.eraWord ?? null
-  if (!self.member || self.eras?.ahead !== true) return { memory: null, say: [] }
+  if (!self.member || self.eras?.ahead !== true) return { memory: null, evidence: [] }
   const seat = pool.seatOf(self.nodeKey)
-  if (seat === null) return { memory: stored, say: [] }
+  if (seat === null) return { memory: stored, evidence: [] }
   const anchor = eraAnchor(input, seat.issuedMs)
   const interval = censusInterval(nowMs, tenMinutes)
   wakeup.reached((interval + 1) * tenMinutes.everyMs)
@@ -104,11 +104,11 @@ export function takeEraCensus(
   const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, { interval, windowMs })
   const isReported = reported.includes(name)
   if (isReported || !wakeup.reached(dueMs)) {
-    return { memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported }, say: [] }
+    return { memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported }, evidence: [] }
   }
   const sampled = isSampled(input, trustState.network, { interval, newest })
   const after = { anchor: name, interval, dueMs, told: [...reported, name] }
-  return { memory: after, say: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : [] }
+  return { memory: after, evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : [] }
 }
 
 /** The running release if this node may submit evidence about it, otherwise the network id. */

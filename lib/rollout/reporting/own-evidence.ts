@@ -16,13 +16,13 @@ import type { OwnEnrolment, Run } from '../decide/memory.ts'
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
 export interface EvidenceUpdate {
   readonly run: Run
-  readonly say: readonly EvidenceDraft[]
+  readonly evidence: readonly EvidenceDraft[]
 }
 
 export interface EnrolmentRequest {
   readonly arm: Arm
   readonly stage: number
-  readonly standing: RolloutPosition
+  readonly position: RolloutPosition
 }
 
 /**
@@ -32,12 +32,12 @@ export interface EnrolmentRequest {
 export function enrol(
   context: RolloutContext,
   run: Run,
-  { arm, stage, standing: position }: EnrolmentRequest
+  { arm, stage, position }: EnrolmentRequest
 ): EvidenceUpdate {
   const { input } = context
-  if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, say: [] }
+  if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, evidence: [] }
   const { stratum } = position
-  const role = reporterRole(context, { arm, stage, standing: position })
+  const role = reporterRole(context, { arm, stage, position })
   const publishes = role === 'reporter'
   const dataMask = baselineMask(context)
   const isRestarted = arm === 'control' && role !== 'none' && restartsControls(context)
@@ -54,7 +54,7 @@ export function enrol(
   }
   const enrolled = role === 'reserve' ? { ...base, reserve: true } : base
   const evidence = publishes ? [draftEnrolment(context, enrolled)] : []
-  return { run: { ...run, mine: [...run.mine, enrolled] }, say: evidence }
+  return { run: { ...run, mine: [...run.mine, enrolled] }, evidence }
 }
 
 /** Bit mask of the policy's metrics for which this node has a baseline. */
@@ -107,7 +107,7 @@ function reporterRole(
   context: RolloutContext,
   options: EnrolmentRequest
 ): 'reporter' | 'reserve' | 'none' {
-  const { arm, stage, standing: position } = options
+  const { arm, stage, position } = options
   const { facts, input } = context
   const band = facts.rollout.bands.list[stage - 1]
   if (band === undefined || !mayReport(context, options)) return 'none'
@@ -122,7 +122,7 @@ function reporterRole(
 
 function mayReport(
   context: RolloutContext,
-  { arm, stage, standing: position }: EnrolmentRequest
+  { arm, stage, position }: EnrolmentRequest
 ): boolean {
   const { input, facts } = context
   const { rollout } = facts
@@ -142,7 +142,7 @@ function mayReport(
 export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdate {
   const isQuiet = ({ over, reserve, speaks: publishes }: OwnEnrolment) =>
     over && (reserve !== true || publishes || run.calledUp !== true)
-  if (run.mine.every(isQuiet)) return { run, say: [] }
+  if (run.mine.every(isQuiet)) return { run, evidence: [] }
   let next = run
   const evidence: EvidenceDraft[] = []
   run.mine.forEach((enrolled, i) => {
@@ -152,9 +152,9 @@ export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdat
     const called = callUp(context, next, current)
     if (called !== null) next = applyUpdate(next, i, called)
     // Reserve reporters record outcomes without publishing them.
-    evidence.push(...(called?.say ?? (current.speaks ? (update?.say ?? []) : [])))
+    evidence.push(...(called?.evidence ?? (current.speaks ? (update?.evidence ?? []) : [])))
   })
-  return { run: next, say: evidence }
+  return { run: next, evidence }
 }
 
 function nextOutcome(
@@ -185,12 +185,12 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   const result = failed === undefined ? 'ok' : 'fail'
   const { cause, tries } = failed ?? { cause: 'none' as const, tries: 0 }
   if (seq > 0) evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
-  return { mine: { ...enrolled, speaks: true }, say: evidence }
+  return { mine: { ...enrolled, speaks: true }, evidence }
 }
 
 interface OutcomeUpdate {
   readonly mine: OwnEnrolment
-  readonly say: readonly EvidenceDraft[]
+  readonly evidence: readonly EvidenceDraft[]
   readonly run?: Partial<Run>
 }
 
@@ -239,7 +239,7 @@ function failedUpgradeOutcome(
     const evidence = [
       draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })
     ]
-    return { mine: { ...enrolled, seq: 1 }, say: evidence, run: memory }
+    return { mine: { ...enrolled, seq: 1 }, evidence, run: memory }
   }
   const age = input.nowMs - treatment.startedMs
   const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
@@ -262,7 +262,7 @@ function controlOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
   const { running } = context.input.node
   const hasSwitched = running !== null && toHex(running) === context.facts.hex
   if (hasSwitched || runsNewerRelease(context.input, context.facts))
-    return { mine: { ...enrolled, over: true }, say: [] }
+    return { mine: { ...enrolled, over: true }, evidence: [] }
   if (enrolled.restarts) return restartOutcome(context, enrolled)
   return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
 }
@@ -281,7 +281,7 @@ function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
   if (restarted === null || restarted.atMs < enrolled.enrolMs) return null
   const since = { ...enrolled, sinceMs: restarted.atMs }
   const update = checkpointOutcome(context, since, { sinceMs: since.sinceMs, tries: 0 })
-  return update ?? { mine: since, say: [] }
+  return update ?? { mine: since, evidence: [] }
 }
 
 /**
@@ -293,7 +293,7 @@ function checkpointOutcome(
   enrolled: OwnEnrolment,
   { sinceMs, tries }: { readonly sinceMs: number; readonly tries: number }
 ): OutcomeUpdate | null {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { loopedMs = null, isBad = false } = input.node.health ?? {}
   const seq = checkpointsPassed(context, input.nowMs - sinceMs)
   if (loopedMs !== null && loopedMs > sinceMs) {
@@ -306,7 +306,7 @@ function checkpointOutcome(
   if (isBad) return recordFailure(context, enrolled, { seq, cause: 'health', tries: tries + 1 })
   const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
   const evidence = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
-  return { mine: { ...current, seq, over: seq >= 5 }, say: evidence }
+  return { mine: { ...current, seq, over: seq >= 5 }, evidence }
 }
 
 /** A failure is a node's final outcome in a stage. */
@@ -318,7 +318,7 @@ function recordFailure(
   const evidence = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
   return {
     mine: { ...enrolled, seq, over: true, ...reserveFailure(enrolled, cause, tries) },
-    say: evidence
+    evidence
   }
 }
 

@@ -9,7 +9,7 @@ import { draftEvidence, type EvidenceUpdate } from './own-evidence.ts'
 /** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do (S105). */
 export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
   const due = dueVerdict(run, context)
-  const unchanged = { run, say: [] }
+  const unchanged = { run, evidence: [] }
   if (due === null || run.away) return unchanged
   const { input, facts } = context
   const { nodeKey, member } = input.self
@@ -24,11 +24,11 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
     verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
   const updated: Run = { ...run, saidStage: due.stage, saidWord: due.word }
   if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
-    return { run: updated, say: [] }
+    return { run: updated, evidence: [] }
   }
   if (!isSettled(context, run.seenMs) || !isCovered(context, run)) return unchanged
   const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
-  return { run: updated, say: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })] }
+  return { run: updated, evidence: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })] }
 }
 
 function dueVerdict(

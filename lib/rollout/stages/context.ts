@@ -46,7 +46,7 @@ export class NextWakeup {
 export interface RolloutContext {
   readonly input: DecideInput
   readonly facts: ReleaseFacts
-  readonly alarm: NextWakeup
+  readonly wakeup: NextWakeup
 }
 
 /** The initial run. It waits until two anti-entropy rounds have finished. */
@@ -97,7 +97,7 @@ export function isSettled(context: RolloutContext, sinceMs: number): boolean {
 }
 
 /** Sync progress raises no event, so poll again within the settle period. */
-function scheduleRecheck({ input, facts, alarm: wakeup }: RolloutContext): false {
+function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
   wakeup.reached(input.nowMs + Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4)))
   return false
 }
@@ -160,7 +160,7 @@ export interface SuspensionCause {
 export function suspensionCause({
   input,
   facts,
-  alarm: wakeup
+  wakeup
 }: RolloutContext): SuspensionCause | null {
   if (facts.paused) return { text: 'paused by the signers', byPeople: true }
   const checkInput = authorityCheckInput(input)
@@ -170,7 +170,7 @@ export function suspensionCause({
     if (untilMs !== null) wakeup.reached(untilMs)
     return { text: brake.text, byPeople: true }
   }
-  const text = unmetPrecondition({ input, facts, alarm: wakeup }, checkInput)
+  const text = unmetPrecondition({ input, facts, wakeup }, checkInput)
   return text === null ? null : { text, byPeople: false }
 }
 
@@ -188,7 +188,7 @@ function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, wakeu
 }
 
 function unmetPrecondition(
-  { input, facts, alarm: wakeup }: RolloutContext,
+  { input, facts, wakeup }: RolloutContext,
   checkInput: AuthorityCheckInput
 ): string | null {
   if (facts.invalid !== null) return facts.invalid

@@ -46,7 +46,7 @@ export function findRestartBlock(input: DecideInput): string | null {
   const run = facts === null ? undefined : input.memory.runs[facts.hex]
   if (facts === null || run === undefined || rolloutStatus(input, facts) !== 'open')
     return noRollout
-  const context = { input, facts, alarm: new NextWakeup(input.nowMs) }
+  const context = { input, facts, wakeup: new NextWakeup(input.nowMs) }
   if (dueRestart(run) === undefined) return noRollout
   return suspensionReason(context) ?? firstOperatorBlock(context)?.text ?? null
 }

@@ -75,7 +75,7 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
  * in total. After that each node relies on its local checks (S61).
  */
 export function isOpenHoldOver(
-  { input, facts, alarm: wakeup }: RolloutContext,
+  { input, facts, wakeup }: RolloutContext,
   { openHeldMs }: Run
 ): boolean {
   if (!input.pool.isOpen || openHeldMs === undefined) return false

@@ -24,7 +24,7 @@ function quietEndMs(context: RolloutContext, run: Run): number | null {
 /** Whether the node is still in its quiet period and so belongs to no arm. */
 export function isInQuietPeriod(context: RolloutContext, run: Run): boolean {
   const fromMs = quietEndMs(context, run)
-  return fromMs !== null && !context.alarm.reached(fromMs)
+  return fromMs !== null && !context.wakeup.reached(fromMs)
 }
 
 /** The stage's effective start for this node: no earlier than it may report. */
@@ -44,7 +44,7 @@ export function isReportNeeded(
 ): boolean {
   if (run.solo) return true
   const quota = bandAt(context, run.stage)?.qT ?? 0
-  return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, standing: position })
+  return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, position })
 }
 
 /** Describes the quiet period for `why`, or returns null. */

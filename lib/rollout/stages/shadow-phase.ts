@@ -24,7 +24,7 @@ type ShadowState = 'open' | 'failed' | 'passed' | 'unchecked'
  * time the result is `unchecked`, and a solo canary goes first.
  */
 function shadowState(context: RolloutContext, run: Run): ShadowState {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { others } = facts.rollout.policy
   const results = input.pool.shadows(facts.hex)
   if (isFailed(context, results)) return 'failed'
@@ -45,7 +45,7 @@ export function leaveShadow(
   previous: Run,
   fill: (run: Run, stage: number, nowMs: number) => Run
 ): Run {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { nowMs } = input
   const run = applySuspension(context, previous)
   if (suspensionReason(context) !== null) return run
@@ -73,7 +73,7 @@ export function isShadowTurn(
   run: Run,
   { u, seat, stage }: RolloutPosition
 ): boolean {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { rollout, hex } = facts
   if (run.phase !== 'shadow' || run.stood || stage !== 1 || run.toldShadow === true) return false
   if (!input.self.member || seat === null || seat.issuedMs >= rollout.reportersBeforeMs)
@@ -96,15 +96,15 @@ export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>
 export function reportShadow(
   context: RolloutContext,
   run: Run
-): { readonly run: Run; readonly say: readonly EvidenceDraft[] } {
+): { readonly run: Run; readonly evidence: readonly EvidenceDraft[] } {
   const { input, facts } = context
   const found = input.node.shadowed ?? null
   const { id, resume } = facts.rollout
   const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
-  if (!isOwn || run.toldShadow === true) return { run, say: [] }
+  if (!isOwn || run.toldShadow === true) return { run, evidence: [] }
   const updated = { ...run, toldShadow: true }
   const { u, stratum } = rolloutPosition(context)
-  if (!input.self.member || !input.pool.lacksShadow(facts.hex, u)) return { run: updated, say: [] }
+  if (!input.self.member || !input.pool.lacksShadow(facts.hex, u)) return { run: updated, evidence: [] }
   const { result, cause } = found
   const outcome = {
     arm: 'treated',
@@ -117,7 +117,7 @@ export function reportShadow(
   } as const
   const body = { tag: 'outcome', outcome } as const
   const subject = id.slice(0, 16)
-  return { run: updated, say: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }] }
+  return { run: updated, evidence: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }] }
 }
 
 /** Describes the shadow results for `why`. */

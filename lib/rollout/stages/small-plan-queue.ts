@@ -15,7 +15,7 @@ interface Queue {
  * applies this to itself too, or it would upgrade together with those that skipped it.
  */
 export function updateQueue(context: RolloutContext, run: Run, { waiting, free }: Queue): Run {
-  const { input, alarm: wakeup } = context
+  const { input, wakeup } = context
   const { nowMs } = input
   const ownKey = toHex(input.self.nodeKey)
   const front: Record<string, number> = {}

@@ -64,7 +64,7 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
       good++
       continue
     }
-    if (context.alarm.reached(deadlineMs(context, run, reporter))) {
+    if (context.wakeup.reached(deadlineMs(context, run, reporter))) {
       silent++
       continue
     }
@@ -122,7 +122,7 @@ export function smallReasons(
 
 /** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
 export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   if (run.phase !== 'filling' || run.nextMs === null || suspensionReason(context) !== null)
     return false
   // After a brake ends, wait a full bake, which in a small plan lasts until checkpoint 1.
@@ -135,7 +135,7 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
 }
 
 function leaveWaiting(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { policy } = facts.rollout
   if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
   if (policy.time.startAtMs > 0 && !wakeup.reached(policy.time.startAtMs)) return run
@@ -143,7 +143,7 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
 }
 
 function stepActive(context: RolloutContext, run: Run): Run {
-  const { input, alarm: wakeup } = context
+  const { input, wakeup } = context
   const { nowMs } = input
   const progress = smallPlanProgress(context, run)
   if (mustHalt(context, progress)) return beginHalt(context, run)
@@ -194,7 +194,7 @@ function beginHalt({ input }: RolloutContext, run: Run): Run {
  * `openHold` in total. It then upgrades after its own drawn delay, using local checks (S61).
  */
 function isOpenWaitOver(
-  { input, facts, alarm: wakeup }: RolloutContext,
+  { input, facts, wakeup }: RolloutContext,
   { startMs, stage }: Run
 ): boolean {
   if (!input.pool.isOpen || stage === 0) return false
@@ -212,7 +212,7 @@ function proceedIndependently({ input }: RolloutContext, run: Run): Run {
 
 /** Complete when all live members succeeded and the last one has reached checkpoint 2. */
 function isCompleted(context: RolloutContext, progress: SmallPlanProgress): boolean {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   if (progress.good === 0 || progress.inFlight > 0 || progress.retrying) return false
   // Nodes held by their operators must not block the channel forever.
   if (progress.waiting.some((member) => !member.heldBack)) return false
@@ -221,15 +221,15 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
     const hasResult = hasSucceeded(reporter) || reporter.live.result === 'fail'
     return (
       !reporter.conflict &&
-      (hasResult || !wakeup.reached(reporter.heardMs + checkpointMs(context, 4)))
+      (hasResult || !wakeup.reached(reporter.receivedMs + checkpointMs(context, 4)))
     )
   })
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
   // A node that has just returned counts as waiting, even before its own census appears.
   if (input.self.member && !live.has(toHex(input.self.nodeKey))) return false
   if (reporters.some((reporter) => live.has(reporter.hex) && !hasSucceeded(reporter))) return false
-  const last = reporters.reduce((latest, reporter) => Math.max(latest, reporter.heardMs), 0)
-  if (!reporters.every((reporter) => reporter.heardMs < last || reporter.live.seq >= 3))
+  const last = reporters.reduce((latest, reporter) => Math.max(latest, reporter.receivedMs), 0)
+  if (!reporters.every((reporter) => reporter.receivedMs < last || reporter.live.seq >= 3))
     return false
   // A node that has just started knows only itself, so require synced evidence.
   return isSettled(context, last)
@@ -240,7 +240,7 @@ function hasFailed({ input, facts }: RolloutContext): boolean {
 }
 
 function confirmHalt(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const crossedMs = run.crossedMs ?? input.nowMs
   if (smallPlanProgress(context, run).tries < 2) {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
@@ -259,9 +259,9 @@ export function hasSucceeded({ live, conflict }: Reporter): boolean {
   return !conflict && live.result === 'ok' && live.seq >= 2
 }
 
-function deadlineMs(context: RolloutContext, run: Run, { heardMs, live }: Reporter): number {
+function deadlineMs(context: RolloutContext, run: Run, { receivedMs, live }: Reporter): number {
   const { time } = context.facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
   const retryMs = live.tries > 0 ? checkpointMs(context, 0) + checkpointMs(context, 1) + graceMs : 0
-  return heardMs + (checkpointMs(context, 1) + graceMs) * (run.doubled ? 2 : 1) + retryMs
+  return receivedMs + (checkpointMs(context, 1) + graceMs) * (run.doubled ? 2 : 1) + retryMs
 }

@@ -15,17 +15,17 @@ interface SoloProgress {
   readonly nextMs: number
 }
 
-function soloProgress({ input, facts, alarm: wakeup }: RolloutContext, run: Run): SoloProgress {
+function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloProgress {
   const { time } = facts.rollout.policy
   const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
-  const bakeMs = checkpointMs({ input, facts, alarm: wakeup }, 1)
+  const bakeMs = checkpointMs({ input, facts, wakeup }, 1)
   let lost = 0
   let isUnderWay = false
   let nextMs = run.startMs
   for (const reporter of input.pool.reporters(facts.hex)) {
     if (reporter.arm !== 'treated') continue
     const hasFailed = reporter.live.result === 'fail'
-    const untilMs = reporter.heardMs + bakeMs + (hasFailed ? 0 : graceMs)
+    const untilMs = reporter.receivedMs + bakeMs + (hasFailed ? 0 : graceMs)
     if (hasFailed || wakeup.reached(untilMs)) lost++
     else isUnderWay = true
     nextMs = Math.max(nextMs, untilMs)
@@ -38,7 +38,7 @@ function soloProgress({ input, facts, alarm: wakeup }: RolloutContext, run: Run)
  * create keys, so silent canaries delay the others for at most `openHold` (S61).
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   if (!run.solo) return run
   const { openHoldMs } = facts.rollout.policy.gate
   const isExpired = input.pool.isOpen && wakeup.reached(run.startMs + openHoldMs)
@@ -63,7 +63,7 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
  * `settle` until a node falls below it.
  */
 export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   if (run.mine.some(({ arm }) => arm === 'treated')) return true
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false

@@ -146,7 +146,7 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
 }
 
 function leaveFilling(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const band = bandAt(context, run.stage)
   if (band === undefined) return followMajority(context, run)
   const aggregate = input.pool.fold(facts.hex)
@@ -198,7 +198,7 @@ function effectiveQuota(
 }
 
 function leaveBaking(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const band = bandAt(context, run.stage)
   if (band === undefined || run.bakeMs === null) return run
   if (run.stood) return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
@@ -261,17 +261,17 @@ function followMajority({ input, facts }: RolloutContext, run: Run): Run {
  * heals, and only a halt rolls back the others (S63).
  */
 function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
-  const { input, alarm: wakeup } = context
+  const { input, wakeup } = context
   if (input.pool.isOpen || !hasHaltEvidence(context)) return null
   // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
   wakeup.reached(input.nowMs + checkpointMs(context, 1))
-  const isComplete = isCovered({ ...context, alarm: new NextWakeup(input.nowMs) }, run)
+  const isComplete = isCovered({ ...context, wakeup: new NextWakeup(input.nowMs) }, run)
   return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
 }
 
 /** A subset of reports can mislead, so halt only on synced, nearly complete evidence (S63). */
 function confirmHalt(context: RolloutContext, run: Run): Run {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { nowMs } = input
   const crossedMs = run.crossedMs ?? nowMs
   if (!hasHaltEvidence(context)) {

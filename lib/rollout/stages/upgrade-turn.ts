@@ -52,7 +52,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   const base = { shadow: true, jitter: true, counted: !run.away, underHold: false }
   const enrolment = run.mine.find(({ arm }) => arm === 'treated')
   if (run.failedTries > 0 && run.failedMs !== null) {
-    const isOver = context.alarm.reached(run.failedMs + checkpointMs(context, 0))
+    const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, 0))
     return {
       ...base,
       place: isOver && run.phase === 'filling',
@@ -87,7 +87,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const isLater = place && isOwn && effectiveStartMs(context, run) > run.startMs
   const waits = isLater && isReportNeeded(context, run, position)
   const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
-  const jitter = place && (!hasJitter || context.alarm.reached(turnMs(context, opened, run.stage)))
+  const jitter = place && (!hasJitter || context.wakeup.reached(turnMs(context, opened, run.stage)))
   const shadow = !run.solo || isSoloTurn(context, run, u)
   const counted = isOwn && !run.away && !isInQuietPeriod(context, run)
   const underHold = counted && jitter && mayUpgradeUnderHold(context, run)
@@ -114,7 +114,7 @@ function placeText(context: RolloutContext, run: Run, { stage, u }: RolloutPosit
  * stage's number of reporters (S68).
  */
 function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
-  const { input, facts, alarm: wakeup } = context
+  const { input, facts, wakeup } = context
   const { rollout } = facts
   const band = rollout.bands.list[run.stage - 1]
   const aggregate = input.pool.fold(facts.hex)
@@ -126,7 +126,7 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   if (run.mine.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)
   if (last === null) return true
-  const openMs = last.heardMs + checkpointMs(context, 0)
+  const openMs = last.receivedMs + checkpointMs(context, 0)
   if (!wakeup.reached(openMs)) return false
   const { settleMs } = rollout.policy.gate
   // The eligible range doubles every `settle`, because the next nodes may be offline.
@@ -138,7 +138,7 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
 }
 
 interface Switched {
-  readonly heardMs: number
+  readonly receivedMs: number
   readonly delay: U64
 }
 
@@ -153,7 +153,7 @@ function lastSwitched(context: RolloutContext, stage: number): Switched | null {
     .reporters(context.facts.hex)
     .filter((reporter) => reporter.arm === 'treated' && reporter.stage === stage)
     .map((reporter): Switched => ({
-      heardMs: reporter.heardMs,
+      receivedMs: reporter.receivedMs,
       delay: delayOf(context, stage, reporter.key)
     }))
     .reduce<Switched | null>(mergeLatest, null)
@@ -163,7 +163,7 @@ function lastSwitched(context: RolloutContext, stage: number): Switched | null {
 
 function mergeLatest(a: Switched | null, b: Switched): Switched {
   if (a === null) return b
-  return { heardMs: Math.max(a.heardMs, b.heardMs), delay: a.delay > b.delay ? a.delay : b.delay }
+  return { receivedMs: Math.max(a.receivedMs, b.receivedMs), delay: a.delay > b.delay ? a.delay : b.delay }
 }
 
 const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()

@@ -118,7 +118,7 @@ export class Admission {
     if (statement.entries.length > max) {
       return overLimit(id, `${statement.entries.length} signatures, at most ${max} allowed`)
     }
-    const merged = mergeSignatures(ledger, start, { entries: statement.entries, parts })
+    const merged = mergeSignatures(ledger, start, { entries: statement.entries, eligible: parts })
     if (before !== null && sameEntries(merged.entries, before.parsed.known.statement.entries)) {
       return unchanged(before, merged, id)
     }

@@ -78,7 +78,7 @@ function verifyItem(trustState: TrustState, { parsed, entries, settled }: Decode
   return {
     parsed: withEntries(
       parsed,
-      mergeSignatures(trustState, parsed, { entries, parts: eligibleKeys(trustState, parsed) })
+      mergeSignatures(trustState, parsed, { entries, eligible: eligibleKeys(trustState, parsed) })
     ),
     settled
   }

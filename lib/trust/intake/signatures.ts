@@ -106,7 +106,7 @@ export interface MergedSignatures {
 /** Untrusted entries, and the keys returned by `eligibleKeys`. */
 export interface IncomingSignatures {
   readonly entries: readonly Entry[]
-  readonly parts: KeySet
+  readonly eligible: KeySet
 }
 
 /**
@@ -116,7 +116,7 @@ export interface IncomingSignatures {
 export function mergeSignatures(
   trustState: TrustState,
   parsed: ParsedStatement,
-  { entries, parts }: IncomingSignatures
+  { entries, eligible }: IncomingSignatures
 ): MergedSignatures {
   const { statement } = parsed.known
   const valid: Entry[] = [...statement.entries]
@@ -124,7 +124,7 @@ export function mergeSignatures(
   let badProofs = 0
   for (const entry of entries) {
     const signature = decodeEntry(entry)
-    if (signature === null || !parts.has(signature.key)) continue
+    if (signature === null || !eligible.has(signature.key)) continue
     const isHeld = valid.some((other) => sameSignature(other, entry))
     if (isHeld && signature.proof === null) continue
     if (!isHeld && !verify(statement.canonical, signature.signature, signature.key)) {

@@ -77,7 +77,7 @@ function verifyStatement(statement: Statement, initial: TrustState | null): Offl
   const parts = eligibleKeys(combined, parsed)
   const fileOnly = withEntries(
     parsed,
-    mergeSignatures(combined, parsed, { entries: statement.entries, parts })
+    mergeSignatures(combined, parsed, { entries: statement.entries, eligible: parts })
   )
   const { have, need, signers } = countValidSigners(fileOnly, combined)
   const counted = { have, need, signers: signers.map(({ label }) => label), trustState: combined }

@@ -95,7 +95,7 @@ test('a beacon process makes a node fresh and exits on SIGINT', { timeout: 300_0
   await publish(beacon, ['join', String(data['join']), '--timeout', '20s', ...network])
   const beaconArgs = ['beacon', 'run', '--key', 'signer-c', '--passphrase-fd', '3', ...network]
   const rejected = await tryPublish({ ...beacon, passphrase: 'another' }, beaconArgs)
-  t.is(rejected.exit, 30, 'a wrong pass phrase')
+  t.is(rejected.exit, 30, 'a wrong passphrase')
 
   const running = start(beacon, [...beaconArgs, '--timeout', '2s'])
   t.teardown(() => running.kill('SIGKILL'))

@@ -119,11 +119,11 @@ test('a failing daemon falls back to the previous one, then the packaged one', a
   t.alike(await selector.program(argv(script)), argv(trees[1]!))
   for (const ms of [0, 1_000]) {
     selector.started(101)
-    selector.greeted()
+    selector.onHello()
     t.absent(selector.exited(false, ms))
   }
   selector.started(102)
-  selector.greeted()
+  selector.onHello()
   t.ok(selector.exited(false, 2_000), 'three exits in a minute despite handshakes')
   t.alike(await selector.program(argv(script)), argv(script))
   t.absent(selector.started(103), 'the packaged daemon is not monitored')

@@ -12,7 +12,7 @@ import { MemoryDisk } from '../../support/memory-disk.ts'
 test('pack removes abandoned work folders and keeps those of running commands', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   const home = signers.file('home-a')
-  const publisher = { ...memoryContext(new MemoryDisk()), disk, places: pathsInHome(home) }
+  const publisher = { ...memoryContext(new MemoryDisk()), disk, paths: pathsInHome(home) }
   const abandoned = `${spawnSync('true').pid}-1`
   // Older versions use 16 random hex digits, which may look like a number.
   const legacy = ['1234567890123456', 'c0ffee00c0ffee00']

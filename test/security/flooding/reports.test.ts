@@ -227,7 +227,7 @@ test('S45 a long-offline node gets the new trust and the completed release', asy
   const [first] = decideOver(fleet, reader, away, 0)
   t.alike([first!.act.tag, first!.about], ['fetch', release])
   t.alike(
-    first!.say.filter(({ body }) => body.tag === 'enrol'),
+    first!.evidence.filter(({ body }) => body.tag === 'enrol'),
     [],
     'the report is not counted'
   )

@@ -87,7 +87,7 @@ async function contextWith(line: Bytes): Promise<PublisherContext> {
   return {
     disk,
     clock,
-    places: pathsInHome('/desk'),
+    paths: pathsInHome('/desk'),
     random: { next: () => 0, fill: (bytes) => bytes }
   }
 }

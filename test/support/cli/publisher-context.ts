@@ -21,7 +21,7 @@ export async function codeOf(fn: () => unknown): Promise<string | null> {
 /** A publisher context with an in-memory disk and a simulated clock. */
 export function memoryContext(disk: MemoryDisk, clock = new SimClock(testNowMs)): PublisherContext {
   const random = { next: () => 0.5, fill: (bytes: Uint8Array) => bytes.fill(7) }
-  return { disk, clock, random, places: pathsInHome('/home') }
+  return { disk, clock, random, paths: pathsInHome('/home') }
 }
 
 /** The signing key of test signer `n`. */

@@ -301,7 +301,7 @@ export class NodeHarness {
     durable: { readonly disk: MemoryDisk; readonly machine: FakeDeployer },
     deps: {
       readonly authority: Authority
-      readonly said: OwnEvidenceLog
+      readonly ownEvidence: OwnEvidenceLog
       readonly options: NodeOptions
       readonly eras: EraPorts | undefined
       readonly startMs: number
@@ -321,7 +321,7 @@ export class NodeHarness {
       {
         authority,
         pool,
-        said: deps.said,
+        ownEvidence: deps.ownEvidence,
         machine,
         store,
         wire: this.wire,
@@ -375,7 +375,7 @@ export class NodeHarness {
     const harness = new NodeHarness(
       network,
       { disk, machine },
-      { authority, said: ownEvidence, options, eras, startMs }
+      { authority, ownEvidence, options, eras, startMs }
     )
     await harness.node.ready()
     return harness

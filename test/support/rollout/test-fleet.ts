@@ -246,7 +246,7 @@ export class TestFleet {
     const decision = decide(this.inputOf(node))
     node.memory = decision.memory
     node.decision = decision
-    for (const draft of decision.say) this.#publish(node, draft)
+    for (const draft of decision.evidence) this.#publish(node, draft)
     let nextMs = decision.untilMs ?? Infinity
     const { act } = decision
     if (act.tag === 'fetch') {

@@ -41,10 +41,10 @@ const good: MachineFacts = {
   ],
   space: { freeBytes: 10_000_000_000, needBytes: 70_000_000 },
   capabilities: withCapabilities('reflink', 'netwatch-full'),
-  means: { cgroup: null, setpriv: '/s', prlimit: '/p', isRoot: true, nofileHard: null },
+  confinement: { cgroup: null, setpriv: '/s', prlimit: '/p', isRoot: true, nofileHard: null },
   systemd: { runs: true, unit: 'ota-node@demo.service' },
   launcherPid: 7,
-  isGrouped: true,
+  hasCgroup: true,
   openFiles: 65_536,
   previous: { release: 'r'.repeat(52), fault: null },
   running: 's'.repeat(52)
@@ -114,11 +114,11 @@ test('isolation, limits, service, open files and rollback are checked', (t) => {
   t.ok(
     machineFinding('isolation', {}, { ...required, user: null })?.text.startsWith('isolation: none')
   )
-  const means = { ...good.means, isRoot: false }
-  t.is(machineFinding('isolation', { means })?.state, 'warn')
-  t.ok(machineFinding('limits', { isGrouped: false })?.text.includes('prlimit'))
-  const bare = { ...good.means, prlimit: null }
-  t.is(machineFinding('limits', { isGrouped: false, means: bare })?.state, 'warn')
+  const means = { ...good.confinement, isRoot: false }
+  t.is(machineFinding('isolation', { confinement: means })?.state, 'warn')
+  t.ok(machineFinding('limits', { hasCgroup: false })?.text.includes('prlimit'))
+  const bare = { ...good.confinement, prlimit: null }
+  t.is(machineFinding('limits', { hasCgroup: false, confinement: bare })?.state, 'warn')
   const unit = machineFinding('service', { systemd: { runs: true, unit: null } })
   t.is(unit?.next, 'run: ota-node install')
   const files = (openFiles: number | null) => machineFinding('open-files', { openFiles })?.state

@@ -34,7 +34,7 @@ const statements = [wire(release), wire(network.first)]
 
 async function write(t: TestContext, cores: readonly CoreSource[] = [small]): Promise<string> {
   const file = join(await t.tmp(), 'file.bundle')
-  await writeBundle(disk, file, { network: network.id, papers: statements, cores })
+  await writeBundle(disk, file, { network: network.id, records: statements, cores })
   return file
 }
 
@@ -47,10 +47,10 @@ test('a bundle round-trips, sorted and deduplicated', async (t) => {
   const file = join(await t.tmp(), 'file.bundle')
   const twice = [...statements, ...statements]
   const cores = [small, other, small]
-  await writeBundle(disk, file, { network: network.id, papers: twice, cores })
+  await writeBundle(disk, file, { network: network.id, records: twice, cores })
   const bundle = await read(file)
   t.alike(
-    bundle.papers.map(({ bytes }) => toHex(bytes)),
+    bundle.records.map(({ bytes }) => toHex(bytes)),
     [wire(network.first), wire(release)].map(toHex),
     'the trust comes first'
   )
@@ -60,7 +60,7 @@ test('a bundle round-trips, sorted and deduplicated', async (t) => {
   for await (const block of found!.blocks()) back.push(toHex(block))
   t.alike(back, blocks.map(toHex))
   const before = readFileSync(file)
-  await writeBundle(disk, file, { network: network.id, papers: statements, cores: [other, small] })
+  await writeBundle(disk, file, { network: network.id, records: statements, cores: [other, small] })
   t.ok(before.equals(readFileSync(file)), 'equal content produces identical files')
 })
 
@@ -98,7 +98,7 @@ function rawBundle(parts: readonly Bytes[]): Bytes {
 
 const frame = (bytes: Bytes): Bytes => Buffer.concat([encodeFrameHead(bytes.byteLength), bytes])
 const headOf = (count: number, cores = [small.core], id = network.id): Bytes =>
-  frame(encodeBundleHead({ network: id, papers: count, cores }))
+  frame(encodeBundleHead({ network: id, records: count, cores }))
 const sorted = [wire(network.first), wire(release)]
 
 test('a file whose contents disagree with its header is rejected', async (t) => {
@@ -142,7 +142,7 @@ test('a failed write leaves the existing file intact', async (t) => {
     core: small.core,
     blocks: () => each([noise(300, 4), noise(200), noise(17)])
   }
-  const parts = { network: network.id, papers: statements }
+  const parts = { network: network.id, records: statements }
   t.is(await codeOf(writeBundle(disk, file, { ...parts, cores: [mismatched] })), 'HASH_MISMATCH')
   const signal = AbortSignal.abort(new Error('stopped'))
   await t.exception(async () => await writeBundle(disk, file, { ...parts, cores: [small], signal }))
@@ -170,7 +170,7 @@ test('a large core is streamed in bounded memory', async (t) => {
   const cores = [{ core: hasher.core(), blocks: many }]
   await writeBundle(disk, file, {
     network: network.id,
-    papers: statements,
+    records: statements,
     cores,
     onBytes: sampleMemory
   })

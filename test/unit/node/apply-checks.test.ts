@@ -66,7 +66,7 @@ function snapshotOf(fleet: TestFleet, overrides: Overrides = {}): NodeSnapshot {
       daemon: '0.1.0',
       pids: { daemon: 1, launcher: 1 }
     },
-    moment: {
+    authorityInput: {
       trustState: fleet.trustState,
       pool: fleet.pool,
       nowMs,

@@ -46,7 +46,7 @@ function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, may
     trustState,
     pool,
     nodeKey: node.key,
-    said: published,
+    ownEvidence: published,
     nowMs: testNowMs + SECOND
   }
   const vote = (ballot: Partial<VoteRequest> = {}, nowMs = voter.nowMs) => {

@@ -36,7 +36,7 @@ function apps(supported: boolean): EraPorts {
   return {
     supportedBy: () => Promise.resolve(supported ? ['mesh-2'] : []),
     counters: () => Promise.resolve({}),
-    tell: () => Promise.resolve()
+    notifyApp: () => Promise.resolve()
   }
 }
 

@@ -64,7 +64,7 @@ class FakeEraPorts implements EraPorts {
     return Promise.resolve({ height: this.height })
   }
 
-  tell(_list: readonly string[], news: readonly string[]): Promise<void> {
+  notifyApp(_list: readonly string[], news: readonly string[]): Promise<void> {
     this.told.push(...news)
     return Promise.resolve()
   }

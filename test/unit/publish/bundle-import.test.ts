@@ -104,7 +104,7 @@ async function importContent({ deps }: Fixture, content: Content): Promise<Impor
   const file = join(deps.home, 'file.bundle')
   const { statements, cores = [tree], evidence = [] } = content
   const records = [...statements.map(wire), ...evidence]
-  await writeBundle(disk, file, { network: network.id, papers: records, cores })
+  await writeBundle(disk, file, { network: network.id, records, cores })
   return await importBundle(deps, { file, platform: 'linux-x64' })
 }
 

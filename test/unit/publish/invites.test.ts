@@ -53,7 +53,7 @@ test('an unusable invite is not created', async (t) => {
   const context = memoryContext(new MemoryDisk())
   const trustState = trustStateWith(foundNetwork())
   const unlocked = { ...testSigningKey(4), pair: person(4), feed: idOf(1), drawRoot: idOf(2) }
-  const key = { ...unlocked, drawSecret: alloc(32), isElsewhere: false }
+  const key = { ...unlocked, drawSecret: alloc(32), isExternal: false }
   const create = (labels: readonly { name: string; value: string }[], notAfterMs = 0) =>
     makeInvite(context, trustState, {
       key,

@@ -99,9 +99,9 @@ test('a failing command zeroes its secrets', async (t) => {
   const args = ['sign', signers.file('t1.req'), '-y', '-o', signers.file('again.sig')]
   const refused = await wrong.run(...args)
   t.is(refused.exit, 30)
-  t.is(errorOf(refused), 'wrong pass phrase for key "a"')
+  t.is(errorOf(refused), 'wrong passphrase for key "a"')
   const { left, looked } = inspectBuffers()
-  t.alike(left, [], 'a wrong pass phrase')
+  t.alike(left, [], 'a wrong passphrase')
   t.ok(looked >= 3)
 
   // Writing the answer fails after the key is unlocked.
@@ -174,7 +174,7 @@ test('a descriptor supplies one passphrase for all keys, or one line per key', a
   t.is((await signWith('\ufeffof x\r\nof y\r\n')).exit, 0, 'with a BOM and CRLF')
   t.is((await signWith('of x\n')).exit, 30, 'a single line also applies to y')
   const short = await signWith('of x\n\nof z')
-  t.is(errorOf(short), 'wrong pass phrase for key "y"')
+  t.is(errorOf(short), 'wrong passphrase for key "y"')
   const none = await signWith('\n')
   t.ok(errorOf(none).endsWith('has no passphrase for x'))
   t.alike(inspectBuffers().left, [])

@@ -29,18 +29,18 @@ async function createContext(home: string): Promise<PublisherContext> {
   const disk = realDisk()
   const places = pathsInHome(home)
   await disk.makeFolder(places.keys)
-  return { disk, random: realRandom(), clock: realClock(), places }
+  return { disk, random: realRandom(), clock: realClock(), paths: places }
 }
 
 test('a number is signed for one statement only, also after a restart (S98)', async (t) => {
   const home = await t.tmp()
   const first = await createContext(home)
-  await journalSignature(first, 'a', { id: id(1), places: [place] })
-  await journalSignature(first, 'a', { id: id(1), places: [place] })
+  await journalSignature(first, 'a', { id: id(1), slots: [place] })
+  await journalSignature(first, 'a', { id: id(1), slots: [place] })
   const second = await createContext(home)
-  const other = journalSignature(second, 'a', { id: id(2), places: [place] })
+  const other = journalSignature(second, 'a', { id: id(2), slots: [place] })
   t.is(await codeOf(other), 'EQUIVOCATION')
-  t.is(await codeOf(journalSignature(second, 'b', { id: id(2), places: [place] })), null)
+  t.is(await codeOf(journalSignature(second, 'b', { id: id(2), slots: [place] })), null)
   const text = readFileSync(`${home}/keys/a.journal`, 'utf8')
   t.is(text.split('\n').length, 2, 'signing the same statement twice adds one line')
 })
@@ -65,12 +65,12 @@ test('when two processes sign the same number concurrently, one is refused (S98)
   }
   const codes = await Promise.all(
     [1, 2].map(async (byte) => {
-      return await codeOf(journalSignature(racing, 'a', { id: id(byte), places: [place] }))
+      return await codeOf(journalSignature(racing, 'a', { id: id(byte), slots: [place] }))
     })
   )
   t.is(codes.filter((code) => code === null).length, 1, 'one signs')
   t.ok(codes.includes('EQUIVOCATION'), 'one does not')
-  const again = await codeOf(journalSignature(context, 'a', { id: id(3), places: [place] }))
+  const again = await codeOf(journalSignature(context, 'a', { id: id(3), slots: [place] }))
   t.is(again, 'EQUIVOCATION')
 })
 
@@ -107,7 +107,7 @@ test('the highest signed number is found across all local keys', async (t) => {
     ['b', 5]
   ] as const) {
     const places = signingSlots(id(1), { tag: 'trust', trust: trustOf(version, 3, 2) })
-    await journalSignature(context, label, { id: id(version), places })
+    await journalSignature(context, label, { id: id(version), slots: places })
   }
   t.is(await highestSigned(context, id(1), { tag: 'trust' }), 5)
   t.is(await highestSigned(context, id(2), { tag: 'trust' }), null, 'another network')
@@ -116,12 +116,12 @@ test('the highest signed number is found across all local keys', async (t) => {
 
 test('a truncated last line is dropped, and a damaged line is an error', async (t) => {
   const context = await createContext(await t.tmp())
-  await journalSignature(context, 'a', { id: id(1), places: [place] })
-  appendFileSync(`${context.places.keys}/a.journal`, 'torn')
-  await journalSignature(context, 'a', { id: id(3), places: [{ slot: 's', text: 's' }] })
-  t.is(await codeOf(journalSignature(context, 'a', { id: id(4), places: [place] })), 'EQUIVOCATION')
-  appendFileSync(`${context.places.keys}/a.journal`, 'damaged\n')
-  const damaged = journalSignature(context, 'a', { id: id(1), places: [place] })
+  await journalSignature(context, 'a', { id: id(1), slots: [place] })
+  appendFileSync(`${context.paths.keys}/a.journal`, 'torn')
+  await journalSignature(context, 'a', { id: id(3), slots: [{ slot: 's', text: 's' }] })
+  t.is(await codeOf(journalSignature(context, 'a', { id: id(4), slots: [place] })), 'EQUIVOCATION')
+  appendFileSync(`${context.paths.keys}/a.journal`, 'damaged\n')
+  const damaged = journalSignature(context, 'a', { id: id(1), slots: [place] })
   t.is(await codeOf(damaged), 'JOURNAL_DAMAGED')
 })
 

@@ -33,7 +33,7 @@ const core: fc.Arbitrary<CoreRef> = fc.record({
 const cores = fc.uniqueArray(core, { maxLength: 8, selector: ({ key }) => toHex(key) })
 const head: fc.Arbitrary<BundleHead> = fc.record({
   network: bytes32,
-  papers: fc.integer({ min: 0, max: offlineRecordsMax }),
+  records: fc.integer({ min: 0, max: offlineRecordsMax }),
   cores
 })
 
@@ -68,7 +68,7 @@ test('a head has one encoding, whatever the order of its cores', (t) => {
 test('rejects a truncated, extended or unsorted header', (t) => {
   const value: BundleHead = {
     network: new Uint8Array(32).fill(1),
-    papers: 3,
+    records: 3,
     cores: [
       { key: new Uint8Array(32).fill(2), blocks: 4, bytes: 1_000 },
       { key: new Uint8Array(32).fill(3), blocks: 1, bytes: 5 }
@@ -106,7 +106,7 @@ test('rejects a truncated, extended or unsorted header', (t) => {
     'OVER_LIMIT'
   )
   t.is(
-    codeOf(() => encodeBundleHead({ ...value, papers: offlineRecordsMax + 1 })),
+    codeOf(() => encodeBundleHead({ ...value, records: offlineRecordsMax + 1 })),
     'OVER_LIMIT'
   )
   const empty = { key: a.key, blocks: 0, bytes: 0 }

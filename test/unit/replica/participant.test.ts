@@ -37,7 +37,7 @@ async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Prom
   const participant = new Participant({
     authority: { trustState },
     pool,
-    said: await OwnEvidenceLog.open(disk, 'said', signer),
+    ownEvidence: await OwnEvidenceLog.open(disk, 'said', signer),
     wire: { publish: (bytes) => pool.offer(bytes, nowMs) },
     nodeKey: signer.pair.key,
     persist: () => Promise.resolve()

@@ -9,7 +9,7 @@ import type { DecideInput } from '../../../lib/rollout/decide/input.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 const runCensus = (input: DecideInput) =>
-  takeCensus(input, null, { alarm: new NextWakeup(input.nowMs), newest: null })
+  takeCensus(input, null, { wakeup: new NextWakeup(input.nowMs), newest: null })
 
 test('when the fleet size is unknown, nodes with the lowest tickets report first', (t) => {
   const fleet = new TestFleet({ nodes: 2_000 })
@@ -64,7 +64,7 @@ test('a census reports whether the node can migrate its state to the release', (
     const input = { ...base, node: { ...base.node, schema } }
     const due = fleet.decide(input).memory
     const decision = fleet.decide({ ...input, nowMs: base.nowMs + 2 * MINUTE, memory: due })
-    const migratable = decision.say.flatMap(({ body }) =>
+    const migratable = decision.evidence.flatMap(({ body }) =>
       body.tag === 'census' ? [body.census.migratable] : []
     )
     const line = decision.conditions.find((condition) => condition.id === 'requirements')

@@ -119,7 +119,7 @@ test('a hold, pin, window or pause prevents the restart', (t) => {
   const windows = [{ days: 127, startMinute: 0, lengthMs: 10 * MINUTE, tz: 'UTC' }]
   const quiet = { urgentWaits: false, skipWindow: [], consent: 'none', jitterMs: 0 } as const
   const settings = { ...quiet, windows, zone: () => 0, holdText: '', unfit: [] }
-  t.is(acts({ wishes: settings }), 'wait')
+  t.is(acts({ operatorPolicy: settings }), 'wait')
   fleet.control(release, { action: 'pause' })
   t.is(acts({}), 'wait')
 })

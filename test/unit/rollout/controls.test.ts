@@ -57,7 +57,7 @@ test('after a resume, an upgraded node re-enrols unless the release failed on it
   const enrols = (state: 'running' | 'failed') =>
     fleet
       .decide({ ...input, memory, node: { ...input.node, treatment: { ...treatment!, state } } })
-      .say.filter(({ body }) => body.tag === 'enrol').length
+      .evidence.filter(({ body }) => body.tag === 'enrol').length
   t.is(treatment?.resume, 0, 'it switched before the resume')
   t.is(enrols('running'), 1)
   t.is(enrols('failed'), 0, 'a node that already failed joins neither arm')

@@ -144,7 +144,7 @@ const night: Window = { days: 127, startMinute: 0, lengthMs: HOUR, tz: 'UTC' }
 test('an upgrade waits for the maintenance window unless it is urgent', (t) => {
   const { fleet } = createFleet()
   const own = operatorPolicy({ windows: [night] })
-  for (const node of fleet.nodes.slice(0, 50)) node.self = { wishes: own }
+  for (const node of fleet.nodes.slice(0, 50)) node.self = { operatorPolicy: own }
   const release = fleet.release(2, plan(100))
   fleet.run(12 * HOUR)
   const upgraded = fleet.nodes.slice(0, 50).filter((node) => runs(node, release))
@@ -165,7 +165,7 @@ test('with urgent = "no", windows also apply to urgent releases', (t) => {
   const { fleet } = createFleet(1)
   const [node] = fleet.nodes
   if (node === undefined) return t.fail('no node')
-  node.self = { wishes: operatorPolicy({ windows: [night], urgentWaits: true }) }
+  node.self = { operatorPolicy: operatorPolicy({ windows: [night], urgentWaits: true }) }
   const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy
   const release = fleet.release(2, { ...small, how: { ...small.how, urgent: true } })
   fleet.run(5 * HOUR)
@@ -179,7 +179,7 @@ test('a critical release skips the node delay unless the operator opts out', (t)
     const { fleet } = createFleet(1)
     const [node] = fleet.nodes
     if (node === undefined) return t.fail('no node')
-    node.self = { wishes: operatorPolicy({ jitterMs: 90 * DAY, urgentWaits }) }
+    node.self = { operatorPolicy: operatorPolicy({ jitterMs: 90 * DAY, urgentWaits }) }
     const small = readPolicyFile({ plan: 'small', critical: true }, { nodes: 1 }).policy
     const release = fleet.release(2, small)
     fleet.run(5 * HOUR)
@@ -192,7 +192,7 @@ test('windows and holds are checked again before the handover', (t) => {
   const [node] = fleet.nodes
   if (node === undefined) return t.fail('no node')
   node.self = {
-    wishes: operatorPolicy({ windows: [{ ...night, startMinute: 9 * 60, lengthMs: 3 * HOUR }] })
+    operatorPolicy: operatorPolicy({ windows: [{ ...night, startMinute: 9 * 60, lengthMs: 3 * HOUR }] })
   }
   const release = fleet.release(2, plan(1))
   const input = fleet.inputOf(node)

@@ -254,10 +254,10 @@ test('S47 with over an hour of clock skew a node neither reports nor upgrades', 
   for (const clockSkewMs of [2 * HOUR, -2 * HOUR]) {
     const off = { ...input, nowMs: input.nowMs + HOUR, network: { ...input.network, clockSkewMs } }
     const decision = fleet.decide(off)
-    t.is(decision.say.length, 0, 'no census, no enrolment, no outcome')
+    t.is(decision.evidence.length, 0, 'no census, no enrolment, no outcome')
     t.is(decision.act.tag, 'wait')
     t.is(decision.conditions.find(({ id }) => id === 'trust')?.code, 'CLOCK_SKEW')
   }
   const decision = fleet.decide({ ...input, nowMs: input.nowMs + HOUR })
-  t.ok(decision.say.length > 0, 'it reports with a correct clock')
+  t.ok(decision.evidence.length > 0, 'it reports with a correct clock')
 })

@@ -13,7 +13,7 @@ const options = {
   salt: hash([Uint8Array.of(1)]).subarray(0, 16),
   nonce: hash([Uint8Array.of(2)]).subarray(0, 24),
   cost,
-  beside: Uint8Array.of(7)
+  associatedData: Uint8Array.of(7)
 }
 const secret = hash([Uint8Array.of(3)])
 const passphrase = Uint8Array.of(104, 101, 108, 108, 111)

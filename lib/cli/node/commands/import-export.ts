@@ -27,7 +27,7 @@ export async function importFile(context: CommandContext): Promise<CommandResult
   let isOffline = false
   const view = await callDaemonOr<ImportSummary>(
     context,
-    { word: 'import', args: { file, all: String(all) } },
+    { command: 'import', args: { file, all: String(all) } },
     async () => {
       isOffline = true
       const { withLockedHome } = await import('../../../daemon/bundles/without-daemon.ts')
@@ -64,7 +64,7 @@ async function dryRunImport(
   const bundle = await readBundle(realDisk(), file, { network })
   const data = {
     network: bundle.network,
-    papers: bundle.papers.length,
+    papers: bundle.records.length,
     cores: bundle.cores.length
   }
   out.result('import', data, `${file} is intact; nothing was imported`)
@@ -87,7 +87,7 @@ export async function exportFile(context: CommandContext): Promise<CommandResult
   const request = { file, release, mirror: String(mirror !== null) }
   const view = await callDaemonOr<ExportSummary | MirrorSummary>(
     context,
-    { word: 'export', args: request },
+    { command: 'export', args: request },
     async () => {
       const { withLockedHome } = await import('../../../daemon/bundles/without-daemon.ts')
       const { exportBundle, selectExportRelease } =
@@ -114,18 +114,18 @@ export async function exportFile(context: CommandContext): Promise<CommandResult
 }
 
 interface BundleCommand {
-  readonly word: 'import' | 'export'
+  readonly command: 'import' | 'export'
   readonly args: Readonly<Record<string, string>>
 }
 
 /** Sends the command to the daemon, or calls `fallback` if none answers. */
 async function callDaemonOr<T extends object>(
   context: CommandContext,
-  { word, args }: BundleCommand,
+  { command, args }: BundleCommand,
   fallback: () => Promise<T>
 ): Promise<T> {
   try {
-    const path = `/command/${word}`
+    const path = `/command/${command}`
     const call = { method: 'POST', path, args, withinMs } as const
     const response = await callDaemon(await controlSocket(context), call)
     // The daemon runs the same functions, so its response has the same type.

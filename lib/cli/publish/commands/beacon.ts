@@ -40,16 +40,16 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   const key = await openRoleKey(context, publisher, keyInfo)
   try {
     const network = await readNetworkOptions(context, publisher)
-    await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+    await withPeer(context, { publisher, authority, network }, async (peer) => {
       // Sync first to learn of a newer trust or sequence numbers used elsewhere.
       await waitForInitialSync(context, publisher, peer)
       warnSkew(context, peer)
       out.note(`publishing a beacon every ${formatDuration(everyMs)} as ${label}; Ctrl-C stops it`)
       const ports = {
         trustState: () => authority.trustState,
-        kept: () => peer.pool.kept(),
-        say: peer.publish.bind(peer),
-        told: (evidence: Evidence) => reportBeacon(context, peer, evidence)
+        storedEvidence: () => peer.pool.kept(),
+        publish: peer.publish.bind(peer),
+        onPublished: (evidence: Evidence) => reportBeacon(context, peer, evidence)
       }
       await runBeacon(publisher, ports, { key, everyMs, signal })
     })

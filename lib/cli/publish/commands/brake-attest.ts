@@ -46,7 +46,7 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
   const trust = currentTrust(trustState).body
   const request = { ...parseReason(flags.required('reason')), forMs: flags.duration('for') ?? DAY }
   checkBrakeTime(request.forMs)
-  const delivery = reachOf(context)
+  const delivery = readDeliveryOptions(context)
   const keyInfo = await selectRoleKey(context, publisher, trust, 'brake')
   const { label } = keyInfo
   const { network } = trustState
@@ -74,7 +74,7 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
       await signBrake(
         publisher,
         trustState,
-        { release, wish: request },
+        { release, request },
         { key, nowMs: publisher.clock.wallMs() }
       )
   })
@@ -95,7 +95,7 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
   const trust = currentTrust(trustState).body
   checkBuildFlags(context)
   const dispute = flags.has('dispute')
-  const delivery = reachOf(context)
+  const delivery = readDeliveryOptions(context)
   const keyInfo = await selectRoleKey(context, publisher, trust, 'build')
   const { label } = keyInfo
   const organisation = organisationOf(trust, label)
@@ -198,7 +198,7 @@ export async function signAndPublish(
 ): Promise<{ readonly id: Bytes; readonly peers: number; readonly appended: number }> {
   try {
     const network = delivery.alone ? null : await readNetworkOptions(context, publisher)
-    return await withPeer(context, { desk: publisher, authority, network, feeds }, async (peer) => {
+    return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
       const evidence = await sign()
       wipeKey(key)
       const id = evidenceId(evidence)
@@ -220,7 +220,7 @@ interface DeliveryOptions {
   readonly reach: number
 }
 
-export function reachOf({ flags }: CommandContext): DeliveryOptions {
+export function readDeliveryOptions({ flags }: CommandContext): DeliveryOptions {
   const reach = flags.count('reach', 1, REACH_MAX)
   const alone = flags.has('alone')
   if (alone && reach !== null)

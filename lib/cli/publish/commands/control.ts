@@ -20,7 +20,7 @@ import { findByIdPrefix } from '../../../trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
-import { floorOf } from './propose.ts'
+import { parseFloor } from './propose.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
@@ -90,7 +90,7 @@ async function control(
     action,
     signed: signed ?? 0,
     reason: normaliseReason(flags.text('reason')),
-    floor: floorOf(trustState, request.floor),
+    floor: parseFloor(trustState, request.floor),
     stage: request.stage,
     lifts,
     inForce: blockers,

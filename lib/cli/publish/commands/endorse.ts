@@ -12,7 +12,7 @@ import { createPublisherContext } from '../io.ts'
 import { ownsFeed } from '../../../publish/network/local-feeds.ts'
 import { findAdmittedRelease } from '../find-release.ts'
 import { externalSignerFor } from '../open-key.ts'
-import { deliveryMessage, reachOf, signAndPublish } from './brake-attest.ts'
+import { deliveryMessage, readDeliveryOptions, signAndPublish } from './brake-attest.ts'
 
 /** `endorse`: gives or withdraws the external endorsement a release requires. */
 export async function endorse(context: CommandContext): Promise<CommandResult> {
@@ -23,7 +23,7 @@ export async function endorse(context: CommandContext): Promise<CommandResult> {
   const { network } = authority.trustState
   const { key, name } = requireEndorser(release)
   const request = { given: !flags.has('take-back'), forMs: flags.duration('for') }
-  const delivery = reachOf(context)
+  const delivery = readDeliveryOptions(context)
   const data = { release: release.id, key, name, given: request.given, forMs: request.forMs }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
   const signer = await openEndorserKey(context, publisher, release)

@@ -129,7 +129,7 @@ async function collectCensuses(
   const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
   const nowMs = (): number => publisher.clock.wallMs()
   const pool = await queryPeers({ ...context, timeoutMs }, publisher, authority, (synced) => {
-    return synced.eraHeard(nowMs()).now.length
+    return synced.eraCensus(nowMs()).now.length
   })
   return collectEraReports(pool, nowMs())
 }

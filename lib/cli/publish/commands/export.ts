@@ -33,7 +33,7 @@ export async function exportRelease(context: CommandContext): Promise<CommandRes
   const release = selectExportRelease(authority.trustState, args[0] ?? '')
   if (mirror === null) await checkOutputPath(publisher.disk, file)
   if (context.dryRun) return { message: `would write ${file}` }
-  return await withPeer(context, { desk: publisher, authority, network: null }, async (peer) => {
+  return await withPeer(context, { publisher, authority, network: null }, async (peer) => {
     const deps = createExportDeps(publisher, peer, authority)
     const onBytes = (bytes: number): void => out.progress('writing', `${bytes} bytes`)
     const served = servedReleases(authority.trustState)

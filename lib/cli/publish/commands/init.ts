@@ -97,7 +97,7 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
       entries: [entry],
       requestName: 'the first trust',
       wait: 'alone',
-      carryover: { givenUp: [], answers: [] }
+      carryover: { dropped: [], answers: [] }
     })
   } finally {
     wipeKey(key)
@@ -142,7 +142,7 @@ async function newSoloKey(
       passphrase,
       memory: keyMemory(context),
       feedKeyOf: feedKey,
-      elsewhere: null
+      external: null
     })
     return await unlockKey(publisher, label, passphrase)
   } finally {

@@ -73,10 +73,10 @@ async function fetchTrust(
   const request = {
     what: 'looking for peers',
     withinMs: context.timeoutMs ?? JOIN_MS,
-    isHere: () => authority.trustState.trust !== null
+    isDone: () => authority.trustState.trust !== null
   }
-  await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
-    await syncUntil(context, { desk: publisher, station: peer }, request)
+  await withPeer(context, { publisher, authority, network }, async (peer) => {
+    await syncUntil(context, { publisher, peer }, request)
   })
 }
 
@@ -104,7 +104,7 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   const authority = await requireAuthority(publisher)
   const network = await readNetworkOptions(context, publisher)
   const wanted = context.args.map((arg) => resolveRelease(authority.trustState, arg))
-  const options = { desk: publisher, authority, network, ...readUploadLimit(context) }
+  const options = { publisher, authority, network, ...readUploadLimit(context) }
   return await withPeer(context, options, async (peer) => {
     const cores = await serveCores(context, publisher, peer, { authority, wanted })
     const folder = context.flags.text('mirror')
@@ -113,8 +113,8 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
         ? null
         : new MirrorUpdater(context, {
             folder: absolute(folder),
-            desk: publisher,
-            station: peer,
+            publisher,
+            peer,
             authority
           })
     await mirror?.update()
@@ -122,7 +122,7 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
     const data = { address, cores, network: authority.trustState.network }
     const at = address === null ? '' : ` at ${address}`
     out.result('seed', data, `seeding ${pluralize(cores, 'tree core')}${at}; Ctrl-C stops it`)
-    await watchPeers(context, publisher, { station: peer, mirror })
+    await watchPeers(context, publisher, { peer, mirror })
     return { data }
   })
 }
@@ -175,9 +175,9 @@ async function watchPeers(
   context: CommandContext,
   publisher: PublisherContext,
   {
-    station: peer,
+    peer,
     mirror
-  }: { readonly station: PublisherPeer; readonly mirror: MirrorUpdater | null }
+  }: { readonly peer: PublisherPeer; readonly mirror: MirrorUpdater | null }
 ): Promise<void> {
   let lastText = ''
   while (!context.signal.aborted) {

@@ -27,17 +27,17 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
   const exists = (await listKeys(publisher)).some((key) => key.label === label)
   if (exists) throw new OtaError('USAGE', `key "${label}" already exists`)
   const memory = keyMemory(context)
-  const elsewhere = await readExternalKey(context, publisher)
+  const external = await readExternalKey(context, publisher)
   if (context.dryRun) return { data: { label, card: path } }
   const { feedKey } = await import('../../../feed/core-manager.ts')
   const passphrase = await newPassphrase(context, label)
   try {
-    const request = { label, passphrase, memory, feedKeyOf: feedKey, elsewhere }
+    const request = { label, passphrase, memory, feedKeyOf: feedKey, external }
     const { info, card } = await createKey(publisher, request)
     await writeLine(context, publisher, { path, bytes: card })
     const data = { ...keyData(info), card: path }
     const ids = `key ${context.out.id(info.key)}  feed ${context.out.id(info.feed)}`
-    const externalNote = info.isElsewhere ? '  external signer' : ''
+    const externalNote = info.isExternal ? '  external signer' : ''
     context.out.result('key', data, `${wroteMessage(context, path)}  ${ids}${externalNote}`)
     return { data }
   } finally {
@@ -48,7 +48,7 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
 async function readExternalKey(
   context: CommandContext,
   publisher: PublisherContext
-): Promise<NewKey['elsewhere']> {
+): Promise<NewKey['external']> {
   const { flags } = context
   const arg = flags.text('public')
   if (flags.has('sign-with') !== (arg !== null)) {
@@ -67,10 +67,10 @@ export async function keysList(context: CommandContext): Promise<CommandResult> 
   const { out } = context
   for (const key of keys) out.result('key', keyData(key), null)
   if (!out.options.json) {
-    const rows = keys.map(({ label, key, feed, isElsewhere }) => [
+    const rows = keys.map(({ label, key, feed, isExternal }) => [
       label,
       `key ${out.id(key)}`,
-      `feed ${out.id(feed)}${isElsewhere ? '  external signer' : ''}`
+      `feed ${out.id(feed)}${isExternal ? '  external signer' : ''}`
     ])
     for (const line of formatTable(rows)) out.result('key', {}, line)
   }
@@ -110,6 +110,6 @@ export async function keysImport(context: CommandContext): Promise<CommandResult
   return { data: keyData(info) }
 }
 
-function keyData({ label, key, feed, drawRoot, isElsewhere }: KeyInfo) {
-  return { label, key, feed, drawRoot, elsewhere: isElsewhere }
+function keyData({ label, key, feed, drawRoot, isExternal }: KeyInfo) {
+  return { label, key, feed, drawRoot, elsewhere: isExternal }
 }

@@ -161,7 +161,7 @@ async function fetchBundle(
   }
 ): Promise<void> {
   const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
-  await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+  await withPeer(context, { publisher, authority, network }, async (peer) => {
     context.out.progress('fetching the source', formatSize(source.core.bytes))
     const timeout = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
     const signal = AbortSignal.any([context.signal, timeout])

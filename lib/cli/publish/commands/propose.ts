@@ -33,13 +33,13 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   const publisher = createPublisherContext(context)
   const { trustState } = await requireAuthority(publisher)
   const parsed = context.flags.count('nodes', 1, 100_000_000)
-  const { nodes, doubt } =
+  const { nodes, warning } =
     parsed === null
       ? await estimateFleetSize(publisher, trustState)
-      : { nodes: parsed, doubt: null }
+      : { nodes: parsed, warning: null }
   const draft = proposeRelease(
     trustState,
-    await readProposal(context, { desk: publisher, trustState, nodes })
+    await readProposal(context, { publisher, trustState, nodes })
   )
   if (draft.body.tag !== 'release') throw new OtaError('INTERNAL', 'expected a release draft')
   const { release } = draft.body
@@ -72,7 +72,7 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     release.policy.plan.stages.map(({ bakeMs }) => bakeMs)
   )
   // A plan file may set its own fleet size.
-  if (doubt !== null && release.policy.plan.nodes === nodes) out.warn(doubt)
+  if (warning !== null && release.policy.plan.nodes === nodes) out.warn(warning)
   warnEarlyEnd(context, release.policy, publisher.clock.wallMs())
   out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
@@ -93,10 +93,10 @@ async function validateParams(
 async function readProposal(
   context: CommandContext,
   {
-    desk: publisher,
+    publisher,
     trustState,
     nodes
-  }: { desk: PublisherContext; trustState: TrustState; nodes: number }
+  }: { publisher: PublisherContext; trustState: TrustState; nodes: number }
 ): Promise<Proposal> {
   const { flags, args } = context
   const plan = await readPlan(context, publisher, nodes)
@@ -121,7 +121,7 @@ async function readProposal(
     policy: fixes === null ? plan.policy : withFixes(plan.policy),
     supersedes,
     fixes,
-    floor: floorOf(trustState, flags.text('floor') ?? plan.floor),
+    floor: parseFloor(trustState, flags.text('floor') ?? plan.floor),
     drawers: flags.text('draw')?.split(',') ?? [],
     seq: flags.count('seq', 1, SEQ_MAX),
     signed: await signedNumbers(publisher, trustState, channel),
@@ -179,7 +179,7 @@ function resolveOptionalRelease(trustState: TrustState, arg: string | null): Byt
 }
 
 /** Parses `--floor`: `self`, or the id of the oldest release that nodes may run. */
-export function floorOf(trustState: TrustState, arg: string | null): Floor {
+export function parseFloor(trustState: TrustState, arg: string | null): Floor {
   if (arg === null) return { tag: 'none' }
   if (arg === 'self') return { tag: 'self' }
   return { tag: 'release', id: resolveRelease(trustState, arg) }

@@ -25,13 +25,13 @@ import {
 } from '../rehearsal/injected-faults.ts'
 import {
   evidenceText,
-  restLine,
+  finalStateLine,
   shadowLines,
   stallLines,
   stageRows,
-  storyLine,
+  runSummaryLine,
   summaryLines,
-  whyLines
+  unfinishedReasonLines
 } from '../rehearsal/text-report.ts'
 
 const NODES_MAX = 1_000_000
@@ -120,11 +120,11 @@ async function simulate(
 
 function reportRun({ out }: CommandContext, result: SimulationResult, runs: number): void {
   const { moments, curve, ...facts } = result
-  const lines = [storyLine(result)]
+  const lines = [runSummaryLine(result)]
   if (runs === 1) {
     lines.push(
-      restLine(result),
-      ...whyLines(result),
+      finalStateLine(result),
+      ...unfinishedReasonLines(result),
       ...shadowLines(result),
       ...formatTable(stageRows(result)),
       ...(result.stages > 1 ? [evidenceText] : []),

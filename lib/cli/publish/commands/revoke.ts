@@ -50,7 +50,7 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
       entries: [entry],
       requestName: 'the revoke',
       wait,
-      carryover: { givenUp: [], answers: [] }
+      carryover: { dropped: [], answers: [] }
     })
   }
   const revokes = signed.map(({ draft }) => draft.id)

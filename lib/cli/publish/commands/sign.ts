@@ -48,7 +48,7 @@ export async function review(context: CommandContext): Promise<CommandResult> {
 export async function sign(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const loaded = await loadDraft(context)
-  const { desk: publisher, draft, trust } = loaded
+  const { publisher, draft, trust } = loaded
   const reviewed = await showReview(context, loaded)
   const keys = await selectSigningKeys(publisher, draft, { trust, label: flags.text('key') })
   const output = flags.text('output')
@@ -70,7 +70,7 @@ export async function sign(context: CommandContext): Promise<CommandResult> {
 /** Signs with each key in turn, writing each answer before opening the next key. */
 async function signAll(
   context: CommandContext,
-  { desk: publisher, draft, trust, named }: LoadedDraft,
+  { publisher, draft, trust, named }: LoadedDraft,
   { keys, files }: { readonly keys: readonly KeyInfo[]; readonly files: readonly string[] }
 ): Promise<readonly Entry[]> {
   const entries: Entry[] = [...draft.statement.entries]
@@ -122,11 +122,11 @@ function reportSignature(
 
 /** `verify`: lists present and missing signatures. Exits 10 without a quorum. */
 export async function verify(context: CommandContext): Promise<CommandResult> {
-  const { desk: publisher, draft, trustState, trust, named } = await loadDraft(context)
+  const { publisher, draft, trustState, trust, named } = await loadDraft(context)
   const { own } = await readAnswerArgs(context, publisher, draft, trustState)
   const count = tally(draft, [...draft.statement.entries, ...own], { trust, named })
   const data = tallyData(draft, count)
-  const lines = count.sides.map(({ of, have, need, signers }) => {
+  const lines = count.quorums.map(({ of, have, need, signers }) => {
     const labels = signers.map(({ label }) => label).join(', ') || 'none'
     return `${draftName(draft)}  ${have} of ${need} signatures${of === '' ? '' : ` ${of}`}  ${labels}`
   })
@@ -140,7 +140,7 @@ export async function verify(context: CommandContext): Promise<CommandResult> {
 /** `commit`: publishes a statement that has its quorum. */
 export async function commit(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const { desk: publisher, draft, trustState } = await loadDraft(context)
+  const { publisher, draft, trustState } = await loadDraft(context)
   const wait = readSeedCount(context, 2)
   const dropped = flags.list('drop')
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
@@ -155,12 +155,12 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
     entries: [...draft.statement.entries, ...own],
     requestName: context.args[0] ?? 'REQ',
     wait,
-    carryover: { givenUp, answers: releases }
+    carryover: { dropped: givenUp, answers: releases }
   })
 }
 
 interface LoadedDraft {
-  readonly desk: PublisherContext
+  readonly publisher: PublisherContext
   readonly trustState: TrustState | null
   readonly draft: Draft
   /** Null if the trust is unknown. */
@@ -176,7 +176,7 @@ async function loadDraft(context: CommandContext): Promise<LoadedDraft> {
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
   const trust = await effectiveTrust(publisher, draft, trustState)
   return {
-    desk: publisher,
+    publisher,
     trustState,
     draft,
     trust,

@@ -56,7 +56,7 @@ export async function trustPropose(context: CommandContext): Promise<CommandResu
     return { role, label: value }
   })
   const feeds = readFeeds(context)
-  return await writeTrustDraft(context, { desk: publisher, trustState }, { add, drop, feeds })
+  return await writeTrustDraft(context, { publisher, trustState }, { add, drop, feeds })
 }
 
 /** `trust rotate`: replaces a signer in every role. */
@@ -69,7 +69,7 @@ export async function trustRotate(context: CommandContext): Promise<CommandResul
   const feeds = readFeeds(context) ?? feedsWith(context, body.feeds, card)
   return await writeTrustDraft(
     context,
-    { desk: publisher, trustState },
+    { publisher, trustState },
     { ...replaceSigner(body, label, card), feeds }
   )
 }
@@ -82,7 +82,7 @@ export async function trustRevoke(context: CommandContext): Promise<CommandResul
   const drop = context.args.flatMap((label) => dropEverywhere(body, label))
   return await writeTrustDraft(
     context,
-    { desk: publisher, trustState },
+    { publisher, trustState },
     { add: [], drop, feeds: readFeeds(context) }
   )
 }
@@ -92,9 +92,9 @@ type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds'>
 async function writeTrustDraft(
   context: CommandContext,
   {
-    desk: publisher,
+    publisher,
     trustState
-  }: { readonly desk: PublisherContext; readonly trustState: TrustState },
+  }: { readonly publisher: PublisherContext; readonly trustState: TrustState },
   edits: TrustEdits
 ): Promise<CommandResult> {
   const { flags, out } = context

@@ -44,7 +44,7 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
   const printer = new StatusPrinter(context, publisher, authority)
   const prompted = new Set<string>()
   const network = await readNetworkOptions(context, publisher)
-  return await withPeer(context, { desk: publisher, authority, network }, async (peer) => {
+  return await withPeer(context, { publisher, authority, network }, async (peer) => {
     const observer = new RolloutObserver(publisher, authority, peer)
     await waitForInitialSync(context, publisher, peer)
     do {

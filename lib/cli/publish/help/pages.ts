@@ -1,8 +1,8 @@
-import { ceremonyPages, network, secret } from './signing-pages.ts'
+import { signingPages, network, secret } from './signing-pages.ts'
 
 /** Help pages by command name. */
 export const pages: Readonly<Record<string, string>> = {
-  ...ceremonyPages,
+  ...signingPages,
   join: `Usage: ota-publish join [JOIN]
 
 Joins a network: saves the join string and fetches the trust from peers, waiting 10 s or --timeout.

@@ -24,7 +24,7 @@ const trustDraftHelp = `
   -o, --output REQ           default tN.req`
 
 /** Help pages for the key, trust and signing commands. */
-export const ceremonyPages: Readonly<Record<string, string>> = {
+export const signingPages: Readonly<Record<string, string>> = {
   'keys new': `Usage: ota-publish keys new --label L [-o CARD]
        ota-publish keys new --label L --sign-with CMD|ssh-agent --public KEY [-o CARD]
 

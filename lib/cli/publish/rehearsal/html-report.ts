@@ -4,7 +4,7 @@ import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration, formatShare } from '../../../base/quantities.ts'
 import { curvesPlot, exposurePlot, maxPlotLines, timesPlot } from './svg-plots.ts'
 import { style } from './style.ts'
-import { formatEnding, evidenceText, formatExposure, stageRows, whyLines } from './text-report.ts'
+import { formatEnding, evidenceText, formatExposure, stageRows, unfinishedReasonLines } from './text-report.ts'
 
 export interface RehearsalReport {
   /** Short descriptions of the fleet and plan. */
@@ -42,7 +42,7 @@ function renderSingleRun(result: SimulationResult): readonly string[] {
       [String(failed), `${failed === 1 ? 'node' : 'nodes'} failed`],
       [String(upgraded), `of ${pluralize(nodes, 'node')} run it in the end`]
     ]),
-    ...whyLines(result).map((reason) => `<p class="note">${escape(reason)}</p>`),
+    ...unfinishedReasonLines(result).map((reason) => `<p class="note">${escape(reason)}</p>`),
     '<h2>Share of the fleet on the new release</h2>',
     curvesPlot([result]),
     '<p class="note">Dotted lines mark the start of each stage.</p>',

@@ -9,7 +9,7 @@ const largeNodes = 100_000
 /** A larger young generation saves about 10 % in garbage collection. */
 const youngMb = 96
 
-export interface Play {
+export interface SimulationControl {
   readonly signal: AbortSignal
   /** Called each simulated hour with the elapsed time. */
   readonly played: (forMs: number) => void
@@ -20,7 +20,7 @@ export interface Play {
 /** Runs one simulation, yielding each simulated hour. Returns null if aborted. */
 export async function runSimulation(
   options: SimulationOptions,
-  control: Play
+  control: SimulationControl
 ): Promise<SimulationResult | null> {
   const { signal, played } = control
   if (options.nodes >= (control.largeNodes ?? largeNodes)) {

@@ -19,20 +19,20 @@ export function formatExposure({ exposed, nodes }: SimulationResult): string {
 }
 
 /** Summarises one run. */
-export function storyLine(result: SimulationResult): string {
+export function runSummaryLine(result: SimulationResult): string {
   const { seed, exposed, failed } = result
   const nodes = `${formatExposure(result)} exposed (${pluralize(exposed, 'node')})`
   return `seed ${seed}: ${formatEnding(result)}: ${nodes}, ${pluralize(failed, 'failure')}`
 }
 
 /** Describes the final state. */
-export function restLine({ ending, upgraded, nodes }: SimulationResult): string {
+export function finalStateLine({ ending, upgraded, nodes }: SimulationResult): string {
   const rest = `${upgraded} of ${pluralize(nodes, 'node')} run the new release`
   return ending === 'halted' ? `after the rollback ${rest}` : `at the end ${rest}`
 }
 
 /** Explains why a rollout did not finish and how to continue. */
-export function whyLines(result: SimulationResult): readonly string[] {
+export function unfinishedReasonLines(result: SimulationResult): readonly string[] {
   const { ending } = result
   if (ending === 'halted' || ending === 'completed') return []
   const reasons = lastReasons(result)

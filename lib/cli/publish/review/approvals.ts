@@ -7,7 +7,7 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 
 /** Describes the shadow runs, votes and endorsement a release requires. */
-export function assentLines(out: Output, { policy, head }: Release): readonly string[] {
+export function approvalLines(out: Output, { policy, head }: Release): readonly string[] {
   return [shadowLine(policy), ...voteLines({ policy, head }), ...endorseLines(out, policy.ext)]
 }
 

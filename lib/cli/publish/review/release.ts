@@ -12,7 +12,7 @@ import type { Output } from '../../shared/output.ts'
 import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { downloadData, downloadLines } from '../output/pack.ts'
 import { planLine } from '../output/plan.ts'
-import { assentLines } from './approvals.ts'
+import { approvalLines } from './approvals.ts'
 import { formatPolicyChange } from './policy.ts'
 import { recipeData, sourceData, sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
@@ -47,7 +47,7 @@ export function releaseLines(out: Output, draft: Draft, review: ReleaseReview): 
     lines.push(...artifactLines(out, artifact, built.length > 0), ...patchLines(out, artifact))
   }
   lines.push(...policyLines(out, review), planLine(release.policy), attestLine(review))
-  lines.push(...assentLines(out, release))
+  lines.push(...approvalLines(out, release))
   if (release.policy.how.control === 'sham-restart') {
     lines.push('control nodes restart their current release when treated nodes upgrade')
   }

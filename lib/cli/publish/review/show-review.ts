@@ -26,7 +26,7 @@ export interface ReviewResult {
 }
 
 export interface ReviewInput {
-  readonly desk: PublisherContext
+  readonly publisher: PublisherContext
   readonly draft: Draft
   /** Null if this home follows no network. */
   readonly trustState: TrustState | null
@@ -75,7 +75,7 @@ function isFirstTrust({ body }: Draft): boolean {
 
 async function render(
   context: CommandContext,
-  { desk: publisher, draft, trustState, trust }: ReviewInput,
+  { publisher, draft, trustState, trust }: ReviewInput,
   builds: readonly OwnBuild[]
 ): Promise<RenderedReview> {
   const { out } = context

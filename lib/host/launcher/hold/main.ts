@@ -25,7 +25,7 @@ process.on('message', (message: unknown, socket: unknown) => {
       void hold(Number(fields['settleMs']), Number(fields['id']))
       break
     case 'wait':
-      proxy.patienceMs = Number(fields['ms'])
+      proxy.maxWaitMs = Number(fields['ms'])
       break
     case 'flow':
       proxy.flow({ key: String(key), ports: portsOf(ports) })

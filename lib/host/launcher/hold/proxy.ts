@@ -74,7 +74,7 @@ export class HoldProxy {
   }
 
   /** Sets how long a request may be queued. */
-  set patienceMs(ms: number) {
+  set maxWaitMs(ms: number) {
     this.#bounds = { ...this.#bounds, ms }
   }
 

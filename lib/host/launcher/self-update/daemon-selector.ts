@@ -102,12 +102,12 @@ export class DaemonSelector {
   }
 
   /** Records that the daemon took control, having read its configuration, keys and journal. */
-  greeted(): void {
+  onHello(): void {
     this.#isGreeted = true
     this.#silent = 0
   }
 
-  get isGreeted(): boolean {
+  get hasTakenControl(): boolean {
     return this.#isGreeted
   }
 

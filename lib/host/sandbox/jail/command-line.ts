@@ -24,7 +24,7 @@ export interface JailSetup {
   readonly system: SystemMounts
   readonly isRoot: boolean
   /** Under root: use a user namespace, so that other processes do not count. */
-  readonly countsApart: boolean
+  readonly hasOwnProcessLimit: boolean
 }
 
 /** Temporary files that a jail is built from. */
@@ -61,8 +61,8 @@ export async function withScratch<T>(
 
 /** Needs only util-linux. The parent's death kills PID 1, and with it the whole jail. */
 export function unshareArgv(setup: JailSetup): readonly string[] {
-  const { job, scratch, system, isRoot, countsApart } = setup
-  const mode = !isRoot ? 'user' : countsApart ? 'root-apart' : 'root'
+  const { job, scratch, system, isRoot, hasOwnProcessLimit } = setup
+  const mode = !isRoot ? 'user' : hasOwnProcessLimit ? 'root-apart' : 'root'
   const root = [scratch.root, String(job.limits.tmpBytes), job.cwd, nobody, mode]
   return [
     namespaces(isRoot, root),
@@ -75,7 +75,7 @@ export function unshareArgv(setup: JailSetup): readonly string[] {
   ].flat()
 }
 
-export interface SessionSetup extends Omit<JailSetup, 'job' | 'countsApart'> {
+export interface SessionSetup extends Omit<JailSetup, 'job' | 'hasOwnProcessLimit'> {
   readonly job: SessionJob
 }
 
@@ -122,7 +122,7 @@ export function overlayOptions(overlay: Omit<Overlay, 'at'>, isRoot: boolean): s
 }
 
 export function bwrapArgv(setup: JailSetup): readonly string[] {
-  const { job, scratch, system, isRoot, countsApart } = setup
+  const { job, scratch, system, isRoot, hasOwnProcessLimit } = setup
   const readOnly = [...system.readOnly, ...identity(scratch), ...job.readOnly]
   const devices = ['null', 'zero', 'full', 'random', 'urandom'].map((name) => `/dev/${name}`)
   const user = ['--unshare-user', '--uid', jailUser, '--gid', jailUser]
@@ -145,7 +145,7 @@ export function bwrapArgv(setup: JailSetup): readonly string[] {
     job.writable.flatMap(({ path, at }) => ['--bind', path, at]),
     ['--remount-ro', '/', '--chdir', isRoot ? '/' : job.cwd, '--'],
     isRoot ? [...drop, '--inh-caps=-all', '--bounding-set=-all'] : [],
-    isRoot && countsApart ? userNamespaceArgv : [],
+    isRoot && hasOwnProcessLimit ? userNamespaceArgv : [],
     isRoot ? chdirArgv(job.cwd) : [],
     programArgv(job)
   ].flat()

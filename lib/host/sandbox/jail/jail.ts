@@ -23,7 +23,7 @@ export interface Jail {
   readonly path: string
   readonly system: SystemMounts
   /** The process limit covers this jail alone. Otherwise all processes of its user count. */
-  readonly countsApart?: true
+  readonly hasOwnProcessLimit?: true
 }
 
 export type JailLookup =
@@ -40,7 +40,7 @@ const probeLimits = {
   tmpBytes: MIB,
   fileBytes: MIB,
   outputBytes: 64 * 1_024,
-  // Without `countsApart`, the threads of all other jails count too.
+  // Without `hasOwnProcessLimit`, the threads of all other jails count too.
   processes: 512
 }
 
@@ -74,8 +74,8 @@ export async function findJail(options: FindJailOptions = {}): Promise<JailLooku
  * Since Linux 5.14 processes are counted per user namespace. A non-root jail always has one; root
  * needs an extra one, which the host may forbid.
  */
-function countingModes(): readonly Pick<Jail, 'countsApart'>[] {
-  return process.getuid?.() === 0 ? [{ countsApart: true }, {}] : [{}]
+function countingModes(): readonly Pick<Jail, 'hasOwnProcessLimit'>[] {
+  return process.getuid?.() === 0 ? [{ hasOwnProcessLimit: true }, {}] : [{}]
 }
 
 /** Returns the failure reason, or null. */
@@ -106,9 +106,9 @@ export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
   return await withScratch(async (scratch) => {
     const isRoot = process.getuid?.() === 0
     const buildArgv = jail.kind === 'bwrap' ? bwrapArgv : unshareArgv
-    const { system, countsApart = false } = jail
-    const counted = isRoot && !countsApart ? await allowForExistingThreads(job) : job
-    const argv = buildArgv({ job: counted, scratch, system, isRoot, countsApart })
+    const { system, hasOwnProcessLimit = false } = jail
+    const counted = isRoot && !hasOwnProcessLimit ? await allowForExistingThreads(job) : job
+    const argv = buildArgv({ job: counted, scratch, system, isRoot, hasOwnProcessLimit })
     try {
       if (isRoot) for (const { path } of job.writable) await chownForJail(path, jail.path)
       const { end, started } = await spawnBounded(argv, jail.path, job)

@@ -18,7 +18,7 @@ test('a key file is encrypted and private, and a card carries nothing secret', a
   const solo = ['init', '--name', 'x', '--solo', '--key', 'a', '--passphrase-fd', '3', '-y']
   const wrong = await signers.run('other', ...solo)
   t.is(wrong.exit, 30)
-  t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
+  t.is(errorOf(wrong), 'wrong passphrase for key "a"')
   const again = await signers.run('a', 'keys', 'new', '--label', 'a', '--passphrase-fd', '3')
   t.is(again.exit, 2)
   t.is(errorOf(again), 'key "a" already exists')

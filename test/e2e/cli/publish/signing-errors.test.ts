@@ -33,7 +33,7 @@ test('a wrong build, a reused number, a wrong file and an unknown key are reject
   t.is(mixed.lines.at(-1)?.code, 'WRONG_TYPE')
   const noPassphrase = await signers.run('c', 'sign', 'r1.req', '-y')
   t.is(noPassphrase.exit, 2)
-  t.is(errorOf(noPassphrase), 'a pass phrase is needed and there is no terminal')
+  t.is(errorOf(noPassphrase), 'a passphrase is needed and there is no terminal')
   t.ok(hintOf(noPassphrase).includes('--passphrase-fd'))
   const unconfirmed = await signers.run('c', 'sign', 'r1.req', '--passphrase-fd', '3')
   t.is(unconfirmed.exit, 2)

@@ -9,7 +9,7 @@ test('usage errors are reported before any prompt or write', async (t) => {
   const card = ['--card', 'a.card']
   const cases: readonly [readonly string[], number, string][] = [
     [['keys', 'new'], 2, '--label is missing'],
-    [['keys', 'new', '--label', 'B b'], 2, 'a pass phrase is needed and there is no terminal'],
+    [['keys', 'new', '--label', 'B b'], 2, 'a passphrase is needed and there is no terminal'],
     [['keys', 'new', '--lable', 'b'], 2, 'unknown flag --lable'],
     [
       ['keys', 'new', '--label', 'b', '--memory', '1MiB'],

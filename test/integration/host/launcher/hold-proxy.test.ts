@@ -115,7 +115,7 @@ test('the hold timeout is configurable', async (t) => {
   const next = await startApp(t, (_, response) => response.end('next'))
   const { proxy: holdProxy, port } = await startProxy(t, { requests: 9, bytes: 10_000, ms: 1 })
   t.is((await send(port)).status, 503)
-  holdProxy.patienceMs = 600_000
+  holdProxy.maxWaitMs = 600_000
   const waits = send(port)
   while (holdProxy.counts.held < 2) await later(5)
   holdProxy.flow({ key: 'a', ports: { http: next } })

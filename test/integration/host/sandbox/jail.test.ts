@@ -181,12 +181,12 @@ test('other processes of the same user do not count against a jail', { skip }, a
     await new Promise((resolve) => others.stdout.once('data', resolve))
     for (const jail of jails) {
       if (isRoot) {
-        const { countsApart, ...shared } = jail
+        const { hasOwnProcessLimit, ...shared } = jail
         const argv = ['cat', '/proc/self/limits']
         const result = await inJail(shared, { argv, limits: { ...limits, processes: 2_000 } })
         const max = /^Max processes +(\d+)/m.exec(toText(result.output))?.[1]
         t.ok(Number(max) >= 2_100, `shared limit is ${max}`)
-        if (countsApart !== true) continue
+        if (hasOwnProcessLimit !== true) continue
       }
       const argv = ['node', '-e', 'console.log("begun")']
       const { exit, output } = await inJail(jail, { argv, limits: { ...limits, processes: 50 } })

@@ -98,7 +98,7 @@ test('one key can brake a release once, and a resume lifts the brake', async (t)
   t.alike([after['number'], after['lifts']], [2, []], 'the number increases and no brake remains')
 })
 
-test('a key without the role, a wrong pass phrase and a draft are refused', async (t) => {
+test('a key without the role, a wrong passphrase and a draft are refused', async (t) => {
   const { signers, release } = await setUpRelease(await t.tmp())
   const short = release.slice(0, 8)
   await signers.must('a', 'keys', 'new', '--label', 'stranger', '-o', 'file:stranger.card')
@@ -130,7 +130,7 @@ test('a key without the role, a wrong pass phrase and a draft are refused', asyn
   const thief = new InProcessCli(signers.person('a').home, 'pass phrase of z')
   const wrong = await thief.run('brake', short, '--key', 'a', ...brakeFlags)
   t.is(wrong.exit, 30, 'another pass phrase of the same length')
-  t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
+  t.is(errorOf(wrong), 'wrong passphrase for key "a"')
   t.absent((await signers.run('a', 'log')).stdout.includes('brake'))
 
   const widened = await signers.run('a', 'widen', short, '--to', '2', '--json')

@@ -71,29 +71,29 @@ test('a key has one live brake per release, three per epoch, across restarts (S1
   const context = memoryContext(disk)
   const request = { reason: 'other', note: 'wait', forMs: HOUR } as const
   const signed = [
-    await signBrake(context, trustState, { release: first, wish: request }, at(testNowMs))
+    await signBrake(context, trustState, { release: first, request }, at(testNowMs))
   ]
   t.ok(verifyEvidence(signed[0]!))
   const again = () =>
-    signBrake(context, trustState, { release: first, wish: request }, at(testNowMs + MINUTE))
+    signBrake(context, trustState, { release: first, request }, at(testNowMs + MINUTE))
   t.is(await codeOf(again), 'CONTROL_OUT_OF_BOUNDS', 'while the first is live')
   signed.push(
-    await signBrake(context, trustState, { release: second, wish: request }, at(testNowMs + MINUTE))
+    await signBrake(context, trustState, { release: second, request }, at(testNowMs + MINUTE))
   )
   const restarted = memoryContext(disk.fork())
   const later = at(testNowMs + 2 * HOUR)
-  signed.push(await signBrake(restarted, trustState, { release: first, wish: request }, later))
+  signed.push(await signBrake(restarted, trustState, { release: first, request }, later))
   t.alike(
     signed.map(({ seq }) => seq),
     [1, 2, 3],
     'sequence numbers increase'
   )
   const fourth = at(testNowMs + 9 * HOUR)
-  const more = () => signBrake(restarted, trustState, { release: second, wish: request }, fourth)
+  const more = () => signBrake(restarted, trustState, { release: second, request }, fourth)
   t.is(await codeOf(more), 'CONTROL_OUT_OF_BOUNDS', 'a fourth in the epoch')
   t.is((await readEvidenceJournal(restarted, 'p1')).length, 3)
   const other = { key: testSigningKey(2), nowMs: fourth.nowMs }
-  t.is((await signBrake(restarted, trustState, { release: second, wish: request }, other)).seq, 1)
+  t.is((await signBrake(restarted, trustState, { release: second, request }, other)).seq, 1)
 
   const pool = new Pool(trustState)
   t.is(pool.offer(signed[0]!.wire, testNowMs).answer, 'accepted', 'nodes accept the brake')
@@ -114,7 +114,7 @@ test('a brake is journaled before it is signed', async (t) => {
       return sign(bytes, person(1))
     }
   }
-  await signBrake(context, trustState, { release: first, wish: request }, { key, nowMs: testNowMs })
+  await signBrake(context, trustState, { release: first, request }, { key, nowMs: testNowMs })
   t.ok(journaled)
   await disk.append('/home/keys/p1.acts', new Uint8Array([0x62, 0x72]))
   t.is((await readEvidenceJournal(context, 'p1')).length, 1, 'a truncated last line is ignored')
@@ -176,9 +176,9 @@ test('a beacon publishes every ten minutes with 10% jitter until stopped', async
     context,
     {
       trustState: () => trustState,
-      kept: () => pool.kept(),
-      say: async ({ wire }) => pool.offer(wire, clock.wallMs()),
-      told: (evidence) => signed.push({ evidence, atMs: clock.wallMs() })
+      storedEvidence: () => pool.kept(),
+      publish: async ({ wire }) => pool.offer(wire, clock.wallMs()),
+      onPublished: (evidence) => signed.push({ evidence, atMs: clock.wallMs() })
     },
     { key: testSigningKey(5), everyMs: 10 * MINUTE, signal: stop.signal }
   )
@@ -232,7 +232,7 @@ test('a beacon stops if the latest trust does not list its key (S48)', async (t)
   t.is(await codeOf(() => requireBeaconRole(trustState, testSigningKey(1))), 'BAD_KEY')
   const without = trustStateWith(foundNetwork())
   const stop = new AbortController()
-  const ports = { trustState: () => without, kept: () => [], say: identity, told: identity }
+  const ports = { trustState: () => without, storedEvidence: () => [], publish: identity, onPublished: identity }
   const options = { key: testSigningKey(5), everyMs: MINUTE, signal: stop.signal }
   t.is(await codeOf(() => runBeacon(memoryContext(new MemoryDisk()), ports, options)), 'BAD_KEY')
 })

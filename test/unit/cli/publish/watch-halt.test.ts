@@ -127,14 +127,14 @@ test('watch offers to sign an abort after a halt', async (t) => {
 
   const wrong = await promptAbort(signers, release, ['y', 'y', 'not it'])
   t.is(wrong.exit, 0, 'watch continues')
-  t.ok(wrong.text.includes('wrong pass phrase for key "a"'))
+  t.ok(wrong.text.includes('wrong passphrase for key "a"'))
   t.ok(wrong.text.includes('0 of 2 signatures: send'))
 
   const yes = await promptAbort(signers, release, ['y', 'y', 'pass phrase of a'])
   t.is(yes.exit, 0)
   t.ok(yes.text.includes(`abort of release ${short}`), 'the same review')
   t.ok(yes.text.includes(`1 of 2 signatures: send abort-${short}.req to b or c`), yes.text)
-  t.absent(yes.text.includes('pass phrase of a\n'), 'the pass phrase is not shown')
+  t.absent(yes.text.includes('pass phrase of a\n'), 'the passphrase is not shown')
 
   const name = `abort-${short}`
   const join = await signers.must('a', 'join')

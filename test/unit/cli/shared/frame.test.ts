@@ -199,7 +199,7 @@ function noop(): void {
 
 function hintFor(text: string, ...argv: readonly string[]): string {
   const names = ['run', 'config', 'config check', 'quarantine ls']
-  return insertHomeFlags(text, { program: 'ota-node', names, place: formatHomeFlags(argv) })
+  return insertHomeFlags(text, { program: 'ota-node', names, homeFlags: formatHomeFlags(argv) })
 }
 
 test('hints repeat the --home and --config flags of the command', (t) => {

@@ -96,7 +96,7 @@ export function runStagedScenario(scenario: StagedScenario): readonly Run[] {
     const context: RolloutContext = {
       input: inputOf({ story: scenario, sight: observed, nowMs, pool, network }),
       facts: { ...facts, paused: observed.paused === true, widenTo: observed.widenTo ?? 0 },
-      alarm: new NextWakeup(nowMs)
+      wakeup: new NextWakeup(nowMs)
     }
     const adopted = adoptMajorityVerdict(context, run)
     run = adopted === run ? advanceRun(context, run) : adopted
@@ -228,7 +228,7 @@ function fakeReporters({
     rank: 0n,
     ownStage: 0,
     operator: 'one',
-    heardMs: simEpochMs,
+    receivedMs: simEpochMs,
     reports: [],
     conflict: false
   }
