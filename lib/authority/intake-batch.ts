@@ -89,7 +89,8 @@ export class IntakeBatch {
     this.#senders.set(hex, from)
     const isNewlyPending = ruling.tag === 'pending' && ruling.isNew
     const earlier = isNewlyPending ? this.#deferred.takeById(id) : []
-    if (shouldDefer({ hex, result: ruling }, statement, view)) this.#deferred.add({ id, bytes, from })
+    if (shouldDefer({ hex, result: ruling }, statement, view))
+      this.#deferred.add({ id, bytes, from })
     return this.#mergeDeferred(ruling, earlier)
   }
 

@@ -142,7 +142,10 @@ async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeDeps['buil
 /** The dependencies of the `Node` that the deployer provides. */
 function deployerDeps(
   deployer: Deployer
-): Pick<NodeDeps, 'machine' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify'> {
+): Pick<
+  NodeDeps,
+  'machine' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify'
+> {
   return {
     machine: deployer,
     responsibility: () => deployer.responsibility,

@@ -37,7 +37,10 @@ export async function estimateFleetSize(
   if (newest === undefined) return { nodes: 0, warning: null }
   const { nodes } = newest.body.policy.plan
   const size = `${pluralize(nodes, 'node')}, like the last one`
-  return { nodes, warning: `the fleet has not been counted, and the plan is for ${size}: ${remedy}` }
+  return {
+    nodes,
+    warning: `the fleet has not been counted, and the plan is for ${size}: ${remedy}`
+  }
 }
 
 /** Saves the count for `propose`, which runs offline. */

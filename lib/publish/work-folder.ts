@@ -21,10 +21,7 @@ export async function withWorkFolder<T>(
  * Removes the work folders of processes that have exited. A folder without a pid in its name is
  * kept, because an older ota-publish may still be using it.
  */
-export async function removeAbandonedWorkFolders({
-  disk,
-  paths
-}: PublisherContext): Promise<void> {
+export async function removeAbandonedWorkFolders({ disk, paths }: PublisherContext): Promise<void> {
   for (const name of await disk.list(`${paths.home}/work`)) {
     const pid = /^([1-9]\d*)-/.exec(name)?.[1]
     if (pid !== undefined && !isAlive(Number(pid))) await disk.remove(`${paths.home}/work/${name}`)

@@ -69,7 +69,10 @@ export class Participant {
     const { authority, pool, ownEvidence, nodeKey } = this.#deps
     return await this.#queue.run(async () => {
       const { trustState } = authority
-      const draft = draftVote({ trustState, pool, nodeKey, ownEvidence: ownEvidence.all(), nowMs }, ballot)
+      const draft = draftVote(
+        { trustState, pool, nodeKey, ownEvidence: ownEvidence.all(), nowMs },
+        ballot
+      )
       if (draft !== null) await this.#publish([draft], nowMs)
       return draft !== null
     })

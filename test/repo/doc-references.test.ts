@@ -9,7 +9,7 @@ import { attacksPage, rowsOf, filesByScenario } from '../support/scenarios.ts'
 /** Expected number of rows in the attack table. */
 const scenarios = 115
 
-// To regenerate the table: node dist/test/support/attacks.js
+// To regenerate the table: node dist/test/support/update-scenarios-page.js
 test('the attack table lists exactly the test files that cover each scenario', (t) => {
   const page = rowsOf(readFileSync(attacksPage, 'utf8'))
   const tests = filesByScenario()

@@ -34,13 +34,9 @@ export async function queryPeers(
   counted: ((pool: Pool) => number) | null = null
 ): Promise<Pool> {
   const network = await readNetworkOptions(context, publisher)
-  return await withPeer(
-    context,
-    { publisher, authority, network, feeds: false },
-    async (peer) => {
-      if (counted === null) await waitForInitialSync(context, publisher, peer)
-      else await syncUntilStable(context, publisher, peer, counted)
-      return peer.pool
-    }
-  )
+  return await withPeer(context, { publisher, authority, network, feeds: false }, async (peer) => {
+    if (counted === null) await waitForInitialSync(context, publisher, peer)
+    else await syncUntilStable(context, publisher, peer, counted)
+    return peer.pool
+  })
 }

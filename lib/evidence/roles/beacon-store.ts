@@ -53,7 +53,9 @@ export class BeaconStore implements RoleStore<Beacon> {
   }
 
   hasRoom(record: BeaconRecord): boolean {
-    return merge(this.#entries(record.signer), record).some(({ records }) => records.includes(record))
+    return merge(this.#entries(record.signer), record).some(({ records }) =>
+      records.includes(record)
+    )
   }
 
   add(record: BeaconRecord): 'news' | 'quiet' {

@@ -134,7 +134,8 @@ export class EraController {
       nowMs: nowMs(),
       isClockOff: isClockOff(services.wire.clockSkewMs()),
       counters: this.#needsCounters(plans) ? ((await services.eras?.counters()) ?? {}) : {},
-      backing: (plan) => (services.wire.settled(0) ? eraBacking(services.pool, plan, nowMs()) : noBacking)
+      backing: (plan) =>
+        services.wire.settled(0) ? eraBacking(services.pool, plan, nowMs()) : noBacking
     })
     if (step.memory !== this.#memory) {
       await services.machine.note(erasNote.key, erasNote.encode(step.memory))
@@ -207,7 +208,10 @@ export class EraController {
       .filter((name) => !list.some((line) => line.split(' ')[1] === name))
     const added = list.filter((line) => !before.includes(line))
     this.#list = list
-    await this.#deps.services.eras?.notifyApp(list, [...removed.map((name) => `off ${name}`), ...added])
+    await this.#deps.services.eras?.notifyApp(list, [
+      ...removed.map((name) => `off ${name}`),
+      ...added
+    ])
   }
 
   #publishChanges(before: readonly EraState[]): void {

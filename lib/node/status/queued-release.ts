@@ -8,10 +8,14 @@ import type { NodeSnapshot } from './snapshot.ts'
 import type { QueuedView } from './views.ts'
 
 /** Describes the rollout that a release is queued behind; null if it is not queued. */
-export function queueText({ authorityInput, decision }: NodeSnapshot, { id }: KnownRelease): string | null {
+export function queueText(
+  { authorityInput, decision }: NodeSnapshot,
+  { id }: KnownRelease
+): string | null {
   const isQueued = decision?.view.queued.some((other) => equal(other, id)) ?? false
   const live = decision?.view.release ?? null
-  const blocking = isQueued && live !== null ? findHeldRelease(authorityInput.trustState, live) : null
+  const blocking =
+    isQueued && live !== null ? findHeldRelease(authorityInput.trustState, live) : null
   if (decision === null || blocking === null) return null
   return describeQueueWait(blocking, decision.memory, authorityInput.nowMs)
 }

@@ -22,7 +22,8 @@ import type { AppView, FreshnessView, ReleaseView, RolloutStatus, StatusView } f
 
 /** Builds the result of `ota-node status`. */
 export function buildStatus(snapshot: NodeSnapshot): StatusView {
-  const { options, authorityInput, state, persisted, decision, launcher, wire, overrides } = snapshot
+  const { options, authorityInput, state, persisted, decision, launcher, wire, overrides } =
+    snapshot
   const { trustState } = authorityInput
   const { op, pointer } = state
   const release = (name: string | null | undefined) => releaseView(trustState, name ?? null)

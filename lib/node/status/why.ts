@@ -182,7 +182,10 @@ function seedOf(known: KnownRelease): Bytes | null {
  * This node's rollout position and its proof: the draw values determine the seed, and the seed and
  * node key determine the position.
  */
-function positionView({ authorityInput, options }: NodeSnapshot, known: KnownRelease): PositionView | null {
+function positionView(
+  { authorityInput, options }: NodeSnapshot,
+  known: KnownRelease
+): PositionView | null {
   const seed = seedOf(known)
   if (seed === null) return null
   const u = drawPosition(seed, options.pair.key)
@@ -290,7 +293,10 @@ function operatorConditions(
   ]
 }
 
-function orderCondition({ authorityInput, state }: NodeSnapshot, known: KnownRelease): ConditionView {
+function orderCondition(
+  { authorityInput, state }: NodeSnapshot,
+  known: KnownRelease
+): ConditionView {
   const running =
     state.pointer && findHeldRelease(authorityInput.trustState, fromZ32(state.pointer.release))
   const isOlder = running ? compareOrder(known.body, running.body) < 0 : false

@@ -244,9 +244,17 @@ async function seal(
 ): Promise<Bytes> {
   const salt = publisher.random.fill(alloc(boxSaltBytes))
   const nonce = publisher.random.fill(alloc(boxNonceBytes))
-  const options = { salt, nonce, cost: { ...boxCost, memory: input.memory }, associatedData: alloc(0) }
+  const options = {
+    salt,
+    nonce,
+    cost: { ...boxCost, memory: input.memory },
+    associatedData: alloc(0)
+  }
   const beside = encodePublic(info, options)
-  const box = await sealSecret(input.secret, input.passphrase, { ...options, associatedData: beside })
+  const box = await sealSecret(input.secret, input.passphrase, {
+    ...options,
+    associatedData: beside
+  })
   return concat([beside, box])
 }
 

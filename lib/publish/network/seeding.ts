@@ -16,10 +16,7 @@ const WAIT_MS = 10 * MINUTE
 export async function buildCores(
   context: OperationOptions,
   publisher: PublisherContext,
-  {
-    peer,
-    trustState
-  }: { readonly peer: PublisherPeer; readonly trustState: TrustState },
+  { peer, trustState }: { readonly peer: PublisherPeer; readonly trustState: TrustState },
   draft: Draft
 ): Promise<void> {
   if (draft.body.tag !== 'release') return

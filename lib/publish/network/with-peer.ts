@@ -38,10 +38,7 @@ export async function withPeer<T>(
 /** Waits until `isDone` is true. A timeout is not an error. */
 export async function syncUntil(
   { out, signal }: OperationOptions,
-  {
-    publisher,
-    peer
-  }: { readonly publisher: PublisherContext; readonly peer: PublisherPeer },
+  { publisher, peer }: { readonly publisher: PublisherContext; readonly peer: PublisherPeer },
   request: { readonly what: string; readonly withinMs: number; readonly isDone: () => boolean }
 ): Promise<void> {
   const endMs = publisher.clock.steadyMs() + request.withinMs

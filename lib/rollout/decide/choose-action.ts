@@ -58,15 +58,13 @@ function chooseManual(state: DecisionState): ChosenAction | null {
       isNewer(input, candidate) &&
       !['halted', 'ended'].includes(rolloutStatus(input, candidate))
   )
-  return facts === undefined ? null : actionForRelease(state, facts, { mode: 'by-hand', turn: null })
+  return facts === undefined
+    ? null
+    : actionForRelease(state, facts, { mode: 'by-hand', turn: null })
 }
 
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
-function chooseRollback({
-  builder,
-  releases,
-  wakeup
-}: DecisionState): RolloutAction | null {
+function chooseRollback({ builder, releases, wakeup }: DecisionState): RolloutAction | null {
   const { input } = builder
   const { running, previous } = input.node
   if (running === null || previous === null || !mayRollBackTo({ input }, previous)) return null
@@ -137,12 +135,7 @@ function lateTurn({ facts, input, wakeup }: RolloutContext, run: Run | null): Tu
 }
 
 /** Waits, and explains why with the conditions of the newest release. */
-function waitOnNewest({
-  builder,
-  releases,
-  live,
-  wakeup
-}: DecisionState): ChosenAction {
+function waitOnNewest({ builder, releases, live, wakeup }: DecisionState): ChosenAction {
   const facts = releases[releases.length - 1]
   const act: RolloutAction = { tag: 'wait', untilMs: null }
   if (facts === undefined) return { act, about: null, conditions: () => [] }

@@ -45,8 +45,7 @@ export function decide(input: DecideInput): Decision {
   const open = live !== null && rolloutStatus(builder.input, live) === 'open' ? live : null
   // Publish nothing with a skewed clock: peers would reject it and its ages are wrong (S47).
   if (!isClockOff(input.network.clockSkewMs)) {
-    for (const facts of releases)
-      queueEvidence({ input: builder.input, facts, wakeup }, builder)
+    for (const facts of releases) queueEvidence({ input: builder.input, facts, wakeup }, builder)
     const newest = releases[releases.length - 1] ?? null
     const census = takeCensus(builder.input, open, { wakeup, newest })
     builder.setCensus(census.memory)

@@ -77,7 +77,10 @@ export function takeCensus(
   if (isQuiet) return { memory: due, evidence: [] }
   const sampled = isSampled(input, anchor, { interval, newest })
   const updated = { ...due, said: true, told: [...due.told, due.anchor] }
-  return { memory: updated, evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : [] }
+  return {
+    memory: updated,
+    evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : []
+  }
 }
 
 /**
@@ -104,11 +107,17 @@ export function takeEraCensus(
   const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, { interval, windowMs })
   const isReported = reported.includes(name)
   if (isReported || !wakeup.reached(dueMs)) {
-    return { memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported }, evidence: [] }
+    return {
+      memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported },
+      evidence: []
+    }
   }
   const sampled = isSampled(input, trustState.network, { interval, newest })
   const after = { anchor: name, interval, dueMs, told: [...reported, name] }
-  return { memory: after, evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : [] }
+  return {
+    memory: after,
+    evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : []
+  }
 }
 
 /** The running release if this node may submit evidence about it, otherwise the network id. */

@@ -120,10 +120,7 @@ function reporterRole(
   return isReserve ? 'reserve' : 'none'
 }
 
-function mayReport(
-  context: RolloutContext,
-  { arm, stage, position }: EnrolmentRequest
-): boolean {
+function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentRequest): boolean {
   const { input, facts } = context
   const { rollout } = facts
   const { nodeKey, member } = input.self

@@ -28,7 +28,10 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
   }
   if (!isSettled(context, run.seenMs) || !isCovered(context, run)) return unchanged
   const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
-  return { run: updated, evidence: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })] }
+  return {
+    run: updated,
+    evidence: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })]
+  }
 }
 
 function dueVerdict(

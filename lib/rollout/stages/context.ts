@@ -157,11 +157,7 @@ export interface SuspensionCause {
 }
 
 /** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
-export function suspensionCause({
-  input,
-  facts,
-  wakeup
-}: RolloutContext): SuspensionCause | null {
+export function suspensionCause({ input, facts, wakeup }: RolloutContext): SuspensionCause | null {
   if (facts.paused) return { text: 'paused by the signers', byPeople: true }
   const checkInput = authorityCheckInput(input)
   const brake = checkBrake(checkInput, facts)

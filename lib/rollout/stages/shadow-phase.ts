@@ -104,7 +104,8 @@ export function reportShadow(
   if (!isOwn || run.toldShadow === true) return { run, evidence: [] }
   const updated = { ...run, toldShadow: true }
   const { u, stratum } = rolloutPosition(context)
-  if (!input.self.member || !input.pool.lacksShadow(facts.hex, u)) return { run: updated, evidence: [] }
+  if (!input.self.member || !input.pool.lacksShadow(facts.hex, u))
+    return { run: updated, evidence: [] }
   const { result, cause } = found
   const outcome = {
     arm: 'treated',
@@ -117,7 +118,10 @@ export function reportShadow(
   } as const
   const body = { tag: 'outcome', outcome } as const
   const subject = id.slice(0, 16)
-  return { run: updated, evidence: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }] }
+  return {
+    run: updated,
+    evidence: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }]
+  }
 }
 
 /** Describes the shadow results for `why`. */

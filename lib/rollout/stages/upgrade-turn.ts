@@ -163,7 +163,10 @@ function lastSwitched(context: RolloutContext, stage: number): Switched | null {
 
 function mergeLatest(a: Switched | null, b: Switched): Switched {
   if (a === null) return b
-  return { receivedMs: Math.max(a.receivedMs, b.receivedMs), delay: a.delay > b.delay ? a.delay : b.delay }
+  return {
+    receivedMs: Math.max(a.receivedMs, b.receivedMs),
+    delay: a.delay > b.delay ? a.delay : b.delay
+  }
 }
 
 const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()

@@ -9,7 +9,7 @@ const bootstrapPort = 49_737
 const startMs = 60_000
 /** Peers each node needs before the run starts, if that many exist. */
 const minPeers = 4
-const meetingScript = fileURLToPath(new URL('./meeting.js', import.meta.url))
+const meetingScript = fileURLToPath(new URL('./bootstrap-node.js', import.meta.url))
 const peerScript = fileURLToPath(new URL('./peer.js', import.meta.url))
 
 /**

@@ -5,7 +5,7 @@ import { delimiter } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
 import { compressOnThisThread } from '../../../lib/artifact/compression.ts'
-import { encodeCorpus, type Encoded } from '../../support/encoder.ts'
+import { encodeCorpus, type Encoded } from '../../support/artifact/encoder-corpus.ts'
 
 const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded
 /** Other Node binaries to compare, supplied by `npm run test:encoder`. */
@@ -21,7 +21,9 @@ test(
   'S109 other Node versions produce the same encoding',
   { skip: otherNodes.length === 0 },
   (t) => {
-    const script = fileURLToPath(new URL('../../support/encoder-here.js', import.meta.url))
+    const script = fileURLToPath(
+      new URL('../../support/artifact/print-encoding.js', import.meta.url)
+    )
     for (const node of otherNodes) {
       const found = JSON.parse(execFileSync(node, [script], { encoding: 'utf8' })) as Encoded
       const version = execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()

@@ -192,7 +192,9 @@ test('windows and holds are checked again before the handover', (t) => {
   const [node] = fleet.nodes
   if (node === undefined) return t.fail('no node')
   node.self = {
-    operatorPolicy: operatorPolicy({ windows: [{ ...night, startMinute: 9 * 60, lengthMs: 3 * HOUR }] })
+    operatorPolicy: operatorPolicy({
+      windows: [{ ...night, startMinute: 9 * 60, lengthMs: 3 * HOUR }]
+    })
   }
   const release = fleet.release(2, plan(1))
   const input = fleet.inputOf(node)

@@ -174,10 +174,7 @@ function releasesFor(trustState: TrustState, wanted: readonly Bytes[]): readonly
 async function watchPeers(
   context: CommandContext,
   publisher: PublisherContext,
-  {
-    peer,
-    mirror
-  }: { readonly peer: PublisherPeer; readonly mirror: MirrorUpdater | null }
+  { peer, mirror }: { readonly peer: PublisherPeer; readonly mirror: MirrorUpdater | null }
 ): Promise<void> {
   let lastText = ''
   while (!context.signal.aborted) {

@@ -4,7 +4,13 @@ import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration, formatShare } from '../../../base/quantities.ts'
 import { curvesPlot, exposurePlot, maxPlotLines, timesPlot } from './svg-plots.ts'
 import { style } from './style.ts'
-import { formatEnding, evidenceText, formatExposure, stageRows, unfinishedReasonLines } from './text-report.ts'
+import {
+  formatEnding,
+  evidenceText,
+  formatExposure,
+  stageRows,
+  unfinishedReasonLines
+} from './text-report.ts'
 
 export interface RehearsalReport {
   /** Short descriptions of the fleet and plan. */

@@ -70,9 +70,7 @@ test('a key has one live brake per release, three per epoch, across restarts (S1
   const disk = new MemoryDisk()
   const context = memoryContext(disk)
   const request = { reason: 'other', note: 'wait', forMs: HOUR } as const
-  const signed = [
-    await signBrake(context, trustState, { release: first, request }, at(testNowMs))
-  ]
+  const signed = [await signBrake(context, trustState, { release: first, request }, at(testNowMs))]
   t.ok(verifyEvidence(signed[0]!))
   const again = () =>
     signBrake(context, trustState, { release: first, request }, at(testNowMs + MINUTE))
@@ -232,7 +230,12 @@ test('a beacon stops if the latest trust does not list its key (S48)', async (t)
   t.is(await codeOf(() => requireBeaconRole(trustState, testSigningKey(1))), 'BAD_KEY')
   const without = trustStateWith(foundNetwork())
   const stop = new AbortController()
-  const ports = { trustState: () => without, storedEvidence: () => [], publish: identity, onPublished: identity }
+  const ports = {
+    trustState: () => without,
+    storedEvidence: () => [],
+    publish: identity,
+    onPublished: identity
+  }
   const options = { key: testSigningKey(5), everyMs: MINUTE, signal: stop.signal }
   t.is(await codeOf(() => runBeacon(memoryContext(new MemoryDisk()), ports, options)), 'BAD_KEY')
 })

@@ -1,18 +1,18 @@
 // Long trust chains, numeric limits and downgrade protection, tested on statement intake and on a
 // node with fake I/O.
 import test, { type TestContext } from 'brittle'
-import { isPeerFault } from '../../lib/authority/peer-fault.ts'
-import { concat, type Bytes } from '../../lib/base/bytes.ts'
-import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
-import { encodeBody } from '../../lib/records/authority/statement-body.ts'
-import type { Release } from '../../lib/records/authority/release.ts'
-import { encodeCanonical, type Statement } from '../../lib/records/authority/statement.ts'
-import { encodeTrust } from '../../lib/records/authority/trust.ts'
-import type { AuthId } from '../../lib/records/frames/authority.ts'
-import { readPolicyFile } from '../../lib/rollout/plan/read-policy-file.ts'
-import { toZ32 } from '../../lib/trust/z32.ts'
-import { NodeHarness } from '../support/node/node-harness.ts'
-import { nodeOf, verdictText } from '../support/authority.ts'
+import { isPeerFault } from '../../../lib/authority/peer-fault.ts'
+import { concat, type Bytes } from '../../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { encodeBody } from '../../../lib/records/authority/statement-body.ts'
+import type { Release } from '../../../lib/records/authority/release.ts'
+import { encodeCanonical, type Statement } from '../../../lib/records/authority/statement.ts'
+import { encodeTrust } from '../../../lib/records/authority/trust.ts'
+import type { AuthId } from '../../../lib/records/frames/authority.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
+import { NodeHarness } from '../../support/node/node-harness.ts'
+import { nodeOf, verdictText } from '../../support/authority.ts'
 import {
   entryOf,
   foundNetwork,
@@ -29,8 +29,8 @@ import {
   testNowMs,
   unsigned,
   wire
-} from '../support/statements.ts'
-import { codeOf } from '../support/error-code.ts'
+} from '../../support/statements.ts'
+import { codeOf } from '../../support/error-code.ts'
 
 const network = foundNetwork()
 

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
  * identically. Exits with 1 on a difference, since that version could not rebuild tree cores.
  */
 const versions = process.argv.length > 2 ? process.argv.slice(2) : ['20', '22', '24']
-const here = fileURLToPath(new URL('./encoder-here.js', import.meta.url))
+const here = fileURLToPath(new URL('./print-encoding.js', import.meta.url))
 const recorded = readFileSync('fixtures/encoder/encoder-1.json', 'utf8')
 
 const quiet: ExecFileSyncOptionsWithStringEncoding = {
