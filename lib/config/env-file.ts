@@ -1,5 +1,6 @@
 /** Reads the app's environment variables from `[app] envFile`. */
-import { readFile } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
+import { dirname, resolve } from 'node:path'
 import type { Bytes } from '../base/bytes.ts'
 import { decodeUserText } from '../base/user-text.ts'
 import { KIB } from '../base/units.ts'
@@ -25,6 +26,17 @@ export async function readEnvFile(path: string): Promise<EnvFile> {
     if (!(error instanceof Error && 'code' in error)) throw error
     return failure(null, `the file cannot be read (${String(error.code)})`)
   }
+}
+
+/** Warns if every user may read the file. The home does not hide it once `[app] user` is set. */
+export async function envFileWarnings(
+  configFile: string,
+  envFile: string | null
+): Promise<readonly string[]> {
+  if (envFile === null) return []
+  const path = resolve(dirname(configFile), envFile)
+  const { mode } = await stat(path)
+  return (mode & 0o004) === 0 ? [] : [`app.envFile ${path} is world-readable; set its mode to 600`]
 }
 
 /**

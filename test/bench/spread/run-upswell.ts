@@ -9,7 +9,7 @@ const bootstrapPort = 49_737
 const startMs = 60_000
 /** Peers each node needs before the run starts, if that many exist. */
 const minPeers = 4
-const meetingScript = fileURLToPath(new URL('./bootstrap-node.js', import.meta.url))
+const dhtScript = fileURLToPath(new URL('./bootstrap-node.js', import.meta.url))
 const peerScript = fileURLToPath(new URL('./peer.js', import.meta.url))
 
 /**
@@ -26,7 +26,7 @@ export async function runUpswell(
   if (seedHost === undefined) throw new Error('no host for the seed')
   const { address } = net.hub
   const node = [process.execPath, ...daemonFlags]
-  const dht = new NamespaceProcess(net.hub, [...node, meetingScript, address, `${bootstrapPort}`])
+  const dht = new NamespaceProcess(net.hub, [...node, dhtScript, address, `${bootstrapPort}`])
   const procs: NamespaceProcess[] = []
   const env = { BENCH_DATA_PORT: dataPort }
   const peer = (folder: string): string[] => [...node, peerScript, join(scratch, folder), at]

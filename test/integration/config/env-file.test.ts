@@ -1,6 +1,6 @@
 /** Tests parsing of `app.envFile` and masking of its values. */
-import { execFileSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { parseEnvFile } from '../../../lib/config/env-file.ts'
@@ -58,5 +58,17 @@ test('envFile overrides app.env, and config show masks both', async (t) => {
     )
     t.ok(shown.replaceAll('\\', '').includes('{"A":"***","B":"***"}'))
     t.absent(shown.includes('hidden'))
+  }
+})
+
+test('config check warns about a world-readable envFile', async (t) => {
+  const home = await t.tmp()
+  writeFileSync(join(home, 'ota-node.toml'), '[app]\nenvFile = "app.env"\n')
+  writeFileSync(join(home, 'app.env'), 'A=1\n')
+  for (const mode of [0o644, 0o600]) {
+    chmodSync(join(home, 'app.env'), mode)
+    const { status, stderr } = spawnSync(process.execPath, [bin, 'config', 'check', '--home', home])
+    t.is(status, 0)
+    t.is(stderr.includes('world-readable'), mode === 0o644)
   }
 })

@@ -3,6 +3,7 @@ import { withoutLogin } from '../../../records/mirror-location.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile } from '../paths.ts'
+import { envFileWarnings } from '../../../config/env-file.ts'
 import { dropInWarnings, type ConfigError } from '../../../config/layers.ts'
 import {
   formatConfigError,
@@ -57,6 +58,8 @@ export async function check(context: CommandContext): Promise<CommandResult> {
     env: context.terminal.env,
     flags: {}
   })
+  const envFile = loaded?.config.app.envFile ?? null
+  for (const warning of await envFileWarnings(file, envFile)) context.out.warn(warning)
   for (const error of errors) printError(context, error)
   if (errors.length === 0) {
     const isEmpty = loaded?.origins.size === 0

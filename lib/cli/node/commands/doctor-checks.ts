@@ -6,6 +6,7 @@ import { SourceBuilder } from '../../../builder/source-builder.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { callDaemon } from '../../../control/client.ts'
 import type { CommandContext } from '../../shared/program.ts'
+import { envFileWarnings } from '../../../config/env-file.ts'
 import { dropInWarnings } from '../../../config/layers.ts'
 import { formatConfigError, validateConfig } from '../../../config/read-config.ts'
 import { resolveConfigFile, controlSocket, resolveHome } from '../paths.ts'
@@ -58,7 +59,10 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const ignored = (await dropInWarnings(file)).map((text) =>
     finding('config', 'warn', text, 'rename or remove the file')
   )
-  return [configOk, ...ignored, ...machine, ...jailed, ...builds, ...network]
+  const exposed = (await envFileWarnings(file, config.app.envFile)).map((text) =>
+    finding('config', 'warn', text)
+  )
+  return [configOk, ...ignored, ...exposed, ...machine, ...jailed, ...builds, ...network]
 }
 
 /** Checks that this machine can build from source, as `[policy] build` requires. */
