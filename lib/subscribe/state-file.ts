@@ -10,7 +10,8 @@ import { fromZ32, toZ32 } from '../trust/z32.ts'
 import type { ParamsByRelease } from './release-params.ts'
 import * as json from '../records/json-format.ts'
 import { rolloutMemoryFormat, treatmentFormat } from '../rollout/decide/memory-format.ts'
-import { eraMemoryFormat, type EraMemory } from '../rollout/eras/memory-format.ts'
+import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
+import type { EraMemory } from '../rollout/eras/memory.ts'
 import type { Treatment } from '../rollout/decide/input.ts'
 
 /** The stored result of an upgrade. `release` is a z32 id. */

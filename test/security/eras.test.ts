@@ -26,7 +26,7 @@ import {
   signEra,
   testNowMs
 } from '../support/statements.ts'
-import type { EraMemory } from '../../lib/rollout/eras/memory-format.ts'
+import type { EraMemory } from '../../lib/rollout/eras/memory.ts'
 
 const network = foundNetwork()
 const atMs = testNowMs + 8 * DAY

@@ -16,7 +16,7 @@ import type { EventPublisher } from '../event-publisher.ts'
 import type { EraView } from '../status/views.ts'
 import { erasNote } from '../journal-notes.ts'
 import type { IneligibleRelease } from '../operator/overrides.ts'
-import type { EraMemory } from '../../rollout/eras/memory-format.ts'
+import type { EraMemory } from '../../rollout/eras/memory.ts'
 
 export interface EraControllerDeps {
   readonly clock: Clock

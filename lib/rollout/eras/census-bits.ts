@@ -5,7 +5,7 @@ import { collectEraReports, eraReadiness, eraShare } from './fleet-support.ts'
 import { lockBit, type Backing } from './lock-in.ts'
 import type { EraState } from './state-machine.ts'
 import type { EraPlan } from './plans.ts'
-import type { EraMemory } from './memory-format.ts'
+import type { EraMemory } from './memory.ts'
 
 /** How long an active era is still signalled, for nodes that were offline. */
 const signalAfterStartMs = 7 * DAY

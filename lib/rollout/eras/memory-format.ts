@@ -1,19 +1,7 @@
 /** The on-disk JSON format of `EraMemory`. */
 import * as json from '../../records/json-format.ts'
 import type { EraDate, EraPlan } from './plans.ts'
-import type { LockInState } from './lock-in.ts'
-
-export interface EraMemory {
-  readonly v: 1
-  readonly eras: readonly StoredEra[]
-}
-
-/** Persisted so that an era never begins twice and never ends. */
-export interface StoredEra extends LockInState {
-  readonly plan: EraPlan
-  /** When the era began on this node, in unix ms, or null. */
-  readonly begunMs: number | null
-}
+import type { EraMemory, StoredEra } from './memory.ts'
 
 const date = json.variant<EraDate, 'source'>('source', {
   time: json.object({

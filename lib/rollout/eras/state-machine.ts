@@ -8,7 +8,8 @@ import {
 } from './lock-in.ts'
 import { compareEraStart, type EraDate, type EraPlan } from './plans.ts'
 import { stringify } from '../../records/json-format.ts'
-import { eraPlanFormat, type EraMemory, type StoredEra } from './memory-format.ts'
+import { eraPlanFormat } from './memory-format.ts'
+import type { EraMemory, StoredEra } from './memory.ts'
 
 export const noEras: EraMemory = { v: 1, eras: [] }
 

@@ -1,0 +1,15 @@
+/** What a node stores about eras. Kept apart from the format: public types load no package. */
+import type { EraPlan } from './plans.ts'
+import type { LockInState } from './lock-in.ts'
+
+export interface EraMemory {
+  readonly v: 1
+  readonly eras: readonly StoredEra[]
+}
+
+/** Persisted so that an era never begins twice and never ends. */
+export interface StoredEra extends LockInState {
+  readonly plan: EraPlan
+  /** When the era began on this node, in unix ms, or null. */
+  readonly begunMs: number | null
+}
