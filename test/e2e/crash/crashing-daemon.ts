@@ -6,7 +6,7 @@ import { noLocalApp } from '../../../lib/deploy/app/runspec.ts'
 import { TestDaemon, releases, type AppName } from '../../support/host/test-daemon.ts'
 
 // Daemon for crash tests: installs FROM, then upgrades until TO runs or is quarantined. Usage:
-// `HOME REPO FROM TO [look]`, where `look` enables the shadow run. If FROM equals TO, the app is
+// `HOME REPO FROM TO [shadow]`, where `shadow` adds a shadow run. If FROM equals TO, the app is
 // restarted until a restart commits.
 const [home = '', root = '', from = '', to = '', shadowFlag = ''] = process.argv.slice(2)
 process.chdir(root)
@@ -15,7 +15,9 @@ const isInstalled = existsSync(join(home, 'current'))
 const crashAfter = isInstalled ? process.env['OTA_CRASH_AFTER_EDGE'] : undefined
 const testDaemon = await TestDaemon.open(home, {
   ...(crashAfter === undefined ? {} : { crashAfter }),
-  ...(shadowFlag === 'look' ? { local: noLocalApp } : {}),
+  ...(shadowFlag === 'shadow'
+    ? { local: { ...noLocalApp, shadow: 'prefer', phoneHome: 'prefer' } }
+    : {}),
   onLost: () => process.exit(0),
   log: (event, facts) => {
     const line = `${new Date().toISOString()} ${process.pid} ${event} ${JSON.stringify(facts)}\n`

@@ -18,7 +18,7 @@ test(
   async (t) => {
     const kills = [7, 8, 9, 10, 11, 13].map((edge) => `${edge}:1`)
     t.is(
-      await runCrashCase({ from: 'good', to: 'better', end: 'better', looks: true, kills }),
+      await runCrashCase({ from: 'good', to: 'better', end: 'better', shadow: true, kills }),
       null
     )
   }

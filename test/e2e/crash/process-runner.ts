@@ -25,7 +25,7 @@ export interface CrashCase {
   /** The app expected to serve at the end. */
   readonly end: AppName
   /** The new version is tried in a shadow first. */
-  readonly looks?: boolean
+  readonly shadow?: boolean
   /** The edges taken depend on timing, so some kills may not happen. */
   readonly varies?: boolean
 }
@@ -40,7 +40,7 @@ export async function runCrashCase(crashCase: CrashCase): Promise<string | null>
   const path = join(folder, 'home')
   await mkdir(path, { mode: 0o700 })
   const driver = fileURLToPath(new URL('./crashing-daemon.js', import.meta.url))
-  const shadow = crashCase.looks === true ? ['look'] : []
+  const shadow = crashCase.shadow === true ? ['shadow'] : []
   const daemon = [
     process.execPath,
     driver,
