@@ -81,7 +81,7 @@ test('a failure in the jail shows exit code and output', { timeout, skip }, asyn
     failedUpgrade(t, { shadow, start: exits }),
     failedUpgrade(t, { shadow, state: { class: 'external' }, check: { run: exits } })
   ])
-  t.ok(/shadow at .* with 7 .*\| MISSING_SETTING$/s.test(app), app)
+  t.ok(/shadow at .* with code 7 .*\| MISSING_SETTING$/s.test(app), app)
   t.ok(/hook at .*check after: .* 7\n\| MISSING_SETTING$/.test(check), check)
 })
 
