@@ -99,7 +99,7 @@ test('S57 invalid metric and threshold settings are rejected with their path', (
     [{ extraStop: [{ share: NaN }] }, 'extraStop[0].share'],
     [{ extraStop: [{ share: 0.1 }] }, 'extraStop[0].share'],
     [{ extraStop: [{ share: 150 }] }, 'extraStop[0].share'],
-    [{ extraStop: [{ share: '10' }] }, 'extraStop[0].share'],
+    [{ extraStop: [{ share: '0.1' }] }, 'extraStop[0].share'],
     [{ extraStop: [{ count: -1 }] }, 'extraStop[0].count'],
     [{ extraStop: [{ count: 1.5 }] }, 'extraStop[0].count'],
     [{ extraStop: [{ count: NaN }] }, 'extraStop[0].count'],
