@@ -29,7 +29,9 @@ test('a client queries the node, sends commands and receives events', socketTime
   t.is(first, 'window')
   t.ok(sentence.startsWith('waiting: window closed'))
 
-  t.ok((await client.hold({ untilMs: box.clock.wallMs() + HOUR })).startsWith('on hold'))
+  t.ok(
+    (await client.hold({ untilMs: box.clock.wallMs() + HOUR })).startsWith('this node is on hold')
+  )
   t.ok((await client.status()).held)
   await client.unhold()
   const applied = await client.apply(name)

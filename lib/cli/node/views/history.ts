@@ -32,7 +32,7 @@ const edgeDescriptions: Readonly<Record<(typeof EDGES)[keyof typeof EDGES], stri
   shadowed: 'shadow-only run finished, waiting for its turn',
   cutover: 'hand-over started',
   flip: 'takes over',
-  trial: 'active, on trial',
+  trial: 'is in charge, on trial',
   'warm-over': 'serving alone, stopping the previous version',
   committed: 'passed its trial',
   idle: 'stays',

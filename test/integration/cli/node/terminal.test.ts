@@ -20,7 +20,7 @@ test('the terminal log shows only important events, as sentences', (t) => {
     lines.map((line) => line.slice(10)),
     [
       'app listener "http" is served at 127.0.0.1:8080\n',
-      'j7fmn4fy active, on trial\n',
+      'j7fmn4fy is in charge, on trial\n',
       'the node later\n',
       'the app exited on SIGKILL\n',
       'CLOCK_SKEW: set it\\u{1b}[2J\n'
