@@ -6,7 +6,9 @@ import type { Rehearsal, RehearsalCommand } from './shadow/rehearsal.ts'
 import type { StateCommand, Migrator } from './state/migrator.ts'
 
 export type BackgroundCommand =
-  RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
+  | RehearsalCommand
+  | StateCommand
+  | Extract<Command, { tag: 'discard' }>
 
 export interface BackgroundJobsDeps {
   readonly rehearsal: Pick<Rehearsal, 'perform' | 'end'>

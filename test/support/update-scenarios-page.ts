@@ -1,8 +1,8 @@
+import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { format, resolveConfig } from 'prettier'
+import { repoRoot } from './paths.ts'
 import { attacksPage, withTests } from './scenarios.ts'
 
 /** Regenerates the test column of docs/internals/scenarios.md. Run it when tests change. */
-const page = withTests(readFileSync(attacksPage, 'utf8'))
-const config = await resolveConfig(attacksPage)
-writeFileSync(attacksPage, await format(page, { ...config, filepath: attacksPage }))
+writeFileSync(attacksPage, withTests(readFileSync(attacksPage, 'utf8')))
+execFileSync('npm', ['run', '--silent', 'format', '--', attacksPage], { cwd: repoRoot })

@@ -51,7 +51,15 @@ export type ProcessCommand =
       Command,
       {
         tag:
-          'start' | 'keep' | 'route' | 'arm' | 'disarm' | 'end' | 'release' | 'takeover' | 'resume'
+          | 'start'
+          | 'keep'
+          | 'route'
+          | 'arm'
+          | 'disarm'
+          | 'end'
+          | 'release'
+          | 'takeover'
+          | 'resume'
       }
     >
 

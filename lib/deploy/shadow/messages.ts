@@ -64,7 +64,12 @@ export const noMeters: Meters = { rssBytes: 0, cpuMs: 0, pids: 0, fds: 0, writte
 
 /** The journal reasons that the observer can report. */
 export type ObserverReason =
-  'exit' | 'start-timeout' | 'stop-timeout' | 'health' | 'watchdog' | 'over-limit'
+  | 'exit'
+  | 'start-timeout'
+  | 'stop-timeout'
+  | 'health'
+  | 'watchdog'
+  | 'over-limit'
 
 /** `unavailable` says nothing about the release. */
 export interface ObserverResult {

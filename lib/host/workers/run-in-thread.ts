@@ -4,7 +4,8 @@ import { OtaError } from '../../base/errors.ts'
 
 /** A thread sends any number of progress messages and one result. */
 type Message<W, T> =
-  { readonly tag: 'word'; readonly word: W } | { readonly tag: 'end'; readonly end: T }
+  | { readonly tag: 'word'; readonly word: W }
+  | { readonly tag: 'end'; readonly end: T }
 
 export interface ThreadOptions<W> {
   /** Path of the worker module, which calls `workerContext`. */

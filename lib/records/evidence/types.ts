@@ -23,7 +23,14 @@ export interface Enrol {
 }
 
 export type Cause =
-  'none' | 'crash-loop' | 'health' | 'taken-back' | 'egress' | 'migration' | 'hand-over' | 'shadow'
+  | 'none'
+  | 'crash-loop'
+  | 'health'
+  | 'taken-back'
+  | 'egress'
+  | 'migration'
+  | 'hand-over'
+  | 'shadow'
 
 export interface Metric {
   readonly checkpoint: number

@@ -28,7 +28,9 @@ export interface FetchTask {
   readonly aside: boolean
   /** When to die: before or after the nth disk call, or after a number of blocks. */
   readonly dies:
-    { readonly call: number; readonly after: boolean } | { readonly blocks: number } | null
+    | { readonly call: number; readonly after: boolean }
+    | { readonly blocks: number }
+    | null
 }
 
 /** Progress lines, written synchronously to stdout. */

@@ -27,7 +27,8 @@ export interface Jail {
 }
 
 export type JailLookup =
-  { readonly tag: 'jail'; readonly jail: Jail } | { readonly tag: 'none'; readonly why: string }
+  | { readonly tag: 'jail'; readonly jail: Jail }
+  | { readonly tag: 'none'; readonly why: string }
 
 export interface FindJailOptions {
   readonly path?: string
