@@ -9,6 +9,7 @@ import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import type { Deployer } from '../deploy/deployer.ts'
 import type { SourceBuilder } from '../builder/source-builder.ts'
 import type { Window } from '../records/authority/policy.ts'
+import type { TrafficPort } from '../records/measurement.ts'
 import type { ZoneOffset } from '../rollout/decide/maintenance-windows.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import type { EraPorts } from './eras/ports.ts'
@@ -55,6 +56,8 @@ export interface NodeDeps {
   readonly verify?: (release: string) => Promise<Reason | null>
   /** Metrics reported by the app. Without them this node contributes no measurements. */
   readonly readings?: MetricHistory
+  /** Request and resource counters of the running versions, and the split between them. */
+  readonly traffic?: TrafficPort
   /** Describes the requirements of a release that this host does not meet. */
   readonly explainIneligible?: (release: string) => Promise<string>
   /** Host support for eras. Without it the app is neither checked nor notified. */

@@ -1,0 +1,99 @@
+/** What a node measures about its app, and the port through which it reads that. */
+
+/** Cumulative counts of HTTP requests. */
+export interface RequestCounts {
+  /** Requests that ended in a final response or a reset. */
+  readonly requests: number
+  /** Responses with a status of 500 to 599. */
+  readonly serverErrors: number
+  /** Requests that the app dropped or answered incompletely. Never also a server error. */
+  readonly resets: number
+  /** Requests that the client gave up before a response. Not part of `requests`. */
+  readonly aborted: number
+  /**
+   * Histogram of the time from the end of a request to the head of its response; see
+   * `latencyBucket`. Includes requests aborted after a second or more, so that a hang is visible.
+   */
+  readonly latency: readonly number[]
+  readonly latencySumMs: number
+}
+
+export type UnmeasuredReason =
+  'old-launcher' | 'passed-sockets' | 'no-proxy' | 'not-http' | 'tls' | 'no-parser'
+
+export const unmeasuredText: Readonly<Record<UnmeasuredReason, string>> = {
+  'old-launcher': 'the launcher is too old; restart the service',
+  'passed-sockets': 'the app accepts its own connections',
+  'no-proxy': 'the app is not behind a proxy',
+  'not-http': 'the traffic is not HTTP/1',
+  tls: 'the traffic is encrypted',
+  'no-parser': 'this version of Node has no usable HTTP parser'
+}
+
+/** Cumulative readings of one named app metric. */
+export interface MetricTotals {
+  readonly count: number
+  readonly sum: number
+  readonly sumOfSquares: number
+}
+
+/** One running version. Its counters continue when the process restarts after a crash. */
+export interface AppMeasurement {
+  readonly slot: 'a' | 'b'
+  readonly release: string
+  /** Two measurements can be subtracted only if their `series` is the same. */
+  readonly series: string
+  /** Whether it receives the traffic that no split diverts. */
+  readonly isRouted: boolean
+  /** Null exactly if `unmeasured` is set. */
+  readonly http: RequestCounts | null
+  readonly unmeasured: UnmeasuredReason | null
+  /** Cumulative CPU time of the app's processes; null while none runs. */
+  readonly cpuMs: number | null
+  /** Their current resident memory. */
+  readonly memoryBytes: number | null
+  readonly metrics: Readonly<Record<string, MetricTotals>>
+}
+
+/** Sends a random share of the traffic to one slot and the rest to the other. */
+export interface TrafficSplit {
+  readonly slot: 'a' | 'b'
+  /** From 0 to 1. */
+  readonly share: number
+  /** Keeps each client address on one version. */
+  readonly sticky: boolean
+}
+
+export interface Measurements {
+  readonly apps: readonly AppMeasurement[]
+  /** The split in force. */
+  readonly split: TrafficSplit | null
+}
+
+export interface TrafficPort {
+  /** Lists no apps if the launcher does not answer. */
+  read(): Promise<Measurements>
+  /**
+   * Sets or clears the split. False unless both versions run behind the same kind of proxy. It ends
+   * by itself when the route changes or either process exits or is stopped.
+   */
+  split(split: TrafficSplit | null): Promise<boolean>
+}
+
+const firstBoundMs = 0.125
+export const latencyBucketsPerDoubling = 4
+/** The last finite bound is 65.5 s. */
+export const latencyBuckets = 78
+
+/** The first bucket whose bound is at least `ms`. */
+export function latencyBucket(ms: number): number {
+  if (!(ms > firstBoundMs)) return 0
+  const bucket = Math.ceil(Math.log2(ms / firstBoundMs) * latencyBucketsPerDoubling)
+  return Math.min(bucket, latencyBuckets - 1)
+}
+
+/** The inclusive upper bound of a bucket; `Infinity` for the last. */
+export function latencyBoundMs(bucket: number): number {
+  if (bucket >= latencyBuckets - 1) return Infinity
+  return firstBoundMs * 2 ** (bucket / latencyBucketsPerDoubling)
+}
