@@ -10,7 +10,7 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
 import { fromZ32 } from '../trust/z32.ts'
 import type { NodeOptions, NodeDeps } from './dependencies.ts'
-import { measuredSinceMs } from './metric-history.ts'
+import { measuredSinceMs } from '../replica/metric-history.ts'
 import type { PersistedState } from './persisted-state.ts'
 import {
   decodeIds,

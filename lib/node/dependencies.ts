@@ -13,7 +13,7 @@ import type { TrafficPort } from '../records/measurement.ts'
 import type { ZoneOffset } from '../rollout/decide/maintenance-windows.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import type { EraPorts } from './eras/ports.ts'
-import type { MetricHistory } from './metric-history.ts'
+import type { MetricHistory } from '../replica/metric-history.ts'
 
 /** Basic I/O, provided by the CLI or the simulator. */
 export interface NodePorts {

@@ -1,7 +1,7 @@
 // App metrics are reduced to one before/after bucket each, and survive daemon restarts.
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
-import { MetricHistory } from '../../../lib/node/metric-history.ts'
+import { MetricHistory } from '../../../lib/replica/metric-history.ts'
 import type { MetricSpec } from '../../../lib/rollout/plan/gate-extensions.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 
