@@ -1,4 +1,5 @@
 import type { Code } from '../../base/error-codes.ts'
+import type { AnalysisView } from '../../rollout/analysis/types.ts'
 import type { Condition } from '../../rollout/decide/decision.ts'
 import type { EraPhase } from '../../rollout/eras/state-machine.ts'
 import type { EraDate } from '../../rollout/eras/plans.ts'
@@ -47,6 +48,8 @@ export interface StatusView {
   readonly app: AppView | null
   /** When the new version became active on this node, and its result. */
   readonly treatment: TreatmentView | null
+  /** The latest canary analysis on this node. Absent if there is none. */
+  readonly analysis?: AnalysisView
   /** The last control restart. State `kept` means that it was abandoned. */
   readonly restarted: RestartedView | null
   readonly rollout: RolloutStatus | null

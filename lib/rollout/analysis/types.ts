@@ -1,0 +1,47 @@
+/** The public result of a node's canary analysis. */
+
+/**
+ * - `measuring`: the new version is being compared with the old one.
+ * - `regressed`: the new version is worse. The node rolls back if it can do so without data loss.
+ * - `verifying`: rolled back; checking whether the old version recovers.
+ * - `outage`: the old version is affected too; waiting for it to recover.
+ * - `retrying`: ready for another attempt.
+ * - `failed`: the regression is attributed to the release.
+ * - `inconclusive`: repeated regressions could not be attributed.
+ */
+export type AnalysisState =
+  | 'measuring'
+  | 'regressed'
+  | 'verifying'
+  | 'outage'
+  | 'retrying'
+  | 'passed'
+  | 'not-measured'
+  | 'failed'
+  | 'inconclusive'
+
+/** One version's measurements. Rates and latencies are null without requests. */
+export interface VersionRates {
+  readonly requests: number
+  /** The share of requests that ended in a 5xx or a reset, from 0 to 1. */
+  readonly errorRate: number | null
+  readonly p50Ms: number | null
+  readonly p95Ms: number | null
+  /** The mean of each named metric. */
+  readonly metrics: Readonly<Record<string, number>>
+}
+
+export interface AnalysisView {
+  /** The z32 id of the new release. */
+  readonly release: string
+  readonly state: AnalysisState
+  readonly method: 'baseline' | 'split'
+  /** Starts at 1. */
+  readonly attempt: number
+  /** What regressed: `errors`, `p50 latency`, `p95 latency` or `metric NAME`; otherwise null. */
+  readonly signal: string | null
+  readonly old: VersionRates
+  readonly new: VersionRates
+  /** The state and the rates in one line. */
+  readonly text: string
+}
