@@ -48,8 +48,8 @@ export function offeredBytes({ held }: TrustState, id: Bytes): Bytes | null {
  * signatures, as after a key rotation.
  *
  * The newest trust comes first, as it may follow directly (S16); then intermediate trusts in
- * ascending order, at most 256 (S20); then the rest, with old trusts last. A node with no trust
- * requests only those it can verify by id: trust 1 and the checkpoint.
+ * ascending order, at most 256 (S20); then the rest, newest release first and old trusts last. A
+ * node with no trust requests only those it can verify by id: trust 1 and the checkpoint.
  */
 export class StatementRequests {
   readonly #tried = new Map<string, number>()
@@ -104,7 +104,9 @@ function sortByUrgency(ids: readonly AuthId[], version: number): readonly AuthId
   const old = ascending.filter(({ a }) => a <= version).toReversed()
   const others = ids
     .filter(({ type }) => type !== STATEMENT.trust)
-    .toSorted((a, b) => typePriority(a) - typePriority(b) || compare(a.id, b.id))
+    .toSorted(
+      (a, b) => typePriority(a) - typePriority(b) || b.a - a.a || b.b - a.b || compare(a.id, b.id)
+    )
   const recent = old.slice(0, recentTrusts)
   return [...newest, ...between, ...recent, ...others, ...old.slice(recentTrusts)]
 }

@@ -147,7 +147,12 @@ export async function packedFolder(
   digest: Bytes
 ): Promise<string | null> {
   const bytes = await publisher.disk.read(`${publisher.paths.packs}/${toZ32(digest)}.folder`)
-  return bytes === null ? null : toText(bytes)
+  if (bytes === null) return null
+  const folder = toText(bytes)
+  // Unpacked archives are inside the home, and move with it.
+  const inHome = /^.*\/laid\/(.+)$/.exec(folder)?.[1]
+  if (inHome === undefined || (await publisher.disk.stat(folder)) !== null) return folder
+  return `${publisher.paths.laid}/${inHome}`
 }
 
 /**

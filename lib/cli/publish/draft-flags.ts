@@ -26,6 +26,7 @@ export const proposeFlags: FlagTable = {
   draw: { type: 'text' },
   seq: { type: 'text' },
   notes: { type: 'text' },
+  ...networkFlags,
   ...output
 }
 

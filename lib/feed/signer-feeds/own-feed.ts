@@ -71,7 +71,7 @@ export class OwnFeed {
   async settle(options: { readonly peers: number; readonly withinMs: number }): Promise<number> {
     const endMs = this.#clock.steadyMs() + options.withinMs
     for (;;) {
-      const answered = this.#core.peers.length
+      const answered = this.#core.peers.filter((peer) => peer.remoteSynced).length
       const longest = this.#longestRemote()
       const behind = longest > this.#core.length
       if (behind) {
@@ -100,7 +100,8 @@ export class OwnFeed {
       const facts = { have: block.byteLength, max: feedBlockBytesMax }
       throw new OtaError('OVER_LIMIT', 'a feed block has more than 64 KiB', { facts })
     }
-    await this.#checkMark()
+    const conflict = await this.#findConflict()
+    if (conflict !== null) throw forkError(conflict)
     const { length } = await withStoreErrors('append', async () => await this.#core.append(block))
     const treeHash = await this.#core.treeHash(length)
     const text = `${json.stringify(markFormat, { length, treeHash })}\n`
@@ -109,15 +110,19 @@ export class OwnFeed {
     return length - 1
   }
 
-  async #checkMark(): Promise<void> {
+  /** Whether the local copy includes every block known to exist, so that `append` is allowed. */
+  async isCurrent(): Promise<boolean> {
+    return (await this.#findConflict()) === null
+  }
+
+  async #findConflict(): Promise<string | null> {
     const have = this.#core.length
     const mark = this.#mark
     const need = Math.max(mark?.length ?? 0, this.#longestRemote())
-    if (have < need) throw forkError(`has ${have} blocks here but is known to have ${need}`)
-    if (mark === null || mark.length === 0) return
-    if (!equal(await this.#core.treeHash(mark.length), mark.treeHash)) {
-      throw forkError(`differs from the ${mark.length} blocks written earlier`)
-    }
+    if (have < need) return `has ${have} blocks here but is known to have ${need}`
+    if (mark === null || mark.length === 0) return null
+    const isSame = equal(await this.#core.treeHash(mark.length), mark.treeHash)
+    return isSame ? null : `differs from the ${mark.length} blocks written earlier`
   }
 
   #longestRemote(): number {

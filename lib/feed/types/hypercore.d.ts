@@ -3,6 +3,8 @@ declare module 'hypercore' {
     readonly remotePublicKey: Uint8Array
     readonly remoteFork: number
     readonly remoteLength: number
+    /** Whether the peer has reported its length. */
+    readonly remoteSynced: boolean
     /** Number of contiguous blocks from block 0. */
     readonly remoteContiguousLength: number
     /** The members from here on are internal API, covered by the contract tests. */

@@ -1,4 +1,4 @@
-import { equal, type Bytes } from '../../base/bytes.ts'
+import { toHex, equal, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { Resource, inBackground } from '../../base/resource.ts'
@@ -19,6 +19,7 @@ import { Replication, trackAuthority } from '../../replica/replication.ts'
 import { wipe } from '../../trust/secretbox.ts'
 import { authorityDigest } from '../../trust/queries/state-digest.ts'
 import { writeCensus } from '../fleet-size.ts'
+import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts'
 
 const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
 
@@ -80,7 +81,15 @@ export class PublisherPeer extends Resource {
     return this.#wire
   }
 
+  /** False if it dials nobody and has no fixed address at which others could dial it. */
+  get canHavePeers(): boolean {
+    if (this.#network === null) return false
+    const { bootstrap, peers, port } = this.#network
+    return bootstrap !== 'none' || peers.length > 0 || port !== null
+  }
+
   protected override async start(): Promise<void> {
+    await recoverRestoredHome(this.#publisher)
     const { pool } = this
     const authority = this.#authority
     this.own(trackAuthority(pool, authority))
@@ -101,6 +110,10 @@ export class PublisherPeer extends Resource {
   async #startStore(): Promise<void> {
     this.own(this.store)
     await this.store.ready().catch((cause: unknown) => {
+      if (isOtaError(cause, 'INTERNAL')) {
+        const hint = `if it is damaged, move ${this.#publisher.paths.store}/cores away: peers refill it`
+        throw new OtaError('INTERNAL', cause.message, { cause, hint })
+      }
       if (!isOtaError(cause, 'LOCKED')) throw cause
       const text = 'another ota-publish command has the core store of this home open'
       throw new OtaError('LOCKED', text, { cause, hint: STOP_SEED })
@@ -127,22 +140,32 @@ export class PublisherPeer extends Resource {
 
   /**
    * Appends a statement to every active local feed that the trust lists, and returns their count.
-   * First checks whether peers have a longer copy of the feed (S26).
+   * Skips a feed whose local copy may be outdated, since appending would fork it (S26). Gossip,
+   * bundles and mirrors still carry the statement.
    */
   async append(statement: Bytes, settleMs: number): Promise<number> {
     const feeds = this.#authority.trustState.trust?.body.feeds ?? []
     const inactive = this.store.feeds().filter(({ state }) => state !== 'reading')
     const pairs = await feedPairs(this.#publisher)
     try {
+      const isRestored = await isUnsynced(this.#publisher, 'feeds')
       let appended = 0
+      let skipped = 0
       for (const pair of pairs) {
         const localFeed = await this.store.ownFeed(pair)
         const isListed = feeds.some((feed) => equal(feed, localFeed.key))
         if (!isListed || inactive.some(({ key }) => equal(key, localFeed.key))) continue
-        if (this.#wire !== null) await localFeed.settle({ peers: 2, withinMs: settleMs })
+        const answered =
+          this.#wire === null ? 0 : await localFeed.settle({ peers: 2, withinMs: settleMs })
+        if ((isRestored && answered === 0) || !(await localFeed.isCurrent())) {
+          this.#log('feed-skipped', { feed: toHex(localFeed.key) })
+          skipped += 1
+          continue
+        }
         await localFeed.append(statement)
         appended += 1
       }
+      if (isRestored && skipped === 0) await markSynced(this.#publisher, 'feeds')
       return appended
     } finally {
       for (const { secret } of pairs) wipe(secret)

@@ -1,6 +1,6 @@
 /** Builds, counts and prunes the hypercores that carry releases. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
 import { packTree } from '../../artifact/pack.ts'
 import type { PublisherContext } from '../context.ts'
 import { removeCachedPack, packedFolder } from '../pack.ts'
@@ -40,6 +40,22 @@ export async function buildTree(
     })
   }
   await peer.store.buildTreeCore(pack)
+}
+
+/** Like `buildTree`, but returns false if the packed folder has changed or is gone. */
+export async function tryBuildTree(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  artifact: Artifact
+): Promise<boolean> {
+  try {
+    await buildTree(publisher, peer, artifact)
+    return true
+  } catch (error) {
+    const codes = ['INCOMPLETE', 'HASH_MISMATCH', 'BAD_TREE', 'NO_PERMISSION', 'USAGE']
+    if (isOtaError(error) && codes.includes(error.code)) return false
+    throw error
+  }
 }
 
 /** Builds a patch core from the cache if needed. Returns false if its blocks are unavailable. */

@@ -7,7 +7,13 @@ import { draftName, type Draft } from '../drafts/request.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { OperationOptions } from '../operation.ts'
 import { pluralize } from '../../base/format-text.ts'
-import { buildPatches, buildSourceCore, buildTree, countCoreCopies } from './release-cores.ts'
+import {
+  tryBuildTree,
+  buildPatches,
+  buildSourceCore,
+  buildTree,
+  countCoreCopies
+} from './release-cores.ts'
 import { waitUntil, type PublisherPeer } from './publisher-peer.ts'
 
 const WAIT_MS = 10 * MINUTE
@@ -30,7 +36,9 @@ export async function buildCores(
   for (const artifact of draft.body.release.artifacts) {
     const { platform } = artifact
     context.out.progress('building cores', platform)
-    await buildTree(publisher, peer, artifact)
+    if (trustState.held.get(toHex(draft.id))?.settled === true)
+      await tryBuildTree(publisher, peer, artifact)
+    else await buildTree(publisher, peer, artifact)
     if ((await buildPatches(publisher, peer, artifact)) || isPublished) continue
     throw new OtaError('INCOMPLETE', `the patches for ${platform} are not on this machine`, {
       hint: 'commit where it was packed, or pack and propose it again here: ota-publish pack DIR'

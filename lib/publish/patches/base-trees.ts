@@ -10,6 +10,7 @@ import type { Artifact } from '../../records/authority/release.ts'
 import type { PublisherContext } from '../context.ts'
 import { packedFolder } from '../pack.ts'
 import type { PatchBase } from './bases.ts'
+import { recoverRestoredHome } from '../restored-home.ts'
 
 export interface MissingTree {
   readonly base: PatchBase
@@ -99,6 +100,7 @@ class LazyTreeStore {
   async #open(): Promise<ReleaseStore | null> {
     if (this.#store !== null) return this.#store
     const { clock, random, disk, paths } = this.#publisher
+    await recoverRestoredHome(this.#publisher)
     // Imported lazily to avoid loading hypercore unless needed.
     const { ReleaseStore: Opened } = await import('../../feed/release-store.ts')
     const store = new Opened(clock, random, noop, { disk, folder: paths.store })

@@ -10,13 +10,14 @@ import { requireAuthority } from '../../../publish/trust-store.ts'
 import { absolute, createPublisherContext } from '../io.ts'
 import { withPeer } from '../../../publish/network/with-peer.ts'
 import {
+  tryBuildTree,
   buildPatches,
-  buildTree,
   isTreeAvailable,
   servedReleases
 } from '../../../publish/network/release-cores.ts'
 import { createExportDeps } from '../../../publish/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
+import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
 
 /** `export`: writes statements and release data to a bundle or mirror, for nodes without peers. */
 export async function exportRelease(context: CommandContext): Promise<CommandResult> {
@@ -32,6 +33,7 @@ export async function exportRelease(context: CommandContext): Promise<CommandRes
   const file = mirror === null ? resolveBundleOutput(flags.text('output')) : absolute(mirror)
   const release = selectExportRelease(authority.trustState, args[0] ?? '')
   if (mirror === null) await checkOutputPath(publisher.disk, file)
+  warnOfExpiry(context, publisher, authority.trustState)
   if (context.dryRun) return { message: `would write ${file}` }
   return await withPeer(context, { publisher, authority, network: null }, async (peer) => {
     const deps = createExportDeps(publisher, peer, authority)
@@ -78,7 +80,7 @@ async function buildMissingCores(
   for (const artifact of releases.flatMap(({ body }) => body.artifacts)) {
     if (!(await isTreeAvailable(publisher, peer, artifact))) continue
     context.out.progress('building cores', artifact.platform)
-    await buildTree(publisher, peer, artifact)
+    await tryBuildTree(publisher, peer, artifact)
     await buildPatches(publisher, peer, artifact)
   }
 }

@@ -19,18 +19,22 @@ import {
 } from '../../../publish/trust-store.ts'
 import { absolute, createPublisherContext } from '../io.ts'
 import {
+  tryBuildTree,
   buildPatches,
   buildSourceCore,
-  buildTree,
   countCoreCopies,
   pruneOldCores,
   isTreeAvailable,
   servedReleases
 } from '../../../publish/network/release-cores.ts'
-import { syncUntil, withPeer } from '../../../publish/network/with-peer.ts'
+import { withPeer } from '../../../publish/network/with-peer.ts'
 import { MirrorUpdater } from '../../../publish/network/mirror-updater.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
+import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
+import { syncHome } from '../../../publish/network/sync.ts'
+import { whileFetchingMissingTrees } from '../../../publish/network/missing-cores.ts'
+import { syncIfConfigured } from '../sync-option.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
@@ -48,6 +52,8 @@ export async function join(context: CommandContext): Promise<CommandResult> {
   await writeJoin(publisher, wanted)
   const authority = await openAuthorityFor(publisher, wanted)
   if (authority.trustState.trust === null) await fetchTrust(context, publisher, authority)
+  else await syncIfConfigured(context, publisher, authority)
+  warnOfExpiry(context, publisher, authority.trustState)
   const { trust, network } = authority.trustState
   const data = { network, trust: trust?.body.version ?? null, join: text }
   const heading = `following ${formatJoin(network).slice(0, 8)}`
@@ -70,14 +76,11 @@ async function fetchTrust(
 ): Promise<void> {
   const network = await readNetworkOptions(context, publisher)
   if (network.bootstrap === 'none' && network.peers.length === 0) return
-  const request = {
-    what: 'looking for peers',
-    withinMs: context.timeoutMs ?? JOIN_MS,
-    isDone: () => authority.trustState.trust !== null
+  const options = { ...context, timeoutMs: context.timeoutMs ?? JOIN_MS }
+  const isSynced = await syncHome(options, publisher, { authority, network, feeds: true })
+  if (!isSynced && authority.trustState.trust !== null) {
+    context.out.warn('the sync did not finish, so releases may be missing: run join again')
   }
-  await withPeer(context, { publisher, authority, network }, async (peer) => {
-    await syncUntil(context, { publisher, peer }, request)
-  })
 }
 
 async function printJoin(
@@ -122,7 +125,9 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
     const data = { address, cores, network: authority.trustState.network }
     const at = address === null ? '' : ` at ${address}`
     out.result('seed', data, `seeding ${pluralize(cores, 'tree core')}${at}; Ctrl-C stops it`)
-    await watchPeers(context, publisher, { peer, mirror })
+    await whileFetchingMissingTrees(context, { publisher, peer, authority, wanted }, async () => {
+      await watchPeers(context, publisher, { peer, mirror, authority })
+    })
     return { data }
   })
 }
@@ -151,7 +156,12 @@ async function serveCores(
     for (const artifact of body.artifacts) {
       if (wanted.length === 0 && !(await isTreeAvailable(publisher, peer, artifact))) continue
       context.out.progress('building cores', artifact.platform)
-      await buildTree(publisher, peer, artifact)
+      if (!(await tryBuildTree(publisher, peer, artifact))) {
+        context.out.note(
+          `the tree of ${escapeText(body.label)} is not on this machine: asking peers`
+        )
+        continue
+      }
       if (!(await buildPatches(publisher, peer, artifact))) {
         context.out.note(`the patches of ${escapeText(body.label)} are not on this machine`)
       }
@@ -174,10 +184,19 @@ function releasesFor(trustState: TrustState, wanted: readonly Bytes[]): readonly
 async function watchPeers(
   context: CommandContext,
   publisher: PublisherContext,
-  { peer, mirror }: { readonly peer: PublisherPeer; readonly mirror: MirrorUpdater | null }
+  {
+    peer,
+    mirror,
+    authority
+  }: {
+    readonly peer: PublisherPeer
+    readonly authority: Authority
+    readonly mirror: MirrorUpdater | null
+  }
 ): Promise<void> {
   let lastText = ''
   while (!context.signal.aborted) {
+    warnOfExpiry(context, publisher, authority.trustState)
     const peers = peer.wire?.peers().length ?? 0
     const census = peer.census()
     const text = `${pluralize(peers, 'peer')}, ${pluralize(census, 'node')} counted`

@@ -5,7 +5,7 @@ export const pages: Readonly<Record<string, string>> = {
   ...signingPages,
   join: `Usage: ota-publish join [JOIN]
 
-Joins a network: saves the join string and fetches the trust from peers, waiting 10 s or --timeout.
+Joins a network: saves the join string and syncs with peers, waiting 10 s or --timeout.
 Without JOIN, prints the latest join string with its checkpoint.${network}
 
 Example:
@@ -72,6 +72,7 @@ node downloads only its own. With SOURCE, builders can attest with --recipe.
   --draw LABEL,...           signers whose one-time values randomise the rollout order
   --seq N                    sequence number, above the last; default the next not signed locally
   -o, --output REQ           default C-SEQ.req
+With network options it first syncs with peers, so that the number is unused.${network}
 
 Example:
     $ ota-publish propose app.pack --kind code --notes NOTES.md -o r1.req

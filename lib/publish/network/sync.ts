@@ -1,0 +1,114 @@
+/** Brings a home's statements up to date before a number is chosen or published. */
+import type { Authority } from '../../authority/authority.ts'
+import { OtaError } from '../../base/errors.ts'
+import { pluralize } from '../../base/format-text.ts'
+import { sleep } from '../../base/sleep.ts'
+import { SECOND } from '../../base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import type { Draft } from '../drafts/request.ts'
+import { refuseTakenNumber } from '../drafts/taken-number.ts'
+import { signingSlots } from '../keys/signing-journal.ts'
+import type { OperationOptions } from '../operation.ts'
+import { isUnsynced, markSynced, markUnsynced } from '../restored-home.ts'
+import { warnOfExpiry } from '../trust-expiry.ts'
+import type { PublisherNetworkOptions, PublisherPeer } from './publisher-peer.ts'
+import { withPeer } from './with-peer.ts'
+
+/** Longer than the interval at which nodes redial a static peer. */
+const SYNC_MS = 15 * SECOND
+/** Time for further peers to connect, since the first one may be outdated too. */
+const MORE_PEERS_MS = SECOND
+/** Time for peers with other statements to deliver one. They send at least one every 2.5 s. */
+const DISAGREEMENT_MS = 6 * SECOND
+const POLL_MS = 100
+
+interface OpenHome {
+  readonly peer: PublisherPeer
+  readonly authority: Authority
+}
+
+/**
+ * Waits until peers have the same authority digest, which covers the trust and the newest release
+ * of each channel. Returns false if none does in time. Each new statement restarts the timeout.
+ */
+export async function syncStatements(
+  { out, signal, timeoutMs }: OperationOptions,
+  publisher: PublisherContext,
+  { peer, authority }: OpenHome
+): Promise<boolean> {
+  const { clock } = publisher
+  if (peer.wire === null || !peer.canHavePeers) return false
+  let state = authority.trustState
+  let changedMs = clock.steadyMs()
+  let agreedMs: number | null = null
+  for (;;) {
+    signal.throwIfAborted()
+    const nowMs = clock.steadyMs()
+    if (state !== authority.trustState) {
+      state = authority.trustState
+      changedMs = nowMs
+      agreedMs = null
+    }
+    const connected = peer.wire.peers().filter(({ ready }) => ready).length
+    const agreeing = peer.countSyncedPeers()
+    agreedMs = agreeing === 0 ? null : (agreedMs ?? nowMs)
+    const isLate = nowMs - changedMs >= (timeoutMs ?? SYNC_MS)
+    const waitMs = agreeing < connected ? DISAGREEMENT_MS : MORE_PEERS_MS
+    if (agreedMs !== null && (isLate || nowMs - agreedMs >= waitMs)) {
+      await markSynced(publisher, 'statements')
+      return true
+    }
+    if (isLate) return false
+    out.progress('syncing with peers', pluralize(connected, 'peer'))
+    await sleep(clock, POLL_MS, signal)
+  }
+}
+
+/** Connects and syncs. With `feeds` it also opens the store, which speeds up a long history. */
+export async function syncHome(
+  context: OperationOptions,
+  publisher: PublisherContext,
+  options: {
+    readonly authority: Authority
+    readonly network: PublisherNetworkOptions
+    readonly feeds?: boolean
+  }
+): Promise<boolean> {
+  const { authority, network, feeds = false } = options
+  if (authority.trustState.trust === null) await markUnsynced(publisher, 'statements')
+  return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
+    return await syncStatements(context, publisher, { peer, authority })
+  })
+}
+
+/**
+ * Syncs if online, then throws `EQUIVOCATION` if the draft's number is taken. A home known to be
+ * unsynced throws `NO_PEERS` if it cannot check. A pause or abort has no number and never waits.
+ */
+export async function prepareCommit(
+  context: OperationOptions,
+  publisher: PublisherContext,
+  home: OpenHome,
+  draft: Draft
+): Promise<void> {
+  const [number] = signingSlots(draft.network, draft.body)
+  if (number === undefined) return
+  const isOnline = home.peer.wire !== null
+  const wasUnsynced = await isUnsynced(publisher, 'statements')
+  const timeoutMs = wasUnsynced
+    ? context.timeoutMs
+    : Math.min(context.timeoutMs ?? SYNC_MS, SYNC_MS)
+  const isSynced = await syncStatements({ ...context, timeoutMs }, publisher, home)
+  refuseTakenNumber(home.authority.trustState, draft)
+  if (draft.body.tag !== 'trust') warnOfExpiry(context, publisher, home.authority.trustState)
+  if (isSynced) return
+  const unconfirmed = `no peer confirmed that ${number.text} is unused`
+  if (isOnline && wasUnsynced) {
+    throw new OtaError('NO_PEERS', `this home is new or restored, and ${unconfirmed}`, {
+      hint: 'nothing was published; name a node with --peers, or skip the check with --alone'
+    })
+  }
+  if (isOnline || wasUnsynced) context.out.warn(unconfirmed)
+  // Committing offline declares the home up to date; it may never have peers to ask.
+  await markSynced(publisher, 'statements')
+}
