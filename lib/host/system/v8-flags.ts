@@ -1,12 +1,13 @@
 import { setFlagsFromString } from 'node:v8'
 
-/** Ten times V8's default threshold for optimising a function. */
-const interruptBudget = 700_000
-
 /**
- * Makes V8 optimise only long-running code. A daemon mostly waits, and an eighth of the cost of a
- * 20 MB fetch went into compiling code that was barely reused.
+ * Makes V8 optimise only long-running code, at ten times its default threshold. A daemon mostly
+ * waits, and an eighth of the cost of a 20 MB fetch went into compiling code that was barely reused.
  */
 export function compileLess(): void {
-  setFlagsFromString(`--interrupt-budget=${interruptBudget}`)
+  // Node 21 replaced the flag, and V8 prints an error for one it does not know.
+  const isNode20 = process.versions.node.startsWith('20.')
+  setFlagsFromString(
+    isNode20 ? '--interrupt-budget=700000' : '--invocation-count-for-turbofan=30000'
+  )
 }

@@ -111,6 +111,9 @@ function daemonArgs(context: CommandContext, home: string): readonly string[] {
 /** `ota-node daemon`. */
 export async function daemon(context: CommandContext): Promise<CommandResult> {
   const { config, origins } = await loadConfig(context)
+  // Before loading, which otherwise spends CPU time on optimising the module loader.
+  const { compileLess } = await import('../../../host/system/v8-flags.ts')
+  compileLess()
   const { runDaemon } = await import('../../../daemon/run-daemon.ts')
   const { signal, rest } = context
   await runDaemon(resolveHome(context), config, {
