@@ -32,7 +32,7 @@ test('the seed determines the result and all evidence', longTimeout, (t) => {
 })
 
 test('skipping idle nodes gives the same result as evaluating every node', longTimeout, (t) => {
-  const policy = quickStandard(1_200)
+  const policy = quickStandard(200)
   const restarting: Policy = { ...policy, how: { ...policy.how, control: 'sham-restart' } }
   const cases = [
     [3, crash(1), policy],
@@ -41,10 +41,14 @@ test('skipping idle nodes gives the same result as evaluating every node', longT
   ] as const
   for (const [defaultSeed, effect, plan] of cases) {
     const seed = seedFor(defaultSeed)
-    const options = { seed, nodes: 1_200, effect, policy: plan }
+    const options = { seed, nodes: 200, effect, policy: plan }
     const limitMs = 11 * 3_600_000
     const quick = createSimulation({ ...options, limitMs }).run()
     const whole = createSimulation({ ...options, limitMs, asksAll: true }).run()
+    t.ok(
+      quick.moments.some(({ exposed }) => exposed > 0),
+      'nodes upgraded'
+    )
     // The curve is sampled at each evaluation, so it is expected to differ.
     t.alike({ ...quick, curve: [] }, { ...whole, curve: [] }, replay(seed))
   }

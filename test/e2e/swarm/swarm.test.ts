@@ -3,10 +3,11 @@ import test from 'brittle'
 import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
 import { isConnected, range, ProcessSwarm } from './process-swarm.ts'
 
-const nodes = 32
+/** More than one node can dial, so that the peer limit applies. */
+const nodes = peersOutMax + 4
 
 test(
-  '32 processes connect and all receive a release and a brake',
+  'node processes connect and all receive a release and a brake',
   { timeout: 900_000 },
   async (t) => {
     const swarm = await ProcessSwarm.start(nodes)
