@@ -10,3 +10,14 @@ export interface OperationOptions {
     warn(message: string): void
   }
 }
+
+/** The context of an operation shared by `ota-publish` and `upswell/publish`. */
+export interface Operation extends OperationOptions {
+  /** True validates and reports without storing anything. */
+  readonly dryRun: boolean
+  readonly out: OperationOptions['out'] & {
+    note(message: string): void
+    /** Formats an id for a message. */
+    id(bytes: Uint8Array): string
+  }
+}

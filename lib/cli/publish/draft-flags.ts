@@ -8,6 +8,7 @@ export const packFlags: FlagTable = {
   platform: { type: 'text' },
   'patch-from': { type: 'list' },
   'patch-memory': { type: 'text' },
+  compression: { type: 'text' },
   'no-patches': { type: 'switch' },
   signatures: { type: 'text' },
   exclude: { type: 'list' },

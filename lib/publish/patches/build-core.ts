@@ -25,6 +25,9 @@ export interface PatchCoreRequest {
   readonly bases: readonly PatchBase[]
   /** `--patch-memory`; null allows up to 2 GB. */
   readonly memoryBytes: number | null
+  /** Brotli quality; 11 by default. */
+  readonly quality?: number
+  readonly findTrees?: typeof findBaseTrees | undefined
   /** False measures sizes without caching the result. */
   readonly keep: boolean
   /** Called with unavailable base trees before patching starts; may throw. */
@@ -47,20 +50,22 @@ export async function makePatchCore(
   options: MakeOptions
 ): Promise<PatchCoreResult> {
   const { disk, paths } = publisher
-  const { folder, platform, pack, bases, memoryBytes } = request
+  const { folder, platform, pack, bases, memoryBytes, quality } = request
+  const { findTrees = findBaseTrees } = request
   const { signal } = options
   await removeAbandonedWorkFolders(publisher)
   await disk.makeFolder(paths.packs, 0o700)
   return await withWorkFolder(publisher, async (work) => {
     const output = `${work}/patches`
-    const { trees, missing } = await findBaseTrees(publisher, bases, { scratch: work, signal })
+    const { trees, missing } = await findTrees(publisher, bases, { scratch: work, signal })
     request.onMissing(missing)
     const job = {
       to: { folder, platform, pack: withoutBlocks(pack) },
       bases: trees.map(({ tree }) => tree),
       scratch: `${work}/proof`,
       output,
-      memoryBytes
+      memoryBytes,
+      ...(quality !== undefined && { quality })
     }
     const { core, costs, solidBytes } = await makePatches(job, {
       signal,

@@ -1,9 +1,10 @@
 /** Compiles the named plan presets into stages and quotas for a given fleet size. */
-import { HOUR, MINUTE, PPM } from '../../base/units.ts'
+import { HOUR, MINUTE, PPM, SECOND } from '../../base/units.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 
-export type Preset = 'standard' | 'short' | 'small' | 'urgent'
+export const presets = ['standard', 'short', 'small', 'urgent', 'fast'] as const
+export type Preset = (typeof presets)[number]
 
 export interface PlanCensus {
   /** Size of the fleet. */
@@ -37,6 +38,7 @@ const urgentBakeMs = 10 * MINUTE
 export function compilePlan(preset: Preset, census: PlanCensus): Policy {
   const nodes = Math.max(1, Math.floor(census.nodes))
   if (preset === 'small') return smallPolicy(nodes, defaultPolicy)
+  if (preset === 'fast') return fastPolicy(nodes)
   if (preset === 'urgent') {
     const urgent = { ...defaultPolicy, how: { ...defaultPolicy.how, urgent: true } }
     if (nodes <= smallNodesMax) return smallPolicy(nodes, urgent)
@@ -52,6 +54,23 @@ export function compilePlan(preset: Preset, census: PlanCensus): Policy {
     return stagedPolicy(defaultPolicy, nodes, drafts, 25_000)
   }
   return stagedPolicy(defaultPolicy, nodes, standardStages(nodes), 10_000)
+}
+
+/** For trials and staging: the usual order and gate, with seconds to observe and no shadows. */
+function fastPolicy(nodes: number): Policy {
+  const { gate, halt, others, time } = defaultPolicy
+  const checkpointsMs = [2, 5, 10, 30, 60].map((seconds) => seconds * SECOND)
+  const base: Policy = {
+    ...defaultPolicy,
+    gate: { ...gate, checkpointsMs, windowsOpenMs: 2 * SECOND, settleMs: SECOND },
+    halt: { ...halt, undoSpreadMs: 2 * SECOND },
+    others: { ...others, shadow: 'off' },
+    time: { ...time, reportMs: 30 * SECOND }
+  }
+  if (nodes <= smallNodesMax) return smallPolicy(nodes, base)
+  const stages = shortStages(nodes, { firstMs: 30 * SECOND, laterMs: 30 * SECOND })
+  const staged = stagedPolicy(base, nodes, stages, 25_000)
+  return { ...staged, plan: { ...staged.plan, prefetchMs: 0 } }
 }
 
 /**

@@ -10,7 +10,7 @@ import { readTime, type TimeParser } from './read-timing.ts'
 import { rejectReleaseLookup, readTargeting } from './read-targeting.ts'
 import { checkPolicy } from './validate-policy.ts'
 import { withRateLimit, readRate } from './rate-limit.ts'
-import { compilePlan, presetFor } from './presets.ts'
+import { compilePlan, presetFor, presets } from './presets.ts'
 import {
   oneOf,
   fixedValue,
@@ -61,8 +61,7 @@ export function readPolicyFile(
     fixes: file.get('fixes', null, readOptional),
     floor: file.get('floor', null, readOptional)
   }
-  const presets = ['standard', 'short', 'small', 'urgent', 'custom'] as const
-  const preset = file.get('plan', presetFor(census.nodes), oneOf(presets))
+  const preset = file.get('plan', presetFor(census.nodes), oneOf([...presets, 'custom'] as const))
   const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census)
   const gateFile = file.section('gate')
   const metrics = gateFile.get('metrics', [], readMetrics)

@@ -6,7 +6,7 @@ import { fromText, type Bytes } from '../../../lib/base/bytes.ts'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { parseDateTime } from '../../../lib/host/system/date-time.ts'
 import { formatConfigError, validateConfig } from '../../../lib/config/read-config.ts'
-import { planValues } from '../../../lib/cli/publish/plan-option.ts'
+import { planValues } from '../../../lib/publish/read-plan.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 
 const asUtf16 = (text: string): Bytes => new Uint8Array(Buffer.from(`\ufeff${text}`, 'utf16le'))

@@ -20,7 +20,7 @@ import { findByIdPrefix } from '../../../trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
-import { parseFloor } from './propose.ts'
+import { parseFloor } from '../../../publish/operations/propose.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64

@@ -12,7 +12,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, formatTable } from '../../../base/format-text.ts'
 import { formatDuration, formatShare } from '../../../base/quantities.ts'
 import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
-import { readPlan } from '../plan-option.ts'
+import { readPlan } from '../../../publish/read-plan.ts'
 import { rehearsalPage } from '../rehearsal/html-report.ts'
 import { adoptionChart, distributionChart } from '../rehearsal/text-charts.ts'
 import { runSimulation } from '../rehearsal/run-simulation.ts'
@@ -51,7 +51,12 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
     throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} exceeds ${SEED_MAX}`)
   }
   const signed = (
-    await readPlan(context, createPublisherContext(context), requestedNodes, anyRelease)
+    await readPlan(
+      createPublisherContext(context),
+      context.flags.text('plan'),
+      requestedNodes,
+      anyRelease
+    )
   ).policy
   const { policy: simulated, given } = toSimulatedPolicy(signed)
   const policy = withLatencyMetric(simulated, faults)

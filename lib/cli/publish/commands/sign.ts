@@ -2,23 +2,16 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Entry } from '../../../records/authority/statement.ts'
-import type { Trust } from '../../../records/authority/trust.ts'
 import { encodeAnswer } from '../../../records/signer-exchange.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
-import { wipeKey } from '../../../publish/keys/key-store.ts'
 import {
   draftName,
   readAnswers,
   type Answers,
   type Draft
 } from '../../../publish/drafts/request.ts'
-import {
-  isEligibleSigner,
-  isNamedDrawer,
-  selectSigningKeys,
-  signDraft
-} from '../../../publish/sign.ts'
+import { isEligibleSigner, selectSigningKeys } from '../../../publish/sign.ts'
 import { requireQuorum, weakestQuorum, tally } from '../../../publish/tally.ts'
 import type { TrustState } from '../../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
@@ -26,17 +19,12 @@ import { findHeldRelease } from '../../../trust/state/derive-state.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
-import {
-  openAuthority,
-  readDraft,
-  resolveRelease,
-  effectiveTrust,
-  referencedTrust
-} from '../../../publish/trust-store.ts'
+import { openAuthority, readDraft, resolveRelease } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
+import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publish/operations/sign.ts'
 
 /** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
@@ -70,25 +58,22 @@ export async function sign(context: CommandContext): Promise<CommandResult> {
 /** Signs with each key in turn, writing each answer before opening the next key. */
 async function signAll(
   context: CommandContext,
-  { publisher, draft, trust, named }: LoadedDraft,
+  loaded: LoadedDraft,
   { keys, files }: { readonly keys: readonly KeyInfo[]; readonly files: readonly string[] }
 ): Promise<readonly Entry[]> {
+  const { publisher, draft } = loaded
   const entries: Entry[] = [...draft.statement.entries]
   const passphrases = new Passphrases(context)
   try {
     for (const [index, info] of keys.entries()) {
       const path = files[index] ?? ''
-      const draws = isNamedDrawer(draft, info.key)
-      const key = await openKey(context, publisher, info, { passphrases, draws })
-      try {
-        const entry = await signDraft(publisher, draft, { key, trust: named })
-        entries.push(entry)
-        const answer = encodeAnswer({ statement: draft.id, entry })
-        await writeLine(context, publisher, { path, bytes: answer })
-      } finally {
-        wipeKey(key)
-      }
-      reportSignature(context, { draft, trust, named }, { entries, info, path })
+      const entry = await signWithKey(loaded, info, (draws) =>
+        openKey(context, publisher, info, { passphrases, draws })
+      )
+      entries.push(entry)
+      const answer = encodeAnswer({ statement: draft.id, entry })
+      await writeLine(context, publisher, { path, bytes: answer })
+      reportSignature(context, loaded, { entries, info, path })
     }
     return entries
   } finally {
@@ -159,29 +144,12 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
   })
 }
 
-interface LoadedDraft {
-  readonly publisher: PublisherContext
-  readonly trustState: TrustState | null
-  readonly draft: Draft
-  /** Null if the trust is unknown. */
-  readonly trust: Trust | null
-  /** The trust the draft references, used to validate draws. */
-  readonly named: Trust | null
-}
-
 async function loadDraft(context: CommandContext): Promise<LoadedDraft> {
   const publisher = createPublisherContext(context)
   const authority = await openAuthority(publisher)
   const trustState = authority?.trustState ?? null
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
-  const trust = await effectiveTrust(publisher, draft, trustState)
-  return {
-    publisher,
-    trustState,
-    draft,
-    trust,
-    named: await referencedTrust(publisher, draft, trustState)
-  }
+  return await loadTrusts(publisher, draft, trustState)
 }
 
 async function readAnswerArgs(

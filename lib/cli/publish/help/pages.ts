@@ -38,6 +38,7 @@ ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
                              TREE/.otaignore; repeatable. Possible secrets that remain are reported
   --patch-from RELEASE       create a patch from RELEASE, at most 8; default the last three releases
                              of each channel that are available locally
+  --compression fast|best    fast saves minutes on a large tree; default best
   --patch-memory SIZE        memory limit for patching, such as 512M; default as needed, up to 2G
   --signatures DIR           add files created after the build, such as code signatures; pass the
                              same flag with --build to "review", "sign" and "attest"

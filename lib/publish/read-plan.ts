@@ -1,33 +1,29 @@
-import type { Bytes } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
-import { formatParseError, decodeUserText, type ParseError } from '../../base/user-text.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import { requireRelease } from '../../publish/drafts/release.ts'
-import { parseJsonText, type Json } from '../../records/ota-json/strict-json.ts'
-import type { FindRelease } from '../../rollout/plan/read-targeting.ts'
-import { readPolicyFile, type PolicyFile } from '../../rollout/plan/read-policy-file.ts'
-import { compilePlan, presetFor } from '../../rollout/plan/presets.ts'
-import type { CommandContext } from '../shared/program.ts'
-import { readToml } from '../../config/toml.ts'
-import { parseDateTime } from '../../host/system/date-time.ts'
-import { zoneOffset } from '../../config/time-zone.ts'
-import { openAuthority, resolveRelease } from '../../publish/trust-store.ts'
-
-const PRESETS = ['standard', 'short', 'small', 'urgent'] as const
+import type { Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import { formatParseError, decodeUserText, type ParseError } from '../base/user-text.ts'
+import type { PublisherContext } from './context.ts'
+import { requireRelease } from './drafts/release.ts'
+import { parseJsonText, type Json } from '../records/ota-json/strict-json.ts'
+import type { FindRelease } from '../rollout/plan/read-targeting.ts'
+import { readPolicyFile, type PolicyFile } from '../rollout/plan/read-policy-file.ts'
+import { compilePlan, presetFor, presets } from '../rollout/plan/presets.ts'
+import { readToml } from '../config/toml.ts'
+import { parseDateTime } from '../host/system/date-time.ts'
+import { zoneOffset } from '../config/time-zone.ts'
+import { openAuthority, resolveRelease } from './trust-store.ts'
 
 /**
  * Reads `--plan`: a preset, or a JSON or TOML policy file. Throws `POLICY_INVALID` for a bad field.
  * An uncounted fleet is one node. `fallback` resolves releases if the home has no network.
  */
 export async function readPlan(
-  context: CommandContext,
   publisher: PublisherContext,
+  arg: string | null,
   fleet: number,
   fallback?: FindRelease
 ): Promise<PolicyFile> {
   const nodes = Math.max(1, fleet)
-  const arg = context.flags.text('plan')
-  const preset = PRESETS.find((name) => name === arg)
+  const preset = presets.find((name) => name === arg)
   if (arg === null || preset !== undefined) {
     const policy = compilePlan(preset ?? presetFor(nodes), { nodes })
     return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
@@ -35,7 +31,7 @@ export async function readPlan(
   const bytes = await publisher.disk.read(arg)
   if (bytes === null) {
     throw new OtaError('USAGE', `--plan: "${arg}" is neither a preset nor a file`, {
-      hint: `presets are ${PRESETS.join(', ')}`
+      hint: `presets are ${presets.join(', ')}`
     })
   }
   const nowMs = publisher.clock.wallMs()

@@ -1,0 +1,188 @@
+/** Packs a folder in two steps, so that callers can inspect it before the slow one. */
+import { OtaError } from '../../base/errors.ts'
+import { escapeText } from '../../base/format-text.ts'
+import { MIB } from '../../base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
+import { missingProgram } from '../missing-program.ts'
+import type { Operation } from '../operation.ts'
+import { cachePack, type PackFile, type Packed } from '../pack.ts'
+import type { MissingTree } from '../patches/base-trees.ts'
+import {
+  defaultPatchBases,
+  namedBases,
+  type PatchBase,
+  type PatchBaseQuery
+} from '../patches/bases.ts'
+import {
+  makePatchCore,
+  type PatchCoreRequest,
+  type PatchCoreResult
+} from '../patches/build-core.ts'
+import { thisPlatform } from '../platform.ts'
+import { findSecrets, type SuspectedSecret } from '../secrets.ts'
+import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.ts'
+import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
+
+export interface ScannedFolder extends Packed {
+  /** The patterns given besides `.otaignore`, and the paths left out. */
+  readonly exclude: readonly string[]
+  readonly excluded: readonly string[]
+  readonly secrets: readonly SuspectedSecret[]
+}
+
+export interface PatchSettings {
+  readonly enabled: boolean
+  /** Labels or ids of base releases. Empty selects the last three of each channel. */
+  readonly from: readonly string[]
+  readonly memoryBytes: number | null
+  readonly compression: 'fast' | 'best'
+  /** Replaces the search for base trees in this home. */
+  readonly findTrees?: PatchCoreRequest['findTrees']
+}
+
+export interface PackResult {
+  readonly file: PackFile
+  readonly patches: PatchCoreResult
+  readonly missing: readonly MissingTree[]
+}
+
+/** Up to this size, the best compression takes seconds. */
+const SMALL_TREE_BYTES = 2 * MIB
+const FAST_QUALITY = 9
+
+/** Validates and hashes a folder. Stores nothing. */
+export async function scanFolder(
+  { out, signal }: Operation,
+  publisher: PublisherContext,
+  input: {
+    readonly folder: string
+    readonly platform: string | null
+    readonly exclude: readonly string[]
+  }
+): Promise<ScannedFolder> {
+  const { folder, platform, exclude } = input
+  out.progress('packing', folder)
+  const packed = await packIncluded(publisher, folder, platform ?? thisPlatform(), exclude)
+  signal.throwIfAborted()
+  const absentProgram = missingProgram(packed.otaJson, packed.pack.manifest)
+  if (absentProgram !== null)
+    out.warn(`ota.json starts ${escapeText(absentProgram)}, which is not in the tree`)
+  const { handover, listen } = packed.otaJson
+  for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
+    if (warning !== null) out.warn(warning)
+  }
+  const secrets = await findSecrets(publisher.disk, folder, packed.pack.manifest)
+  return { ...packed, exclude, secrets }
+}
+
+/** Throws `BAD_TREE` for likely secrets outside the `allowed` files and folders. */
+export function refuseSecrets(
+  { secrets }: ScannedFolder,
+  allowed: readonly string[],
+  remedy: string
+): void {
+  const prefixes = allowed.map((path) => `${path.replace(/^\.\//, '').replace(/\/$/, '')}/`)
+  const found = secrets.filter(
+    ({ path }) => !prefixes.some((prefix) => `${path}/`.startsWith(prefix))
+  )
+  if (found.length === 0) return
+  const shown = found.slice(0, 10).map(({ path, kind }) => `${escapeText(path)} (${kind})`)
+  const more = found.length > shown.length ? ` and ${found.length - shown.length} more` : ''
+  throw new OtaError('BAD_TREE', `refusing to publish likely secrets: ${shown.join(', ')}${more}`, {
+    hint: `every node could read them: list them in .otaignore, or ${remedy}`,
+    facts: { secrets: found.length }
+  })
+}
+
+/** Makes the patches and caches what `commit` needs. */
+export async function finishPack(
+  operation: Operation,
+  publisher: PublisherContext,
+  scanned: ScannedFolder,
+  settings: PatchSettings
+): Promise<PackResult> {
+  const missing: MissingTree[] = []
+  const patches = await buildPatchCore(operation, publisher, scanned, { ...settings, missing })
+  const file = { ...scanned.file, artifact: { ...scanned.file.artifact, patch: patches.core } }
+  if (!operation.dryRun) {
+    await cachePack(publisher, file, scanned.pack)
+    await saveExcludePatterns(publisher, file.artifact.treeDigest, scanned.exclude)
+  }
+  for (const item of missing) reportMissing(operation, item)
+  return { file, patches, missing }
+}
+
+async function buildPatchCore(
+  operation: Operation,
+  publisher: PublisherContext,
+  { file, pack: target }: Packed,
+  settings: PatchSettings & { readonly missing: MissingTree[] }
+): Promise<PatchCoreResult> {
+  const { out, signal } = operation
+  const { platform, treeDigest } = file.artifact
+  const { from: baseArgs, memoryBytes, missing, findTrees } = settings
+  if (!settings.enabled) {
+    if (baseArgs.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
+    throw new OtaError('USAGE', '--patch-from and --no-patches are mutually exclusive')
+  }
+  const bases = await selectPatchBases(publisher, baseArgs, { platform, treeDigest })
+  const isFast = settings.compression === 'fast' && target.bytes > SMALL_TREE_BYTES
+  const request = {
+    folder: file.folder,
+    platform,
+    pack: target,
+    bases,
+    memoryBytes,
+    findTrees,
+    ...(isFast && { quality: FAST_QUALITY }),
+    keep: !operation.dryRun,
+    onMissing: (trees: readonly MissingTree[]) => {
+      const [first] = trees
+      if (baseArgs.length > 0 && first !== undefined) throw missingTreeError(operation, first)
+      missing.push(...trees)
+    }
+  }
+  return await makePatchCore(publisher, request, {
+    signal,
+    onStep: ({ what, done, of }, base) => {
+      const from = base === null ? '' : out.id(base.release.id)
+      const phase = what === 'solid' ? 'making the solid stream' : `making the patch from ${from}`
+      out.progress(phase, of > 1 ? `part ${done + 1} of ${of}` : '')
+    }
+  })
+}
+
+/** Uses `--patch-from`, or else the last three releases of each channel, if there is a network. */
+async function selectPatchBases(
+  publisher: PublisherContext,
+  baseArgs: readonly string[],
+  tree: Pick<PatchBaseQuery, 'platform' | 'treeDigest'>
+): Promise<readonly PatchBase[]> {
+  if (baseArgs.length > 0) {
+    const { trustState } = await requireAuthority(publisher)
+    const ids = baseArgs.map((arg) => resolveRelease(trustState, arg))
+    return namedBases({ trustState, ...tree }, ids)
+  }
+  const authority = await openAuthority(publisher)
+  return authority === null ? [] : defaultPatchBases({ trustState: authority.trustState, ...tree })
+}
+
+const STORE_BUSY = 'another command is using the store with the earlier trees; retry when it ends'
+
+function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree): OtaError {
+  const name = out.id(base.release.id)
+  if (reason === 'locked') {
+    const text = `the tree of ${name} is in a store locked by another command`
+    return new OtaError('LOCKED', text, { hint: STORE_BUSY })
+  }
+  return new OtaError('INCOMPLETE', `the tree of release ${name} is not on this machine`, {
+    hint: 'leave it out of --patch-from, or pack where it was released'
+  })
+}
+
+function reportMissing({ out }: Operation, { base, why: reason }: MissingTree): void {
+  const text = `no patch from ${out.id(base.release.id)}: its tree is not on this machine`
+  if (reason === 'gone') out.note(text)
+  else out.warn(`no patch from ${out.id(base.release.id)}: ${STORE_BUSY}`)
+}

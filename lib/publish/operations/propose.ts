@@ -1,0 +1,168 @@
+/** Drafts a release from packs, a plan and the state of the home. */
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { formatDuration } from '../../base/quantities.ts'
+import { SECOND } from '../../base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { proposeRelease, type Proposal } from '../drafts/release.ts'
+import { draftName, type Draft } from '../drafts/request.ts'
+import { estimateFleetSize } from '../fleet-size.ts'
+import { highestSigned } from '../keys/signing-journal.ts'
+import type { Operation } from '../operation.ts'
+import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
+import { checkParamsOnly } from '../params-review.ts'
+import { readPlan } from '../read-plan.ts'
+import { resolveRelease } from '../trust-store.ts'
+import type { Floor } from '../../records/authority/common-fields.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import type { Release } from '../../records/authority/release.ts'
+import { withFixes } from '../../rollout/plan/presets.ts'
+import { minPlanDurationMs } from '../../rollout/plan/validate-policy.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+
+/** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
+export interface ReleaseSettings {
+  readonly channel: string | null
+  readonly kind: Release['kind'] | null
+  /** A preset, or the path of a plan file. */
+  readonly plan: string | null
+  readonly nodes: number | null
+  readonly label: string | null
+  readonly notes: string
+  readonly supersedes: string | null
+  readonly fixes: string | null
+  readonly floor: string | null
+  readonly drawers: readonly string[]
+  readonly seq: number | null
+}
+
+export type ReleaseContent = Pick<Proposal, 'packs' | 'source'>
+
+export interface ProposedRelease {
+  readonly draft: Draft
+  readonly release: Release
+  /** The fleet size that the plan was compiled for. */
+  readonly nodes: number
+}
+
+/** Works offline and stores nothing. Throws `USAGE` or `POLICY_INVALID`. */
+export async function draftRelease(
+  operation: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  request: ReleaseSettings & ReleaseContent
+): Promise<ProposedRelease> {
+  const { nodes, warning } =
+    request.nodes === null
+      ? await estimateFleetSize(publisher, trustState)
+      : { nodes: request.nodes, warning: null }
+  const draft = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
+  const release = releaseOf(draft)
+  await validateParams(operation, publisher, trustState, release)
+  const { policy } = release
+  if (request.plan !== 'fast') warnShortBakes(operation, policy)
+  // A plan file may set its own fleet size.
+  if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
+  warnEarlyEnd(operation, policy, publisher.clock.wallMs())
+  return { draft, release, nodes }
+}
+
+/** Throws `USAGE` for a draft of another type. */
+export function releaseOf(draft: Draft): Release {
+  if (draft.body.tag === 'release') return draft.body.release
+  throw new OtaError('USAGE', `${draftName(draft)} is not a release`, {
+    hint: 'publish it with: ota-publish commit REQ SIG...'
+  })
+}
+
+async function toProposal(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  request: ReleaseSettings & ReleaseContent,
+  nodes: number
+): Promise<Proposal> {
+  const plan = await readPlan(publisher, request.plan, nodes)
+  const channel = request.channel ?? plan.channel ?? 'stable'
+  const kind = request.kind ?? plan.kind
+  if (kind === null) {
+    throw new OtaError('USAGE', '--kind is missing', { hint: 'params, code or stateful' })
+  }
+  const supersedes = resolveOptionalRelease(trustState, request.supersedes ?? plan.supersedes)
+  const fixes = resolveOptionalRelease(trustState, request.fixes ?? plan.fixes)
+  if (supersedes !== null && fixes !== null) {
+    throw new OtaError('USAGE', '--supersedes and --fixes are mutually exclusive', {
+      hint: '--fixes also ends the other rollout, and upgrades its nodes first'
+    })
+  }
+  return {
+    ...request,
+    channel,
+    kind,
+    policy: fixes === null ? plan.policy : withFixes(plan.policy),
+    supersedes,
+    fixes,
+    floor: parseFloor(trustState, request.floor ?? plan.floor),
+    signed: await signedNumbers(publisher, trustState, channel),
+    nowMs: publisher.clock.wallMs()
+  }
+}
+
+/** Pairs a pack with its `ota.json`, preferring the copy made when it was packed. */
+export async function withOtaJson(
+  publisher: PublisherContext,
+  file: PackFile
+): Promise<Proposal['packs'][number]> {
+  const digest = file.artifact.treeDigest
+  const folder = (await packedFolder(publisher, digest)) ?? file.folder
+  const otaJson = (await cachedOtaJson(publisher, digest)) ?? (await readOtaJson(publisher, folder))
+  return { file, otaJson }
+}
+
+/** Checks that a `params` release has the previous release's code. */
+async function validateParams(
+  { out }: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  release: Release
+): Promise<void> {
+  if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
+    out.warn('cannot compare: the last release is not available; nodes restart if code differs')
+  }
+}
+
+/** Returns the highest locally signed numbers, which must not be reused. */
+async function signedNumbers(
+  publisher: PublisherContext,
+  { network, trust }: TrustState,
+  channel: string
+): Promise<Proposal['signed']> {
+  const epoch = trust?.body.epoch ?? 1
+  return {
+    seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
+    draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
+  }
+}
+
+function resolveOptionalRelease(trustState: TrustState, arg: string | null): Bytes | null {
+  return arg === null ? null : resolveRelease(trustState, arg)
+}
+
+/** Parses `--floor`: `self`, or the id of the oldest release that nodes may run. */
+export function parseFloor(trustState: TrustState, arg: string | null): Floor {
+  if (arg === null) return { tag: 'none' }
+  if (arg === 'self') return { tag: 'self' }
+  return { tag: 'release', id: resolveRelease(trustState, arg) }
+}
+
+/** Warns if the plan ends before its last stage can open, leaving the fleet on two releases. */
+function warnEarlyEnd({ out }: Operation, policy: Policy, nowMs: number): void {
+  const { startAtMs, endAtMs } = policy.time
+  if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
+  out.warn(`the plan ends too early: its stages take ${formatDuration(minPlanDurationMs(policy))}`)
+}
+
+function warnShortBakes({ out }: Operation, { plan }: Policy): void {
+  const shortest = Math.min(...plan.stages.map(({ bakeMs }) => bakeMs))
+  if (shortest >= 60 * SECOND) return
+  out.warn(`bakes as short as ${formatDuration(shortest)} are for tests and demos`)
+}
