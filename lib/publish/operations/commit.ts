@@ -31,6 +31,8 @@ import { encodeStatement, type Entry } from '../../records/authority/statement.t
 import type { Trust } from '../../records/authority/trust.ts'
 import { admit, type AdmissionVerdict } from '../../trust/intake/admit.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
+import { prepareCommit } from '../network/sync.ts'
+import { refuseTakenNumber } from '../drafts/taken-number.ts'
 
 /** How long to wait for a longer copy of a local feed from peers before appending to it. */
 const SETTLE_MS = 2 * SECOND
@@ -44,6 +46,8 @@ export interface Commit {
   readonly wait: 'alone' | number
   /** For a trust: releases to drop and extra release signatures. */
   readonly carryover: TrustCarryover
+  /** True if the caller has synced with peers and is still connected. */
+  readonly isSynced?: boolean
 }
 
 export interface Committed {
@@ -105,6 +109,8 @@ export async function commitWithPeer(
   const { network, type, body } = draft.statement
   const bytes = encodeStatement({ network, type, body, entries: normaliseEntries(entries) })
   await buildCores(operation, publisher, { peer, trustState: authority.trustState }, draft)
+  if (commit.isSynced === true) refuseTakenNumber(authority.trustState, draft)
+  else await prepareCommit(operation, publisher, { peer, authority }, draft)
   requireAdmitted(draft, await authority.intake(bytes, 'commit'))
   // Releases must follow the trust that authorises their new signers.
   const updated = await addReleaseSignatures(operation, authority, commit)
@@ -159,6 +165,7 @@ async function validateCommit(
       )
     }
   }
+  refuseTakenNumber(trustState, draft)
   const statement = { ...draft.statement, entries }
   requireAdmitted(draft, admit(trustState, statement, publisher.clock.wallMs()))
 }

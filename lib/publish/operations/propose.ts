@@ -19,6 +19,7 @@ import type { Release } from '../../records/authority/release.ts'
 import { withFixes } from '../../rollout/plan/presets.ts'
 import { minPlanDurationMs } from '../../rollout/plan/validate-policy.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
+import { warnOfExpiry } from '../trust-expiry.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -64,6 +65,7 @@ export async function draftRelease(
   // A plan file may set its own fleet size.
   if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
   warnEarlyEnd(operation, policy, publisher.clock.wallMs())
+  warnOfExpiry(operation, publisher, trustState)
   return { draft, release, nodes }
 }
 

@@ -17,6 +17,7 @@ import {
   type ReleaseContent,
   type ReleaseSettings
 } from '../../../publish/operations/propose.ts'
+import { syncIfConfigured } from '../sync-option.ts'
 
 /** A sequence number is a u32. */
 const SEQ_MAX = 0xffff_ffff
@@ -25,7 +26,9 @@ const SEQ_MAX = 0xffff_ffff
 export async function propose(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
   const publisher = createPublisherContext(context)
-  const { trustState } = await requireAuthority(publisher)
+  const authority = await requireAuthority(publisher)
+  await syncIfConfigured(context, publisher, authority)
+  const { trustState } = authority
   const { draft, release, nodes } = await draftRelease(context, publisher, trustState, {
     ...(await readReleaseSettings(context, publisher)),
     ...(await readPacks(publisher, context.args))

@@ -50,14 +50,7 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   if (seed + runs - 1 > SEED_MAX) {
     throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} exceeds ${SEED_MAX}`)
   }
-  const signed = (
-    await readPlan(
-      createPublisherContext(context),
-      context.flags.text('plan'),
-      requestedNodes,
-      anyRelease
-    )
-  ).policy
+  const signed = await readSignedPolicy(context, requestedNodes)
   const { policy: simulated, given } = toSimulatedPolicy(signed)
   const policy = withLatencyMetric(simulated, faults)
   // With a selector, simulate only the selected nodes.
@@ -155,4 +148,9 @@ function withLatencyMetric(policy: Policy, { effect }: InjectedFaults): Policy {
   if (effect.tag !== 'latency' || (metricsOf(policy) ?? []).length > 0) return policy
   const p95 = { name: 'p95', kind: 'latency', margin: 100, bad: 'up', denMin: 100 } as const
   return withGateExtensions(policy, { metrics: [p95], stops: [] })
+}
+
+async function readSignedPolicy(context: CommandContext, nodes: number): Promise<Policy> {
+  const publisher = createPublisherContext(context)
+  return (await readPlan(publisher, context.flags.text('plan'), nodes, anyRelease)).policy
 }
