@@ -125,6 +125,7 @@ const asBootstrap: Parse = (value) => (['public', 'none'].includes(value) ? valu
 
 /** The keys that environment variables can set, each with its parser. */
 const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: Parse])[] = [
+  [null, 'name', asText],
   [null, 'network', asText],
   [null, 'invite', asText],
   [null, 'slot', asNumber],
@@ -148,6 +149,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['policy', 'shadow', asText],
   ['policy', 'phoneHome', asText],
   ['policy', 'shamRestart', asText],
+  ['policy', 'status', asText],
   ['policy', 'strike', asList],
   ['policy', 'migrations', asText],
   ['swarm', 'host', asText],

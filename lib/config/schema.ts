@@ -41,6 +41,13 @@ const channelName = v.pipe(
   v.regex(/^[a-z0-9][a-z0-9.-]{0,31}$/, 'a channel may contain only a-z, 0-9, dots and dashes')
 )
 
+const nodeName = v.pipe(
+  v.string(),
+  v.trim(),
+  v.regex(/^\P{C}+$/u, 'a name must be one line of text'),
+  v.maxBytes(64, 'a name has at most 64 bytes')
+)
+
 const app = v.strictObject({
   command: orNull(argv),
   // The app's user, as NAME or UID:GID. Requires a launcher that runs as root.
@@ -79,6 +86,8 @@ const policy = v.strictObject({
   shamRestart: v.optional(v.picklist(['yes', 'no']), 'yes'),
   // Destinations that are disallowed here even if a release declares them.
   strike: v.optional(v.array(destination), []),
+  // Whether to gossip this node's status. "anonymous" omits its name and labels.
+  status: v.optional(v.picklist(['on', 'anonymous', 'off']), 'on'),
   // Migrations cannot be overridden. With "refuse", a release that needs one is not installed.
   migrations: v.optional(v.picklist(['run', 'refuse']), 'run')
 })
@@ -141,6 +150,7 @@ const self = v.strictObject({
 
 /** Unknown keys are errors. Every key has a default, so an empty file is valid. */
 export const schema = v.strictObject({
+  name: orNull(nodeName),
   network: orNull(joinText),
   invite: orNull(trimmedString),
   slot: orNull(integer(0, portMax)),

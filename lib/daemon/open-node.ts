@@ -27,6 +27,7 @@ import { createMirrorReceiver } from './mirror-receiver.ts'
 import { readDeploymentView, type DeploymentReleases } from './status/deployment.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
 import type { SelfUpdateView } from './self-update/status.ts'
+import { publishStatus } from './status/publish-status.ts'
 import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
 
@@ -94,6 +95,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   own(wire)
   await wire.ready()
   await node.attach()
+  own(publishStatus(context, node, wire, deployer.failures))
   bundles.open()
   own(mirrors)
   await mirrors.ready()

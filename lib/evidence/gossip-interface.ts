@@ -41,4 +41,6 @@ export interface EvidencePool {
    * null if it is not needed. Pools that never need one omit this method.
    */
   vouch?(item: Bytes): Bytes | null
+  /** Null if the key is not a member. */
+  seatOf?(nodeKey: Bytes): object | null
 }

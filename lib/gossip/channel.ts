@@ -15,7 +15,11 @@ const droppableFrames: ReadonlySet<number> = new Set([
   FRAME.want,
   FRAME.sums,
   FRAME.buckets,
-  FRAME.ids
+  FRAME.ids,
+  FRAME.status,
+  FRAME.statusHave,
+  FRAME.statusWant,
+  FRAME.statusPoll
 ])
 
 /** Passes bytes through. A decoder that threw would close the connection, replication included. */

@@ -5,6 +5,13 @@ import { FRAME, type FrameNumber } from '../records/frames/frame-numbers.ts'
 import { decodeData, decodeExchange } from '../records/frames/connection.ts'
 import { decodeBehind, decodeRuns } from '../records/frames/version-exchange.ts'
 import { decodeBuckets, decodeIds, decodeSums } from '../records/frames/anti-entropy.ts'
+import {
+  statusFrame,
+  statusHaveFrame,
+  statusPollFrame,
+  statusWantFrame
+} from '../records/frames/status.ts'
+import type { StatusGossip } from './status/status-gossip.ts'
 import type { DataConnections } from './data/data-connections.ts'
 import type { PeerExchange } from './discovery/peer-exchange.ts'
 import type { Peer } from './peer.ts'
@@ -23,6 +30,7 @@ export interface FrameHandlers {
   readonly exchange: PeerExchange
   readonly versions: VersionExchange
   readonly data: DataConnections
+  readonly status: StatusGossip
 }
 
 export interface Frame {
@@ -32,7 +40,7 @@ export interface Frame {
 
 /** Decodes a frame from a ready peer and passes it to its handler. Throws decoding errors. */
 export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, bytes }: Frame): void {
-  const { statements, broadcast, antiEntropy, exchange, versions, data } = handlers
+  const { statements, broadcast, antiEntropy, exchange, versions, data, status } = handlers
   if (!peer.heard && evidenceFrames.has(number)) return
   switch (number) {
     case FRAME.push:
@@ -65,6 +73,14 @@ export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, byt
       return versions.handleBehind(peer, decodeBehind(bytes))
     case FRAME.data:
       return data.handlePort(peer, decodeData(bytes))
+    case FRAME.status:
+      return status.handleRecords(peer, statusFrame.decode(bytes))
+    case FRAME.statusHave:
+      return status.handleHave(peer, statusHaveFrame.decode(bytes))
+    case FRAME.statusWant:
+      return status.handleWant(peer, statusWantFrame.decode(bytes))
+    case FRAME.statusPoll:
+      return status.handlePoll(peer, statusPollFrame.decode(bytes))
     case FRAME.bye:
     case FRAME.proof:
       // Handled by `ConnectionManager`.

@@ -20,6 +20,7 @@ import { PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
 import type { GossipContext } from './context.ts'
 import { StatementSync } from './statements/statement-sync.ts'
+import { StatusGossip } from './status/status-gossip.ts'
 import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
 import { createSearchSteps } from './search/steps.ts'
 import { StatementSearch } from './search/statement-search.ts'
@@ -138,6 +139,10 @@ export class GossipNetwork extends Resource {
 
   peers(): readonly PeerView[] {
     return this.#connections.peers.filter(({ phase }) => phase !== 'closed').map(toPeerView)
+  }
+
+  get status(): StatusGossip {
+    return this.#handlers.status
   }
 
   /** Gossip traffic since startup. */
@@ -306,6 +311,7 @@ export class GossipNetwork extends Resource {
     return {
       statements: new StatementSync(this.#context, penalize),
       broadcast,
+      status: new StatusGossip(this.#context),
       antiEntropy: new AntiEntropy(this.#context, broadcast),
       versions: new VersionExchange(this.#context, {
         running: () => this.#options.running?.() ?? null,
@@ -323,13 +329,14 @@ export class GossipNetwork extends Resource {
   }
 
   #onPeerReady(peer: Peer): void {
-    const { statements, broadcast, antiEntropy, exchange, versions, data } = this.#handlers
+    const { statements, broadcast, antiEntropy, exchange, versions, data, status } = this.#handlers
     data.joined(peer)
     versions.joined(peer)
     broadcast.joined(peer)
     antiEntropy.joined(peer)
     statements.joined(peer)
     exchange.joined(peer)
+    status.joined(peer)
     this.#peerCache.joined(peer)
     if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.syncSet(peer, beaconSet)
     this.#startAntiEntropyIfInSync(peer)

@@ -10,7 +10,10 @@ export function selfUpdateConfig(home: string, config: NodeConfig): NodeConfig {
   const { self, swarm, mirrors, limits, app, hooks, policy } = config
   // A fixed port is already in use by the app's network.
   const dataPort = swarm.dataPort === 'off' ? 'off' : 'any'
+  // This network's publisher need not be the operator.
+  const status = policy.status === 'off' ? 'off' : 'anonymous'
   return {
+    name: null,
     network: self.network,
     invite: self.invite === null ? null : resolve(home, self.invite),
     slot: self.slot,
@@ -18,7 +21,7 @@ export function selfUpdateConfig(home: string, config: NodeConfig): NodeConfig {
     channel: self.channel,
     app: { ...app, user: null },
     // Never restart the daemon just to serve as a control.
-    policy: { ...policy, attest: 0, build: false, tier: 0, shamRestart: 'no' },
+    policy: { ...policy, attest: 0, build: false, tier: 0, shamRestart: 'no', status },
     swarm: { ...swarm, port: 0, dataPort, rendezvous: false, peers: self.peers },
     // Other homes also keep their self-update network in `self`.
     mirrors: { urls: self.mirrors, homes: mirrors.homes.map((other) => join(other, 'self')) },

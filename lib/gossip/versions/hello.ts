@@ -21,7 +21,7 @@ export function buildHello(
     (keyPair === null ? 0 : HELLO_ROLE.keepsKey)
   return {
     ...(versions ?? wireVersions),
-    features: supportsDataConnections(options) ? HELLO_FEATURE.data : 0,
+    features: HELLO_FEATURE.status | (supportsDataConnections(options) ? HELLO_FEATURE.data : 0),
     roles,
     shardBits,
     clockS: clampSeconds(context.clock.wallMs()),

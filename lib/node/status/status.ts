@@ -18,7 +18,14 @@ import { approvalsView } from './approvals.ts'
 import { queuedView } from './queued-release.ts'
 import type { PersistedState } from '../persisted-state.ts'
 import type { NodeSnapshot } from './snapshot.ts'
-import type { AppView, FreshnessView, ReleaseView, RolloutStatus, StatusView } from './views.ts'
+import type {
+  AppView,
+  FreshnessView,
+  ReleaseView,
+  RolloutStatus,
+  StatusView,
+  UndoView
+} from './views.ts'
 
 /** Builds the result of `ota-node status`. */
 export function buildStatus(snapshot: NodeSnapshot): StatusView {
@@ -44,6 +51,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     running: release(pointer?.release),
     previous: release(pointer?.prev?.release),
     next: op?.release === pointer?.release ? null : release(op?.release),
+    undo: undoView(snapshot),
     fetch: snapshot.download,
     gen: pointer?.gen ?? null,
     stateDigest: snapshot.stateDigest ?? null,
@@ -70,7 +78,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     })),
     trust: trustView(trustState),
     freshness: freshnessView(authorityInput),
-    worst: mostSevere([...alarms, ...conditionCodes(snapshot)]),
+    worst: mostSevere([...alarms, ...conditionCodes(snapshot)]) ?? notInstalledCode(snapshot),
     eras: snapshot.eras ?? [],
     peers: wire.peers().length,
     clockSkewMs: authorityInput.clockSkewMs,
@@ -132,6 +140,7 @@ function rolloutView(input: AuthorityCheckInput, { view }: Decision): RolloutSta
     release: toZ32(view.release),
     label: findHeldRelease(input.trustState, view.release)?.body.label ?? '',
     phase: view.phase,
+    aborted: refusals(input.trustState, view.release).aborted.length > 0,
     stage: view.stage,
     stages: view.stages,
     widthPpm: view.widthPpm,
@@ -184,7 +193,8 @@ function alarmCodes({ authorityInput, alarms, slotClashes }: NodeSnapshot): read
 }
 
 /** Codes of conditions that affect the exit status even without an alarm. */
-function conditionCodes({ authorityInput, state, decision }: NodeSnapshot): readonly Code[] {
+function conditionCodes(snapshot: NodeSnapshot): readonly Code[] {
+  const { authorityInput, state, decision } = snapshot
   const { trustState, pool, nowMs } = authorityInput
   const codes: Code[] = []
   if (trustState.trust === null) codes.push('TRUST_UNSETTLED')
@@ -197,6 +207,7 @@ function conditionCodes({ authorityInput, state, decision }: NodeSnapshot): read
   const health = state.pointer === null ? 'well' : appHealth(state, nowMs)
   if (health === 'failing') codes.push('CRASH_LOOP')
   if (health === 'unwell') codes.push('HEALTH_FAILED')
+  if (isAppDown(state, health)) codes.push('APP_DOWN')
   if (state.held) codes.push('HELD')
   const hostFailures = state.quarantine.filter(({ active, why }) => active && why === 'host')
   for (const code of ['disk', 'denied'] as const) {
@@ -204,6 +215,8 @@ function conditionCodes({ authorityInput, state, decision }: NodeSnapshot): read
   }
   const phase = decision?.view.phase
   if (phase === 'halted' || phase === 'pending-halt') codes.push('HALTED')
+  const undo = undoView(snapshot)
+  if (undo !== null && undo.why !== 'operator') codes.push('HALTED')
   const { release } = decision?.view ?? { release: null }
   const isOpen = phase !== 'completed' && phase !== 'ended' && phase !== 'none'
   if (release !== null && isOpen) {
@@ -211,6 +224,32 @@ function conditionCodes({ authorityInput, state, decision }: NodeSnapshot): read
     if (isPaused || pool.brakes(toHex(release), nowMs).acts) codes.push('PAUSED')
   }
   return codes
+}
+
+/** The installed release has no process outside a handover, or the first one failed. */
+function isAppDown({ pointer, op, quarantine }: CutoverState, health: AppView['health']): boolean {
+  if (pointer !== null) return health === 'down' && op?.state !== 'cutover'
+  return quarantine.some(({ active, why }) => active && why === 'own')
+}
+
+/** Applies only if no other code explains why the first install has not happened. */
+function notInstalledCode({ state, authorityInput, options }: NodeSnapshot): Code | null {
+  const { releases } = authorityInput.trustState
+  const hasRelease = releases.some(({ body }) => body.channel === options.channel)
+  return hasRelease && state.pointer === null ? 'APP_DOWN' : null
+}
+
+function undoView({ state, decision, authorityInput }: NodeSnapshot): UndoView | null {
+  const { op, undo, pointer } = state
+  if (op?.state === 'back' && (op.reason === 'aborted' || op.reason === 'halted')) {
+    return { release: op.release, why: op.reason, atMs: authorityInput.nowMs }
+  }
+  if (undo !== null && undo.release === pointer?.release) {
+    return { release: undo.release, why: undo.why, atMs: undo.atMs }
+  }
+  const act = decision?.act
+  if (act?.tag !== 'undo' || toZ32(act.release) !== pointer?.release) return null
+  return { release: pointer.release, why: act.why, atMs: act.atMs }
 }
 
 /** Exit codes of `status`, most severe first. */

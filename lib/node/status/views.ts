@@ -29,6 +29,8 @@ export interface StatusView {
   readonly previous: ReleaseView | null
   /** The target of the upgrade in progress. */
   readonly next: ReleaseView | null
+  /** A pending or running rollback of the installed release. Omitted by older daemons. */
+  readonly undo?: UndoView | null
   /** The current download, or null. Omitted by older daemons. */
   readonly fetch?: FetchView | null
   /** Generation of the state in use. */
@@ -90,6 +92,13 @@ export interface StatusView {
   readonly pids: { readonly daemon: number; readonly launcher: number }
   /** Active alarm codes, newest last. */
   readonly alarms: readonly string[]
+}
+
+export interface UndoView {
+  readonly release: string
+  readonly why: 'halted' | 'aborted' | 'operator'
+  /** When the rollback starts; null if there is no version to return to. */
+  readonly atMs: number | null
 }
 
 /** Download progress. */
@@ -193,6 +202,8 @@ export interface RolloutStatus extends Partial<ApprovalsView> {
   readonly release: string
   readonly label: string
   readonly phase: string
+  /** The signers aborted the release, whatever its phase. Omitted by older daemons. */
+  readonly aborted?: boolean
   readonly stage: number
   readonly stages: number
   /** Share of the fleet that the stage reaches, in ppm. */

@@ -15,7 +15,11 @@ export const FRAME = {
   proof: 12,
   runs: 13,
   behind: 14,
-  data: 15
+  data: 15,
+  status: 16,
+  statusHave: 17,
+  statusWant: 18,
+  statusPoll: 19
 } as const
 
 export type FrameNumber = (typeof FRAME)[keyof typeof FRAME]

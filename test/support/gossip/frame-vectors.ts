@@ -1,4 +1,10 @@
 /** Test vectors for every gossip frame type. */
+import {
+  statusFrame,
+  statusHaveFrame,
+  statusPollFrame,
+  statusWantFrame
+} from '../../../lib/records/frames/status.ts'
 import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import {
   decodeAuthIds,
@@ -171,5 +177,31 @@ export const samples: readonly Sample[] = [
     bytes: encodeData(49_737),
     roundTrip: (bytes) => encodeData(decodeData(bytes)),
     golden: '49c2'
+  },
+  {
+    name: 'STATUS',
+    bytes: statusFrame.encode([
+      { key: fill(32, 1), seq: 7, body: fill(2, 3), signature: fill(64, 2), ageMs: 9 }
+    ]),
+    roundTrip: (bytes) => statusFrame.encode(statusFrame.decode(bytes)),
+    golden: `01${hex(32, 1)}07020303${hex(64, 2)}09`
+  },
+  {
+    name: 'STATUS_HAVE',
+    bytes: statusHaveFrame.encode([{ id: fill(8, 1), seq: 7 }]),
+    roundTrip: (bytes) => statusHaveFrame.encode(statusHaveFrame.decode(bytes)),
+    golden: `01${hex(8, 1)}07`
+  },
+  {
+    name: 'STATUS_WANT',
+    bytes: statusWantFrame.encode([fill(8, 1)]),
+    roundTrip: (bytes) => statusWantFrame.encode(statusWantFrame.decode(bytes)),
+    golden: `01${hex(8, 1)}`
+  },
+  {
+    name: 'STATUS_POLL',
+    bytes: statusPollFrame.encode(fill(8, 5)),
+    roundTrip: (bytes) => statusPollFrame.encode(statusPollFrame.decode(bytes)),
+    golden: hex(8, 5)
   }
 ]

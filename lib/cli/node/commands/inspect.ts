@@ -14,7 +14,7 @@ import { parseHistory } from '../views/history.ts'
 import { controlSocket, resolveHome } from '../paths.ts'
 import { formatMetrics } from '../views/metrics.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
-import { describeFailureReason } from '../views/failure-reasons.ts'
+import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
 
 async function fetchStatus(context: CommandContext): Promise<NodeStatus> {
   const view = await callDaemon(await controlSocket(context), { method: 'GET', path: '/status' })

@@ -28,11 +28,12 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
     'files of the running release were modified: investigate, then roll back or upgrade',
   HEALTH_FAILED: 'the app is failing its health probes: see log/app.log in the home',
   CRASH_LOOP: 'the app is crashing repeatedly: see log/app.log in the home',
+  APP_DOWN: 'the app is not running: see ota-node why',
   NO_SPACE: 'not enough disk space for a release: the upgrade resumes when space is available',
   NO_PERMISSION: 'the disk could not be written: check the owner and permissions of the home',
   HELD: 'held by the operator: no new release is installed until unhold',
   PAUSED: 'the rollout is paused or braked: it continues when that expires or is lifted',
-  HALTED: 'the fleet halted the release: it is blocked until resumed or replaced',
+  HALTED: 'the fleet halted the release, or its signers aborted it: it stays blocked',
   QUEUED: 'the release waits for another rollout of its channel to end',
   JOURNAL_DAMAGED: 'the journal was damaged; the readable part was recovered'
 }

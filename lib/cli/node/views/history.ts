@@ -6,7 +6,7 @@ import { EDGES } from '../../../cutover/edges/edge-numbers.ts'
 import { shadowOutcome, type ShadowReport } from '../../../deploy/shadow/report.ts'
 import type { JournalLine } from '../../../records/journal-line.ts'
 import { decodeJournal } from '../../../records/journal.ts'
-import { describeFailureReason } from './failure-reasons.ts'
+import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
 
 export interface HistoryEntry {
   readonly atMs: number

@@ -1,5 +1,10 @@
 import { DAY } from '../../../base/units.ts'
-import type { ApprovalsView, ReleaseView, StatusView } from '../../../node/status/views.ts'
+import type {
+  ApprovalsView,
+  ReleaseView,
+  StatusView,
+  UndoView
+} from '../../../node/status/views.ts'
 import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration } from '../../../base/quantities.ts'
@@ -13,7 +18,7 @@ import { deploymentRows } from './deployment.ts'
 import { selfUpdateRows } from './self-update.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'
-import { describeFailureReason } from './failure-reasons.ts'
+import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
 
 /** Formats the output of `ota-node status`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
@@ -25,6 +30,7 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
   ]
+  if (view.undo) rows.push(['', undoText(view.undo, nowMs)])
   if (view.next !== null) rows.push(['next', formatRelease(view.next)])
   if (view.fetch) rows.push(['fetching', formatDownloadProgress(view.fetch)])
   if (view.previous !== null) rows.push(['rollback', formatRollback(view.previous, view.wayBack)])
@@ -48,9 +54,9 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
   if (view.rollout !== null) {
-    const { label, phase, treated, good, failed, controls, reasons } = view.rollout
+    const { label, phase, aborted, treated, good, failed, controls, reasons } = view.rollout
     const counts = `${treated} treated, ${good} good, ${failed} failed, ${controls} controls`
-    rows.push(['rollout', `${escapeText(label)} ${phase}: ${counts}`])
+    rows.push(['rollout', `${escapeText(label)} ${aborted ? 'aborted' : phase}: ${counts}`])
     for (const reason of reasons) rows.push(['', escapeText(reason)])
     rows.push(...approvalRows(view.rollout))
   }
@@ -77,6 +83,12 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code)}`])
   return formatTable([...rows, ...failureRows(view.failures)])
+}
+
+function undoText({ release, why, atMs }: UndoView, nowMs: number): string {
+  const cause = `${shortId(release)} was ${why === 'operator' ? 'rejected by the operator' : why}`
+  if (atMs === null) return `${cause}, but cannot be rolled back automatically`
+  return `${cause}: rolling back ${atMs > nowMs ? `in ${formatDuration(atMs - nowMs)}` : 'now'}`
 }
 
 function quarantineText(entry: StatusView['quarantine'][number], nowMs: number): string {

@@ -1,4 +1,4 @@
-import type { Reason } from '../../../cutover/failure-reasons.ts'
+import type { Reason } from './failure-reasons.ts'
 
 /** Descriptions of the journal's reasons for dropping or quarantining a release. */
 const descriptions: Readonly<Record<Reason, string>> = {

@@ -1,0 +1,85 @@
+/** Reduces a node's status to what may be gossiped. App output and probe responses stay local. */
+import { describeFailureReason } from '../../cutover/failure-descriptions.ts'
+import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
+import type { StatusView, WhyView } from '../../node/status/views.ts'
+import type { StatusReason, StatusReport } from '../../records/status-report.ts'
+import { plainReason, waitingState, type ReportedState } from '../../replica/wait-reason.ts'
+import { fromZ32 } from '../../trust/z32.ts'
+
+export interface FleetReportInput {
+  readonly status: StatusView
+  readonly why: Pick<WhyView, 'release' | 'conditions'>
+  readonly failures: readonly Pick<Failure, 'release' | 'exitCode' | 'signal'>[]
+  /** Null withholds the labels too. */
+  readonly name: string | null
+}
+
+const upgradeStates = new Set(['snapshot', 'migrated', 'shadow', 'checked', 'cutover'])
+
+export function buildFleetReport(input: FleetReportInput): StatusReport {
+  const { status, why } = input
+  const target = why.release ?? status.rollout?.release ?? null
+  const labels = input.name === null ? [] : Object.entries(status.labels)
+  return {
+    name: input.name ?? '',
+    labels: labels.map(([name, value]) => ({ name, value })),
+    kind: 'daemon',
+    channel: status.channel,
+    running: status.running && fromZ32(status.running.release),
+    target: target === null ? null : fromZ32(target),
+    ...(activeState(status) ?? faultState(input, target) ?? idleState(input, target)),
+    rates: null
+  }
+}
+
+function activeState({ state, undo }: StatusView): ReportedState | null {
+  if (state === 'stuck') {
+    return { state: 'failed', reason: plainReason('TAKE_BACK_FAILED', 'the rollback failed') }
+  }
+  if (undo) {
+    const text = describeFailureReason(undo.why)
+    return undo.atMs === null
+      ? { state: 'failed', reason: plainReason('NOTHING_PERMITTED', `${text}; cannot roll back`) }
+      : { state: 'rolling-back', reason: plainReason(undo.why, text) }
+  }
+  if (state === 'back') return { state: 'rolling-back', reason: null }
+  if (state === 'trial') return { state: 'trial', reason: null }
+  return upgradeStates.has(state) ? { state: 'upgrading', reason: null } : null
+}
+
+function faultState(
+  { status, failures }: FleetReportInput,
+  target: string | null
+): ReportedState | null {
+  const reason = (release: string, code: string, text: string): StatusReason => {
+    const failure = failures.findLast((entry) => entry.release === release)
+    return { code, text, exitCode: failure?.exitCode ?? null, signal: failure?.signal ?? null }
+  }
+  const { running, app, worst } = status
+  if (running !== null && app?.health === 'failing') {
+    return { state: 'down', reason: reason(running.release, 'CRASH_LOOP', 'the app is crashing') }
+  }
+  if (running !== null && (worst === 'APP_DOWN' || worst === 'ERA_UNSUPPORTED')) {
+    return { state: 'down', reason: reason(running.release, worst, 'the app is not running') }
+  }
+  if (app?.health === 'unwell') {
+    return { state: 'unhealthy', reason: plainReason('HEALTH_FAILED', 'its probes are failing') }
+  }
+  const entry = status.quarantine.find(({ release, why }) => release === target && why !== 'fleet')
+  if (entry === undefined) return null
+  const text = describeFailureReason(entry.reason ?? entry.why)
+  if (entry.reason === 'operator') return { state: 'held', reason: plainReason('operator', text) }
+  const cause = entry.why === 'host' ? `host fault: ${text}` : text
+  return { state: 'failed', reason: reason(entry.release, entry.code, cause) }
+}
+
+function idleState({ status, why }: FleetReportInput, target: string | null): ReportedState {
+  if (status.fetch) return { state: 'downloading', reason: null }
+  if (status.held) return waitingState([{ id: 'hold', ok: false, text: '' }])
+  if (why.release === null || target === status.running?.release) {
+    return status.running === null
+      ? { state: 'waiting', reason: plainReason('release', 'there is no release to install') }
+      : { state: 'running', reason: null }
+  }
+  return waitingState(why.conditions)
+}

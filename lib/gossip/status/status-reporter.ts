@@ -1,0 +1,93 @@
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { errorMessage } from '../../base/errors.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+import { statusSigningInput, type StatusRecord } from '../../records/frames/status.ts'
+import { encodeStatusReport, type StatusReport } from '../../records/status-report.ts'
+import { sign, type KeyPair } from '../../trust/keys.ts'
+import type { GossipContext } from '../context.ts'
+import { TimerGroup } from '../timer-group.ts'
+
+const heartbeatMs = 10 * MINUTE
+const minIntervalMs = SECOND
+const debounceMs = 100
+
+export interface StatusSource {
+  readonly pair: KeyPair
+  readonly read: () => StatusReport | Promise<StatusReport>
+}
+
+type ReporterContext = Pick<GossipContext, 'clock' | 'log' | 'network'>
+type Publish = (record: StatusRecord, isChanged: boolean) => void
+
+/** Signs this node's status when it changes, when it is polled, and every ten minutes. */
+export class StatusReporter {
+  readonly #context: ReporterContext
+  readonly #source: StatusSource
+  readonly #publish: Publish
+  readonly #timers: TimerGroup
+  #seq = 0
+  #body: Bytes | null = null
+  #isDue = false
+  #isClosed = false
+  #readMs = -Infinity
+  #supersededMs = -Infinity
+
+  constructor(context: ReporterContext, source: StatusSource, publish: Publish) {
+    this.#context = context
+    this.#source = source
+    this.#publish = publish
+    this.#timers = new TimerGroup(context.clock)
+    this.renew()
+  }
+
+  /** Publishes the status soon if it has changed. */
+  refresh(): void {
+    if (this.#isClosed) return
+    const { clock, log } = this.#context
+    const delayMs = Math.max(debounceMs, this.#readMs + minIntervalMs - clock.steadyMs())
+    this.#timers.once('read', delayMs, () => {
+      this.#readMs = clock.steadyMs()
+      this.#timers.once('heartbeat', heartbeatMs, () => this.renew())
+      this.#report().catch((error: unknown) => {
+        if (!this.#isClosed) log('status-failed', { error: errorMessage(error) })
+      })
+    })
+  }
+
+  /** Publishes the status soon, changed or not. */
+  renew(): void {
+    this.#isDue = true
+    this.refresh()
+  }
+
+  /** Supersedes a record that this key signed earlier, for example while its clock was ahead. */
+  observe({ key, seq }: StatusRecord): void {
+    if (seq <= this.#seq || !equal(key, this.#source.pair.key)) return
+    this.#seq = seq
+    const nowMs = this.#context.clock.steadyMs()
+    // Two machines with the same key would otherwise answer each other without end.
+    if (nowMs - this.#supersededMs < MINUTE) return
+    this.#supersededMs = nowMs
+    this.#body = null
+    this.refresh()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timers.close()
+  }
+
+  async #report(): Promise<void> {
+    const { clock, network } = this.#context
+    const { pair, read } = this.#source
+    const body = encodeStatusReport(await read())
+    const isChanged = this.#body === null || !equal(body, this.#body)
+    if (this.#isClosed || !(isChanged || this.#isDue)) return
+    this.#isDue = false
+    this.#body = body
+    this.#seq = Math.max(this.#seq + 1, Math.floor(clock.wallMs()))
+    const signed = { key: pair.key, seq: this.#seq, body }
+    const signature = sign(statusSigningInput(network, signed), pair)
+    this.#publish({ ...signed, signature, ageMs: 0 }, isChanged)
+  }
+}

@@ -1,0 +1,110 @@
+/** What a node tells the fleet about itself. For display only; no rollout decision uses it. */
+import { fromText, type Bytes } from '../base/bytes.ts'
+import type { Label } from './authority/membership.ts'
+import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
+import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
+import { id, oneOf, text, u8, uint } from './codec/primitives.ts'
+import { statusBodyBytesMax } from './frames/status.ts'
+
+const labelsMax = 32
+
+/** The traffic that one version served. */
+export interface VersionRates {
+  readonly requests: number
+  readonly errors: number
+  /** Median latency in microseconds. */
+  readonly latencyUs: number | null
+}
+
+/** Why a node waits or failed. */
+export interface StatusReason {
+  /** An error code, or the id of an unmet condition. */
+  readonly code: string
+  /** Written by Upswell, never by the app or the operator. */
+  readonly text: string
+  readonly exitCode: number | null
+  readonly signal: string | null
+}
+
+export type NodeState =
+  | 'running'
+  | 'waiting'
+  | 'downloading'
+  | 'upgrading'
+  | 'trial'
+  | 'rolling-back'
+  | 'held'
+  | 'failed'
+  | 'unhealthy'
+  | 'down'
+
+export interface StatusReport {
+  /** Empty if the node is anonymous. */
+  readonly name: string
+  readonly labels: readonly Label[]
+  readonly kind: 'daemon' | 'library'
+  readonly channel: string
+  /** A `NodeState`, or a state added by a later version. */
+  readonly state: string
+  readonly running: Bytes | null
+  /** The release that `state` and `reason` refer to. */
+  readonly target: Bytes | null
+  readonly reason: StatusReason | null
+  /** The node's last comparison of `release` with its predecessor. */
+  readonly rates: {
+    readonly release: Bytes
+    readonly old: VersionRates
+    readonly new: VersionRates
+  } | null
+}
+
+/** Text that is cleaned and shortened on writing, so that no name or message prevents a report. */
+function clipped(bytesMax: number): Codec<string> {
+  const codec = text(bytesMax)
+  return {
+    read: (reader) => codec.read(reader),
+    write(writer, value) {
+      const clean = value.replace(/[\p{Cc}\p{Cs}]/gu, ' ').normalize('NFC')
+      const characters = Array.from(clean).slice(0, bytesMax)
+      while (fromText(characters.join('')).byteLength > bytesMax) characters.pop()
+      codec.write(writer, characters.join(''))
+    }
+  }
+}
+
+const rates = struct<VersionRates>({ requests: uint, errors: uint, latencyUs: opt(uint) })
+const report = struct<StatusReport & { readonly ext: readonly Ext[] }>({
+  name: clipped(64),
+  labels: inOrder(labelsMax, struct<Label>({ name: clipped(32), value: clipped(64) })),
+  kind: oneOf(['daemon', 'library']),
+  channel: clipped(32),
+  state: clipped(16),
+  running: opt(id),
+  target: opt(id),
+  reason: opt(
+    struct<StatusReason>({
+      code: clipped(32),
+      text: clipped(200),
+      exitCode: opt(u8),
+      signal: opt(clipped(16))
+    })
+  ),
+  rates: opt(struct<NonNullable<StatusReport['rates']>>({ release: id, old: rates, new: rates })),
+  ext
+})
+
+/** Omits the last labels if the report would be too large. */
+export function encodeStatusReport(value: StatusReport): Bytes {
+  const labels = value.labels.slice(0, labelsMax)
+  for (;;) {
+    const bytes = encodeWhole(report, { ...value, labels, ext: [] }, 'status')
+    if (bytes.byteLength <= statusBodyBytesMax || labels.pop() === undefined) return bytes
+  }
+}
+
+/** Throws `NOT_CANONICAL`, `OVER_LIMIT` or `UNSUPPORTED`. Ignores extensions. */
+export function decodeStatusReport(bytes: Bytes): StatusReport {
+  const options = { what: 'status', bytesMax: statusBodyBytesMax }
+  const { ext: _, ...value } = decodeWhole(report, bytes, options)
+  return value
+}
