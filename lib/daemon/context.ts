@@ -21,6 +21,7 @@ import type { Join } from '../trust/join-string.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { openPeerCache } from './peer-cache.ts'
 import { resolveNetwork } from './resolve-network.ts'
+import { BoundedClock } from '../replica/bounded-clock.ts'
 
 /** The configuration, identity and trust state that a daemon or seeder starts from. */
 export interface DaemonContext {
@@ -45,7 +46,7 @@ export async function openDaemonContext(
   log: Log
 ): Promise<DaemonContext> {
   compileLess()
-  const clock = realClock()
+  const clock = new BoundedClock(realClock())
   const random = realRandom()
   const disk = realDisk()
   await disk.makeFolder(home, 0o711)
@@ -60,6 +61,7 @@ export async function openDaemonContext(
     join: networkJoin,
     nowMs: () => clock.wallMs()
   })
+  clock.follow(authority)
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
   const { urls } = config.mirrors
   const mirrors = new MirrorSet(

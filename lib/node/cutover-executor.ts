@@ -20,6 +20,8 @@ import { afterStep, type PersistedState } from './persisted-state.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import { ReleaseFetcher } from './release-fetcher.ts'
 import type { FetchView } from './status/views.ts'
+import { mapTimes, type TimeMap } from '../base/map-times.ts'
+import { shiftCutoverTimes } from '../cutover/shift-times.ts'
 
 export interface CutoverExecutorDeps {
   readonly ports: NodePorts
@@ -134,6 +136,21 @@ export class CutoverExecutor {
       await this.#deps.services.machine.note(key, text)
     }
     this.#persisted = after
+  }
+
+  /** Shifts all stored times and journals them together with `note`. Must run on the queue. */
+  async shiftTimes(shift: TimeMap, note: readonly [key: string, text: string]): Promise<void> {
+    const { state, lines } = shiftCutoverTimes(this.#state, shift)
+    const before = this.#persisted
+    this.#state = state
+    this.#persisted = {
+      ...before,
+      treatment: mapTimes(before.treatment, shift, ['startedMs']),
+      restarted: mapTimes(before.restarted, shift, ['atMs'])
+    }
+    if (state.fault !== null) return
+    const notes = [...changedNotes(before, this.#persisted), note]
+    await this.#deps.services.machine.append(lines, state, notes)
   }
 
   /** Journals a step, then executes its idempotent commands. */

@@ -29,7 +29,7 @@ export interface NodeDeps {
   readonly machine: Pick<
     Deployer,
     'home' | 'recovered' | 'notes' | 'onEvent' | 'append' | 'note' | 'perform' | 'view'
-  >
+  > & { readonly recoveredMs?: number }
   readonly store: Pick<
     ReleaseStore,
     | 'fetchTree'

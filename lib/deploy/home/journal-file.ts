@@ -23,6 +23,8 @@ export class JournalFile {
   #seq: number
   #bytes: number
   readonly fault: CutoverState['fault']
+  /** The time of the last line read when the file was opened, or 0. */
+  readonly lastMs: number
 
   private constructor(
     deps: { readonly disk: Disk; readonly folder: string; readonly nowMs: () => number },
@@ -35,6 +37,7 @@ export class JournalFile {
     this.#seq = found.lines.at(-1)?.seq ?? 0
     this.#bytes = found.goodBytes
     this.fault = found.fault
+    this.lastMs = found.lines.at(-1)?.ts ?? 0
     for (const [key, text] of readNotes(found.lines)) this.#notes.set(key, text)
   }
 

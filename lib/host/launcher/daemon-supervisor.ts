@@ -123,7 +123,7 @@ export class DaemonSupervisor {
     const isFinal = code !== null && finalCodes.includes(code)
     const isReplacing = this.#isReplacing
     this.#isReplacing = false
-    if (isReplacing || this.#selector?.exited(isFinal, Date.now()) === true) {
+    if (isReplacing || this.#selector?.exited(isFinal, performance.now()) === true) {
       this.#exits = []
       this.start()
       return
@@ -134,7 +134,7 @@ export class DaemonSupervisor {
   }
 
   #scheduleRestart(): void {
-    this.#exits = recordExit(this.#exits, Date.now())
+    this.#exits = recordExit(this.#exits, performance.now())
     const delayMs = backoffMs(this.#exits.length, this.#config.backoff ?? defaultBackoff)
     this.#timer = setTimeout(() => this.start(), delayMs)
   }

@@ -50,6 +50,7 @@ export class FakeDeployer implements Machine {
   slots: Record<SlotName, CutoverState['slots']['a']> = { a: null, b: null }
   routed: SlotName | null = null
   recovered: Step
+  recoveredMs = 0
   /** Called before lines are appended; may throw to simulate a disk error. */
   beforeAppend: (lines: readonly JournalDraft[]) => void | Promise<void> = () => {}
   /** Releases that exit as soon as they are started. */
@@ -295,6 +296,8 @@ export class NodeHarness {
   readonly authority: Authority
   readonly pool: Pool
   readonly node: Node
+  /** The error of the wall clock that the node reads. */
+  clockErrorMs = 0
 
   private constructor(
     network: TestNetwork,
@@ -315,7 +318,12 @@ export class NodeHarness {
     this.authority = deps.authority
     const pool = (this.pool = new Pool(deps.authority.trustState))
     this.wire = new FakeGossipNetwork(this.actions, pool, this.clock)
-    const { clock, disk, machine, store, authority } = this
+    const { disk, machine, store, authority } = this
+    const clock = {
+      wallMs: () => this.clock.wallMs() + this.clockErrorMs,
+      steadyMs: () => this.clock.steadyMs(),
+      after: this.clock.after.bind(this.clock)
+    }
     this.node = new Node(
       { clock, disk, log: (event, facts = {}) => this.logged.push({ event, facts }) },
       {

@@ -1,0 +1,24 @@
+import { mapTimes, type TimeMap } from '../base/map-times.ts'
+import type { JournalDraft } from '../records/journal-line.ts'
+import { compactLines } from './journal-replay.ts'
+import type { CutoverState, Slot } from './state.ts'
+
+/** Moves every deadline after a clock jump. Returns the lines that make the change durable. */
+export function shiftCutoverTimes(
+  before: CutoverState,
+  shift: TimeMap
+): { readonly state: CutoverState; readonly lines: readonly JournalDraft[] } {
+  const { op, gap, undo, gcAt, quarantine, slots, fault } = before
+  const shiftSlot = (slot: Slot | null) => slot && { ...slot, exits: slot.exits.map(shift) }
+  const state = {
+    ...mapTimes(before, shift, ['restartAt', 'gcAt']),
+    op: mapTimes(op, shift, ['deadline']),
+    gap: mapTimes(gap, shift, ['endMs']),
+    undo: mapTimes(undo, shift, ['atMs']),
+    quarantine: quarantine.map((entry) => mapTimes(entry, shift, ['nextMs'])),
+    slots: { a: shiftSlot(slots.a), b: shiftSlot(slots.b) }
+  }
+  const stored = [op?.deadline, undo?.atMs, gcAt, ...quarantine.map(({ nextMs }) => nextMs)]
+  const isDurable = fault === null && stored.some((ms) => typeof ms === 'number')
+  return { state, lines: isDurable ? compactLines(state) : [] }
+}

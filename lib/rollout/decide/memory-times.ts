@@ -1,0 +1,29 @@
+import { mapTimes, type TimeMap } from '../../base/map-times.ts'
+import type { RolloutMemory, Run } from './memory.ts'
+
+/** Every field of a run that is named `…Ms` is a timestamp. */
+function mapStamps<T extends object>(value: T, map: TimeMap): T {
+  const fields = Object.keys(value).filter((field) => field.endsWith('Ms'))
+  return mapTimes(value, map, fields as (keyof T)[])
+}
+
+function mapRun(run: Run, map: TimeMap): Run {
+  return {
+    ...mapStamps(run, map),
+    ...(run.stood ? { stood: mapStamps(run.stood, map) } : {}),
+    mine: run.mine.map((enrolment) => mapStamps(enrolment, map)),
+    front: mapTimes(run.front, map, Object.keys(run.front))
+  }
+}
+
+/** Applies `map` to every timestamp that a rollout measures a duration from. */
+export function mapRolloutTimes(memory: RolloutMemory, map: TimeMap): RolloutMemory {
+  const { runs, aborted, census, eraWord } = memory
+  return {
+    ...memory,
+    runs: Object.fromEntries(Object.entries(runs).map(([hex, run]) => [hex, mapRun(run, map)])),
+    aborted: mapTimes(aborted, map, Object.keys(aborted)),
+    census: mapTimes(census, map, ['dueMs']),
+    ...(eraWord ? { eraWord: mapTimes(eraWord, map, ['dueMs']) } : {})
+  }
+}
