@@ -88,6 +88,11 @@ export class MetricHistory {
     const last = this.#spans.at(-1)
     if (last === undefined) return
     this.#startSpan(atMs, last.release)
+    await this.save()
+  }
+
+  /** A failed write is logged. */
+  async save(): Promise<void> {
     try {
       await this.#disk.writeDurable(this.#path, fromText(encodeSpans(this.#spans)))
     } catch (error) {

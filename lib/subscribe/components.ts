@@ -1,13 +1,27 @@
-/** Creates a subscription's store and gossip network from its options. */
+/** Opens a subscription's components from its options. */
+import { dirname } from 'node:path'
+import type { Facts } from '../base/errors.ts'
+import type { Closable } from '../base/resource.ts'
+import { OwnEvidenceLog } from '../authority/own-evidence-log.ts'
+import { realClock } from '../host/system/clock.ts'
+import { realDisk } from '../host/system/disk.ts'
+import { realRandom } from '../host/system/random.ts'
+import { EvidenceStore } from '../replica/evidence-store.ts'
+import { Participant } from '../replica/participant.ts'
+import { trackAuthority } from '../replica/replication.ts'
+import { SearchTrigger } from '../replica/search-trigger.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import { parseJoin } from '../trust/join-string.ts'
+import { SubscriptionStateFile } from './state-file.ts'
 import type { Clock, Random, Disk, Log } from '../base/ports.ts'
-import type { Authority } from '../authority/authority.ts'
-import type { Pool } from '../evidence/pool.ts'
+import { Authority } from '../authority/authority.ts'
+import { Pool } from '../evidence/pool.ts'
 import { ReleaseStore } from '../feed/release-store.ts'
 import { parseHostPort } from '../gossip/discovery/peer-address.ts'
 import type { GossipOptions } from '../gossip/options.ts'
 import { describeRunningRelease } from '../gossip/versions/running-release.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
-import type { Identity } from '../replica/identity.ts'
+import { openIdentity, type Identity } from '../replica/identity.ts'
 import { createNetwork } from '../replica/network.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 
@@ -19,8 +33,93 @@ export interface SubscriptionIo {
   readonly log: Log
 }
 
+export function createIo({ log }: SubscribeOptions): SubscriptionIo {
+  const forward = (event: string, facts?: Facts): void => log?.(event, facts)
+  return { clock: realClock(), random: realRandom(), disk: realDisk(), log: forward }
+}
+
+/** Components that exist once the subscription is open. */
+export interface Components {
+  readonly identity: Identity
+  readonly memory: SubscriptionStateFile
+  readonly authority: Authority
+  readonly pool: Pool
+  readonly store: ReleaseStore
+  readonly wire: GossipNetwork
+  readonly participant: Participant
+  readonly search: SearchTrigger
+}
+
+/** `own` registers a component for closing. The network is not joined yet. */
+export async function openComponents(
+  io: SubscriptionIo,
+  options: SubscribeOptions,
+  own: <T extends Closable>(child: T) => T
+): Promise<Components> {
+  const { clock, random, disk, log } = io
+  const { folder, network, running, invite, slot } = options
+  // The parent may also hold fetched releases, which other users must be able to reach.
+  await disk.makeFolder(dirname(folder), 0o777)
+  for (const name of ['', '/trusted', '/pending']) await disk.makeFolder(folder + name, 0o700)
+  const identity = await openIdentity({ disk, random, nowMs: clock.wallMs() }, folder, {
+    format: 'raw',
+    invite,
+    slot
+  })
+  const memory = own(await SubscriptionStateFile.open(disk, log, folder))
+  if (running !== undefined && memory.value.running === null) memory.set({ running })
+  const nowMs = (): number => clock.wallMs()
+  const authority = await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs })
+  const pool = new Pool(authority.trustState, {
+    channel: options.channel ?? 'stable',
+    own: identity.pair.key
+  })
+  own(trackAuthority(pool, authority))
+  const evidence = own(await openEvidence(io, folder, pool, memory))
+  const store = own(createSubscriptionStore(io, options))
+  await store.ready()
+  const replica = { authority, pool, identity, running: () => memory.value.running }
+  const wire = own(createSubscriptionNetwork(io, options, replica))
+  const { pair } = identity
+  const ownEvidence = await OwnEvidenceLog.open(disk, `${folder}/said`, {
+    network: authority.trustState.network,
+    pair
+  })
+  const persist = async (rollout: RolloutMemory): Promise<void> => {
+    memory.set({ rollout })
+    await Promise.all([evidence.write(), memory.flush()])
+  }
+  const participant = new Participant({
+    authority,
+    pool,
+    ownEvidence,
+    wire,
+    nodeKey: pair.key,
+    persist
+  })
+  own(participant).republish()
+  const search = new SearchTrigger(pool, wire)
+  return { identity, memory, authority, pool, store, wire, participant, search }
+}
+
+/** Runs before any peer connects, so that a brake keeps its original receipt time (S104). */
+async function openEvidence(
+  io: SubscriptionIo,
+  folder: string,
+  pool: Pool,
+  memory: SubscriptionStateFile
+): Promise<EvidenceStore> {
+  const { clock, disk, log } = io
+  const nowMs = clock.wallMs()
+  const path = `${folder}/evidence`
+  const evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs })
+  pool.restore(memory.value.kept, nowMs)
+  if (await evidence.write()) memory.set({ kept: [] })
+  return evidence
+}
+
 /** Uses the app's corestore, or creates one in `folder`. */
-export function createSubscriptionStore(
+function createSubscriptionStore(
   { clock, random, disk, log }: SubscriptionIo,
   { folder, store }: SubscribeOptions
 ): ReleaseStore {
@@ -38,7 +137,7 @@ interface ReplicaState {
 }
 
 /** Uses the app's hyperswarm, or creates one. The result is not yet open. */
-export function createSubscriptionNetwork(
+function createSubscriptionNetwork(
   io: SubscriptionIo,
   { channel = 'stable', bootstrap, peers, host, port, swarm }: SubscribeOptions,
   { authority, pool, identity, running }: ReplicaState

@@ -37,7 +37,7 @@ export function buildSubscriptionInput(
     self: {
       nodeKey: key,
       // An app with no running release has nothing to report.
-      member: identity.membership !== null && running !== null && pool.seatOf(key) !== null,
+      member: running !== null && pool.seatOf(key) !== null,
       platform: state.platform,
       channel: state.channel,
       tier: 0,

@@ -8,6 +8,7 @@ import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
 import { noEras } from '../rollout/eras/state-machine.ts'
 import { fromZ32, toZ32 } from '../trust/z32.ts'
 import type { ParamsByRelease } from './release-params.ts'
+import type { Receipts } from './report-receipts.ts'
 import * as json from '../records/json-format.ts'
 import { rolloutMemoryFormat, treatmentFormat } from '../rollout/decide/memory-format.ts'
 import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
@@ -36,6 +37,9 @@ export interface SubscriptionState {
   readonly rollout: RolloutMemory
   /** Evidence stored here by earlier versions; moved to the `evidence` file at start. */
   readonly kept: readonly PersistedRecord[]
+  /** The id of the last failure taken from the updater's state, so that none counts twice. */
+  readonly lastFailure?: string | undefined
+  readonly receipts?: Receipts | undefined
 }
 
 const emptyState: SubscriptionState = {
@@ -70,7 +74,9 @@ const fileFormat = json.object<SubscriptionState>(
     params: ['params', json.withDefault(json.record(json.string), {})],
     eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],
     rollout: ['rollout', rolloutMemoryFormat],
-    kept: ['kept', json.withDefault(json.array(evidence), [])]
+    kept: ['kept', json.withDefault(json.array(evidence), [])],
+    lastFailure: ['lastFailure', json.optional(json.string)],
+    receipts: ['receipts', json.optional(json.record(json.number))]
   },
   { v: 1 }
 )

@@ -214,8 +214,9 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
   /** The current freshness; `none` before `ready()`. */
   freshness(): Freshness
   /**
-   * Downloads a release into `folder`, which must not exist and appears only after every file is
-   * verified. Rejects with an `OtaError` such as `NOT_ELIGIBLE` (no artifact for this platform),
+   * Downloads a release into `folder`, which appears only after every file is verified. It may
+   * already hold an unmodified release, which is replaced. An interrupted download resumes.
+   * Rejects with an `OtaError` such as `NOT_ELIGIBLE` (no artifact for this platform),
    * `THRESHOLD_NOT_MET`, `NO_PEERS`, `TIMEOUT` or `HASH_MISMATCH`.
    */
   fetch(release: string, folder: string, options?: FetchOptions): Promise<void>
@@ -225,8 +226,8 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
   runs(): string | null
   /**
    * Reports that a release failed. It gets no further `turn`, except for the single retry in a
-   * small fleet. If it was running, the app is assumed to be back on the previous release. With an
-   * invite the failure is published, and enough failures halt the rollout.
+   * small fleet. If it was running, the app is assumed to be back on the previous release. A
+   * member's failure is published, and enough failures halt the rollout.
    */
   failed(release: string, cause: FailureCause): void
   /**
@@ -268,6 +269,7 @@ export interface SubscribeOptions {
   /**
    * The text of an invite file (`ota-publish invite`). It makes this program a member that takes
    * part in rollout stages and reports results. Without one, it follows the members' results.
+   * An open network needs no invite.
    */
   readonly invite?: string
   /** The invite slot, from 0. Default: random. Programs that share a slot are not counted. */

@@ -1,14 +1,11 @@
-import { OtaError, type Facts } from '../base/errors.ts'
+import { OtaError } from '../base/errors.ts'
 import { inBackground } from '../base/resource.ts'
-import { realClock } from '../host/system/clock.ts'
-import { realRandom } from '../host/system/random.ts'
-import { realDisk } from '../host/system/disk.ts'
 import type { ParamValue } from '../records/ota-json/types.ts'
 import { parseJoin } from '../trust/join-string.ts'
 import { toZ32 } from '../trust/z32.ts'
 import { EventStream } from './event-stream.ts'
 import { SubscriptionNode } from './subscription-node.ts'
-import type { SubscriptionIo } from './components.ts'
+import { createIo } from './components.ts'
 import type {
   EraInfo,
   FailureCause,
@@ -85,7 +82,7 @@ class NetworkSubscription implements Subscription {
     const closeSignal = this.#abort.signal
     const signal =
       options.signal === undefined ? closeSignal : AbortSignal.any([options.signal, closeSignal])
-    await this.#node.fetch(release, folder, { ...options, signal })
+    await this.#node.fetch(release, folder, { reuse: options.reuse ?? [], signal })
   }
 
   running(release: string | null): void {
@@ -138,9 +135,4 @@ class NetworkSubscription implements Subscription {
     if (signal.aborted) end()
     else signal.addEventListener('abort', end, { once: true, signal: this.#abort.signal })
   }
-}
-
-function createIo({ log }: SubscribeOptions): SubscriptionIo {
-  const forward = (event: string, facts?: Facts): void => log?.(event, facts)
-  return { clock: realClock(), random: realRandom(), disk: realDisk(), log: forward }
 }

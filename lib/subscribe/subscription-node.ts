@@ -2,23 +2,12 @@ import type { Bytes } from '../base/bytes.ts'
 import { errorMessage, isOtaError, OtaError } from '../base/errors.ts'
 import { MINUTE } from '../base/units.ts'
 import { inBackground, Resource } from '../base/resource.ts'
-import { Authority } from '../authority/authority.ts'
-import { OwnEvidenceLog } from '../authority/own-evidence-log.ts'
-import { Pool } from '../evidence/pool.ts'
-import type { ReleaseStore } from '../feed/release-store.ts'
-import type { GossipNetwork } from '../gossip/gossip-network.ts'
-import { EvidenceStore } from '../replica/evidence-store.ts'
 import { FirstInstallCheck } from '../replica/first-install.ts'
-import { openIdentity, type Identity } from '../replica/identity.ts'
-import { Participant } from '../replica/participant.ts'
-import { Replication, trackAuthority } from '../replica/replication.ts'
-import { SearchTrigger } from '../replica/search-trigger.ts'
+import { Replication } from '../replica/replication.ts'
 import type { VoteChoice } from '../rollout/approval/draft-vote.ts'
 import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
-import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
-import { parseJoin } from '../trust/join-string.ts'
 import { toZ32, fromZ32 } from '../trust/z32.ts'
 import { resumeNumber } from '../trust/queries/release-permission.ts'
 import { signedDateMs } from '../trust/queries/signed-date.ts'
@@ -27,23 +16,20 @@ import type { EventStream } from './event-stream.ts'
 import { createProgressReporter } from './progress-reporter.ts'
 import { toReleaseInfo, requireArtifact } from './release-info.ts'
 import { buildSubscriptionInput } from './decision-input.ts'
-import { SubscriptionStateFile } from './state-file.ts'
 import { currentFreshness, EvidenceEvents } from './evidence-events.ts'
-import { readParams, parseStoredParams, withParams, type ReleaseParams } from './release-params.ts'
-import {
-  createSubscriptionStore,
-  createSubscriptionNetwork,
-  type SubscriptionIo
-} from './components.ts'
+import { parseStoredParams, type ReleaseParams } from './release-params.ts'
+import { openComponents, type Components, type SubscriptionIo } from './components.ts'
 import { peerInfo, PeerEvents } from './peer-events.ts'
 import { requirePermitted } from './fetch-permission.ts'
 import { CoalescingTimer } from './coalescing-timer.ts'
 import { DecisionEvents } from './decision-events.ts'
+import type { Decision } from '../rollout/decide/decision.ts'
+import { lacksReporters, noReportersText } from './missing-reporters.ts'
+import { TreeFetcher, type TreeRequest } from './tree-fetcher.ts'
 import { afterFailed, afterRunning } from './trial-state.ts'
 import type {
   EraInfo,
   FailureCause,
-  FetchOptions,
   Freshness,
   PeerInfo,
   ReleaseInfo,
@@ -56,18 +42,6 @@ const debounceMs = 200
 const maxIntervalMs = MINUTE
 /** Delay before `turn` is emitted again after a failed fetch. */
 const fetchRetryMs = MINUTE
-
-/** Components that exist once the subscription is open. */
-interface Components {
-  readonly identity: Identity
-  readonly memory: SubscriptionStateFile
-  readonly authority: Authority
-  readonly pool: Pool
-  readonly store: ReleaseStore
-  readonly wire: GossipNetwork
-  readonly participant: Participant
-  readonly search: SearchTrigger
-}
 
 /**
  * The node behind a subscription. It replicates statements and evidence and makes the same rollout
@@ -87,6 +61,9 @@ export class SubscriptionNode extends Resource {
   #components: Components | null = null
   #staged: Bytes | null = null
   #halted: readonly Bytes[] = []
+  readonly #fetcher: TreeFetcher
+  readonly #driver: SubscriptionDriver | undefined
+  #lacksReporters = false
   readonly #timer: CoalescingTimer
 
   constructor(io: SubscriptionIo, options: SubscribeOptions, deps: SubscriptionNodeDeps) {
@@ -99,63 +76,20 @@ export class SubscriptionNode extends Resource {
     this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
     this.#peerEvents = new PeerEvents(deps.events)
     this.#eras = new SubscriptionEras(deps.events, options.eras ?? [])
-    this.#timer = new CoalescingTimer(io.clock, () => this.#reconcile())
+    this.#fetcher = new TreeFetcher(io.disk)
+    this.#driver = deps.driver
+    this.#timer = new CoalescingTimer(io.clock, () => {
+      if (this.closing) return
+      if (this.#driver === undefined) this.reconcile()
+      else this.#driver.onDecisionDue()
+    })
   }
 
   protected override async start(): Promise<void> {
-    const { clock, random, disk, log } = this.#io
-    const { folder, network, running, invite, slot } = this.#options
-    for (const name of ['', '/trusted', '/pending']) await disk.makeFolder(folder + name, 0o700)
-    const identity = await openIdentity({ disk, random, nowMs: clock.wallMs() }, folder, {
-      format: 'raw',
-      invite,
-      slot
-    })
-    const memory = this.own(await SubscriptionStateFile.open(disk, log, folder))
-    if (running !== undefined && memory.value.running === null) memory.set({ running })
-    const nowMs = (): number => clock.wallMs()
-    const authority = await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs })
-    const pool = new Pool(authority.trustState, { channel: this.#channel, own: identity.pair.key })
-    this.own(trackAuthority(pool, authority))
-    const evidence = await this.#openEvidence(pool, memory)
-    const store = this.own(createSubscriptionStore(this.#io, this.#options))
-    await store.ready()
-    const replica = { authority, pool, identity, running: () => memory.value.running }
-    const wire = this.own(createSubscriptionNetwork(this.#io, this.#options, replica))
-    const { pair } = identity
-    const ownEvidence = await OwnEvidenceLog.open(disk, `${folder}/said`, {
-      network: authority.trustState.network,
-      pair
-    })
-    const persist = async (rollout: RolloutMemory): Promise<void> => {
-      memory.set({ rollout })
-      await Promise.all([evidence.write(), memory.flush()])
-    }
-    const participant = new Participant({
-      authority,
-      pool,
-      ownEvidence,
-      wire,
-      nodeKey: pair.key,
-      persist
-    })
-    this.own(participant).republish()
-    const search = new SearchTrigger(pool, wire)
-    this.#components = { identity, memory, authority, pool, store, wire, participant, search }
+    this.#components = await openComponents(this.#io, this.#options, (child) => this.own(child))
     this.own(this.#timer)
     await this.#connect(this.#components)
     this.#scheduleReconcile(0)
-  }
-
-  /** Runs before any peer connects, so that a brake keeps its original receipt time (S104). */
-  async #openEvidence(pool: Pool, memory: SubscriptionStateFile): Promise<EvidenceStore> {
-    const { clock, disk, log } = this.#io
-    const nowMs = clock.wallMs()
-    const path = `${this.#options.folder}/evidence`
-    const evidence = this.own(await EvidenceStore.open(disk, log, { path, pool, nowMs }))
-    pool.restore(memory.value.kept, nowMs)
-    if (await evidence.write()) memory.set({ kept: [] })
-    return evidence
   }
 
   async #connect({ authority, pool, store, wire }: Components): Promise<void> {
@@ -169,6 +103,11 @@ export class SubscriptionNode extends Resource {
     )
     await this.own(replication).ready()
     await wire.ready()
+  }
+
+  /** Throws `USAGE` unless the node is open. */
+  get components(): Components {
+    return this.#requireOpen()
   }
 
   releases(): readonly ReleaseInfo[] {
@@ -216,11 +155,12 @@ export class SubscriptionNode extends Resource {
   }
 
   /** Records the running release. Throws `USAGE` for an invalid id. */
-  running(release: string | null): void {
+  running(release: string | null, sinceMs?: number): void {
     if (release !== null) fromZ32(release)
     const { memory } = this.#requireOpen()
     if (release === memory.value.running) return
-    memory.set(afterRunning(memory.value, release, this.#trialContext(release)))
+    const context = this.#trialContext(release)
+    memory.set(afterRunning(memory.value, release, { ...context, nowMs: sinceMs ?? context.nowMs }))
     this.#decisionEvents.resetTurn(null)
     this.#scheduleReconcile(0)
   }
@@ -240,47 +180,30 @@ export class SubscriptionNode extends Resource {
     return { nowMs: this.#nowMs(), resume }
   }
 
-  async fetch(name: string, folder: string, options: FetchOptions): Promise<void> {
+  async fetch(
+    name: string,
+    folder: string,
+    options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'>
+  ): Promise<void> {
     const { authority, store } = this.#requireOpen()
     const { trustState } = authority
     const context = { trustState, admitted: this.#admitted(), halted: this.#halted }
     const known = requirePermitted(name, context)
     const artifact = requireArtifact(known, this.#platform)
-    const { signal, reuse } = options
+    const release = toReleaseInfo(known, this.#platform)
+    const onProgress = createProgressReporter(this.#io.clock, this.#events, release)
     try {
-      await store.fetchTree(artifact, {
-        into: folder,
-        reuse: reuse ?? [],
-        onProgress: createProgressReporter(
-          this.#io.clock,
-          this.#events,
-          toReleaseInfo(known, this.#platform)
-        ),
-        ...(signal === undefined ? {} : { signal })
-      })
-      await this.#readParams(name, folder)
+      const request = { ...options, release: name, artifact, folder, onProgress }
+      await this.#fetcher.fetch(this.components, request)
     } catch (error) {
       this.#decisionEvents.resetTurn(known.id)
       this.#scheduleReconcile(fetchRetryMs)
       throw error
     }
-    this.#events.emit({ tag: 'fetched', release: toReleaseInfo(known, this.#platform), folder })
+    this.#events.emit({ tag: 'fetched', release, folder })
+    if (this.#driver?.seeds === false) return
     // Start seeding from the fetched files in the background.
     store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
-  }
-
-  /** Stores the release's parameters. Removes the tree if they are invalid, so it cannot be run. */
-  async #readParams(release: string, folder: string): Promise<void> {
-    const { memory } = this.#requireOpen()
-    const { disk } = this.#io
-    const { params, running } = memory.value
-    try {
-      const text = await readParams(disk, folder, params[running ?? ''] ?? null)
-      memory.set({ params: withParams(memory.value.params, release, text) })
-    } catch (error) {
-      await disk.remove(folder)
-      throw error
-    }
   }
 
   #seedingFailed(release: string, error: unknown): void {
@@ -316,15 +239,18 @@ export class SubscriptionNode extends Resource {
     if (this.#components !== null && !this.closing) this.#timer.schedule(delayMs)
   }
 
-  #reconcile(): void {
-    if (this.closing) return
+  /** Decides now, publishes the resulting evidence and emits events. */
+  reconcile(): Reconciled {
     const nowMs = this.#nowMs()
     const { authority, memory, pool, wire, participant, search } = this.#requireOpen()
     const { trustState } = authority
     const clockSkewMs = wire.clockSkewMs()
     const isSettled = wire.settled(0)
     const eras = this.#eras.update(memory, { trustState, pool, clockSkewMs, isSettled, nowMs })
-    const { decision, published } = participant.step(this.#input(nowMs, eras.facts))
+    const base = this.#input(nowMs, eras.facts)
+    const input = this.#driver?.prepareInput(base) ?? base
+    const { decision, published } = participant.step(input)
+    this.#warnOfMissingReporters(lacksReporters(input, decision))
     // Events do not wait for the write: the app must learn of an abort even on a full disk.
     published.catch((error: unknown) => this.#writeFailed(error))
     this.#halted = decision.halted
@@ -337,11 +263,22 @@ export class SubscriptionNode extends Resource {
     if (act.tag === 'fetch') {
       // The app fetches on `turn`, so treat the release as already staged.
       this.#staged = act.release
-      return this.#scheduleReconcile(0)
+      this.#scheduleReconcile(0)
     }
     const actMs = act.tag === 'undo' ? act.atMs : (decision.untilMs ?? nowMs + maxIntervalMs)
     const untilMs = Math.min(actMs, eras.untilMs ?? Infinity)
     this.#scheduleReconcile(Math.min(maxIntervalMs, Math.max(debounceMs, untilMs - nowMs)))
+    return { input, decision, published }
+  }
+
+  #warnOfMissingReporters(isLacking: boolean): void {
+    if (isLacking && !this.#lacksReporters) {
+      this.#io.log('subscribe.no-reporters', { text: noReportersText })
+      if (this.#options.log === undefined) {
+        process.emitWarning(noReportersText, { code: 'UPSWELL_NO_REPORTERS' })
+      }
+    }
+    this.#lacksReporters = isLacking
   }
 
   /** Wall time, never earlier than the newest quorum-signed date (S47). */
@@ -374,4 +311,20 @@ export class SubscriptionNode extends Resource {
 export interface SubscriptionNodeDeps {
   readonly platform: string
   readonly events: EventStream
+  readonly driver?: SubscriptionDriver
+}
+
+/** A caller that times the node's decisions itself. */
+interface SubscriptionDriver {
+  /** Whether fetched releases are prepared for seeding. */
+  readonly seeds: boolean
+  /** The driver should call `reconcile` soon. */
+  onDecisionDue(): void
+  prepareInput(input: DecideInput): DecideInput
+}
+
+export interface Reconciled {
+  readonly input: DecideInput
+  readonly decision: Decision
+  readonly published: Promise<number>
 }

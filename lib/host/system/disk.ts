@@ -177,6 +177,8 @@ async function makeWritable(path: string): Promise<void> {
 }
 
 async function syncPath(path: string): Promise<void> {
+  // Windows cannot flush a directory.
+  if (process.platform === 'win32') return
   const folder = await fs.open(path, O_RDONLY)
   try {
     await folder.sync()
