@@ -22,6 +22,7 @@ import { applyOwnership } from './home/ownership.ts'
 import { startedAt } from '../host/launcher/pid-files.ts'
 import { takeLock } from './home/lock.ts'
 import { restorePointer } from './home/restore-pointer.ts'
+import { AppMeasurements } from './measure/app-measurements.ts'
 import { Outbox } from './outbox.ts'
 import { FileExecutor, type ReleaseFacts } from './file-executor.ts'
 import { lacksMemory, residentBytes } from './app/memory-check.ts'
@@ -70,6 +71,7 @@ export interface DeployerOptions {
 export class Deployer extends Resource {
   readonly home: Home
   readonly failures: FailureStore
+  readonly traffic: AppMeasurements
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -101,6 +103,8 @@ export class Deployer extends Resource {
     this.failures = failures
     const renews = (): boolean => this.#renews
     this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
+    const sources = { home: this.home, launcher: () => this.#launcher() }
+    this.traffic = new AppMeasurements(clock, disk, log, { ...options, ...sources })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -236,12 +240,13 @@ export class Deployer extends Resource {
       reapplyConfig: async (release) => {
         this.#configFault = await this.#files.reapplyConfig(release)
       },
-      read: this.#options.onMetric,
+      read: this.traffic.addMetric,
       user: this.#options.user ?? null
     })
     this.#processes = this.own(processes)
     this.#jobs = this.own(this.#createJobs())
     await processes.adopt(view)
+    this.own(this.traffic).startScraping()
     const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
     const found = restored.pointer
     const releases = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
@@ -365,6 +370,7 @@ export class Deployer extends Resource {
       return
     }
     this.#processes.onLauncherEvent(event)
+    if (event.what === 'started') this.traffic.startScraping()
     if (isLoaded(event)) this.#emit({ tag: 'loaded', slot: event.slot })
   }
 

@@ -19,7 +19,12 @@ export interface RequestCounts {
 }
 
 export type UnmeasuredReason =
-  'old-launcher' | 'passed-sockets' | 'no-proxy' | 'not-http' | 'tls' | 'no-parser'
+  | 'old-launcher'
+  | 'passed-sockets'
+  | 'no-proxy'
+  | 'not-http'
+  | 'tls'
+  | 'no-parser'
 
 export const unmeasuredText: Readonly<Record<UnmeasuredReason, string>> = {
   'old-launcher': 'the launcher is too old; restart the service',
@@ -84,12 +89,17 @@ const firstBoundMs = 0.125
 export const latencyBucketsPerDoubling = 4
 /** The last finite bound is 65.5 s. */
 export const latencyBuckets = 78
+const boundsMs = Array.from({ length: latencyBuckets }, (_, bucket) => latencyBoundMs(bucket))
 
 /** The first bucket whose bound is at least `ms`. */
 export function latencyBucket(ms: number): number {
-  if (!(ms > firstBoundMs)) return 0
-  const bucket = Math.ceil(Math.log2(ms / firstBoundMs) * latencyBucketsPerDoubling)
-  return Math.min(bucket, latencyBuckets - 1)
+  let low = 0
+  for (let high = latencyBuckets - 1; low < high;) {
+    const middle = (low + high) >> 1
+    if (ms > (boundsMs[middle] ?? Infinity)) low = middle + 1
+    else high = middle
+  }
+  return low
 }
 
 /** The inclusive upper bound of a bucket; `Infinity` for the last. */

@@ -1,5 +1,6 @@
 import { isOtaError } from '../../base/errors.ts'
-import type { Clock } from '../../base/ports.ts'
+import { inBackground } from '../../base/resource.ts'
+import type { Clock, Disk, Log } from '../../base/ports.ts'
 import type { LauncherView } from '../../host/launcher/types.ts'
 import type {
   AppMeasurement,
@@ -10,9 +11,19 @@ import type {
 } from '../../records/measurement.ts'
 import { LauncherRefusal, type LauncherClient } from '../app/launcher-client.ts'
 import type { MetricListener } from '../app/process-executor.ts'
+import { readOtaJson, readRunSpec } from '../app/runspec.ts'
+import type { Home } from '../home/home.ts'
+import type { MetricScraper } from './metric-scraper.ts'
 import { ResourceUsage } from './resource-usage.ts'
 
 type Launcher = Pick<LauncherClient, 'view' | 'request'>
+
+interface MeasurementSources {
+  readonly home: Home
+  readonly launcher: () => Launcher
+  /** Receives every reading of a named metric. */
+  readonly onMetric?: MetricListener
+}
 
 const namesMax = 64
 const oldLauncher = { generation: 0, http: null, unmeasured: 'old-launcher' } as const
@@ -20,20 +31,27 @@ const oldLauncher = { generation: 0, http: null, unmeasured: 'old-launcher' } as
 /** Combines the launcher's request counts with resource usage and the app's own metrics. */
 export class AppMeasurements implements TrafficPort {
   readonly #clock: Clock
-  readonly #launcher: () => Launcher
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #sources: MeasurementSources
   /** Part of every series, because CPU and metric totals do not survive the daemon. */
   readonly #startedMs: number
   readonly #usage = new Map<'a' | 'b', { series: string; usage: ResourceUsage }>()
   /** By release, then by name. */
   readonly #metrics = new Map<string, Map<string, MetricTotals>>()
+  readonly #scrapers = new Map<'a' | 'b', MetricScraper>()
+  #isClosed = false
 
-  constructor(clock: Clock, launcher: () => Launcher) {
+  constructor(clock: Clock, disk: Disk, log: Log, sources: MeasurementSources) {
     this.#clock = clock
-    this.#launcher = launcher
+    this.#disk = disk
+    this.#log = log
+    this.#sources = sources
     this.#startedMs = clock.wallMs()
   }
 
   readonly addMetric: MetricListener = ({ release, name, value }) => {
+    this.#sources.onMetric?.({ release, name, value })
     const totals = this.#metrics.get(release) ?? new Map<string, MetricTotals>()
     if (!totals.has(name) && totals.size >= namesMax) return
     const { count = 0, sum = 0, sumOfSquares = 0 } = totals.get(name) ?? {}
@@ -42,7 +60,7 @@ export class AppMeasurements implements TrafficPort {
   }
 
   async read(): Promise<Measurements> {
-    const view = await unlessRefused(this.#launcher().view())
+    const view = await this.#view()
     if (view === null) return { apps: [], split: null }
     const apps = (['a', 'b'] as const).flatMap((slot) => this.#measure(slot, view) ?? [])
     for (const release of this.#metrics.keys()) {
@@ -52,8 +70,42 @@ export class AppMeasurements implements TrafficPort {
   }
 
   async split(split: TrafficSplit | null): Promise<boolean> {
-    const reply = await unlessRefused(this.#launcher().request('split', { split }))
+    const reply = await unlessRefused(this.#sources.launcher().request('split', { split }))
     return reply?.['applied'] === true
+  }
+
+  /** Starts to scrape each running process whose release declares a Prometheus endpoint. */
+  startScraping(): void {
+    for (const slot of ['a', 'b'] as const) {
+      this.#startScraper(slot).catch((error: unknown) => {
+        if (isOtaError(error)) this.#log('metrics-not-read', { slot, message: error.message })
+        else inBackground(error)
+      })
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const scraper of this.#scrapers.values()) scraper.stop()
+  }
+
+  async #startScraper(slot: 'a' | 'b'): Promise<void> {
+    const { home } = this.#sources
+    const { release = '', pid = null } = (await this.#view())?.slots[slot] ?? {}
+    if (pid === null) return
+    const { metrics: endpoint } = await readOtaJson(this.#disk, home.tree(release))
+    if (endpoint === undefined) return
+    const { listen } = await readRunSpec(this.#disk, home.runSpec(release))
+    const { MetricScraper } = await import('./metric-scraper.ts')
+    if (this.#isClosed || this.#scrapers.get(slot)?.pid === pid) return
+    this.#scrapers.get(slot)?.stop()
+    const view = async () => await this.#view()
+    const options = { slot, pid, endpoint, listen, view, onMetric: this.addMetric }
+    this.#scrapers.set(slot, new MetricScraper(this.#clock, this.#log, options))
+  }
+
+  async #view(): Promise<LauncherView | null> {
+    return await unlessRefused(this.#sources.launcher().view())
   }
 
   #measure(slot: 'a' | 'b', view: LauncherView): AppMeasurement | null {
@@ -81,7 +133,7 @@ export class AppMeasurements implements TrafficPort {
 }
 
 /** Null if the launcher is gone, does not answer, or is too old for the request. */
-export async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
+async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
   try {
     return await reply
   } catch (error) {

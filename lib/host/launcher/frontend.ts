@@ -1,4 +1,9 @@
+import { OtaError } from '../../base/errors.ts'
 import { SerialQueue } from '../../base/queue.ts'
+import { unmeasuredText, type TrafficSplit } from '../../records/measurement.ts'
+import type { Upstream } from './hold/proxy.ts'
+import { llhttp } from './http/llhttp.ts'
+import { Routes, type ActiveSlot } from './routes.ts'
 import type { ServingMode } from './types.ts'
 import type { RelayTarget } from './relay-connection.ts'
 import { HoldSupervisor } from './hold/supervisor.ts'
@@ -7,15 +12,9 @@ import { Relay } from './relay.ts'
 import type { RawSocket } from './raw-socket.ts'
 import { defaultBacklog, sameAddress, ListeningSockets } from './listening-sockets.ts'
 
-export interface ActiveSlot {
-  readonly key: string
-  readonly serving: ServingMode | 'none'
-  readonly target: RelayTarget
-}
-
 export interface FrontendOptions {
   readonly pids: string
-  readonly activeSlot: () => ActiveSlot | null
+  readonly slots: Routes['slots']
   readonly failed: (name: string, error: Error) => void
 }
 
@@ -26,6 +25,7 @@ export interface FrontendOptions {
 export class Frontend {
   readonly #options: FrontendOptions
   readonly #sockets = new ListeningSockets()
+  readonly #routes: Routes
   readonly #relay: Relay
   readonly #hold: HoldSupervisor
   readonly #addresses = new Map<string, string>()
@@ -33,8 +33,19 @@ export class Frontend {
 
   constructor(options: FrontendOptions) {
     this.#options = options
-    this.#relay = new Relay(() => options.activeSlot()?.target ?? null)
-    this.#hold = new HoldSupervisor(options.pids)
+    this.#routes = new Routes(options.slots)
+    this.#relay = new Relay((client) => this.#routes.targetFor(client))
+    this.#hold = new HoldSupervisor(options.pids, (key, counts) => {
+      if (key === 'a' || key === 'b') options.slots[key].meter.add(counts)
+    })
+  }
+
+  get routed(): 'a' | 'b' | null {
+    return this.#routes.routed
+  }
+
+  get split(): TrafficSplit | null {
+    return this.#routes.splitView
   }
 
   get addresses(): Readonly<Record<string, string>> {
@@ -72,6 +83,9 @@ export class Frontend {
       readonly waitMs?: number | undefined
     }
   ): Promise<string> {
+    if (how === 'hold' && llhttp() === null) {
+      throw new OtaError('UNSUPPORTED', `cannot run proxy "hold": ${unmeasuredText['no-parser']}`)
+    }
     return await this.#queue.run(async () => {
       const actual =
         how === 'relay'
@@ -79,7 +93,7 @@ export class Frontend {
           : await this.#listenForPassing(name, address, backlog)
       this.#addresses.set(name, actual)
       if (waitMs !== undefined) this.#hold.wait(waitMs)
-      const serving = this.#options.activeSlot()?.serving
+      const serving = this.#routes.active?.serving
       if (how === 'hold' && serving !== 'pass' && serving !== 'relay') this.#openInHoldProxy(name)
       return actual
     })
@@ -92,14 +106,31 @@ export class Frontend {
     this.#addresses.delete(name)
   }
 
+  /** A change of the route ends a split. */
+  async route(to: 'a' | 'b' | null): Promise<void> {
+    if (to !== this.#routes.routed) this.setSplit(null)
+    this.#routes.routed = to
+    await this.reroute()
+  }
+
+  /** False if the slots cannot share their traffic. */
+  setSplit(request: TrafficSplit | null): boolean {
+    const isApplied = this.#routes.setSplit(request)
+    const { split } = this.#routes
+    this.#hold.split(
+      split && { ...split, chosen: upstreamOf(split.chosen), other: upstreamOf(split.other) }
+    )
+    return isApplied
+  }
+
   /** Applies a change of the active slot. With none active, waits for held requests in flight. */
   async reroute(): Promise<void> {
-    const { failed, activeSlot } = this.#options
-    const active = activeSlot()
+    const { failed } = this.#options
+    const { active } = this.#routes
     if (active !== null) this.#relay.endStall()
     // After a change from `hold` to `bytes` the holding process still has clients to serve.
     if (active?.serving === 'hold' || active?.serving === 'relay') {
-      this.#hold.flow(active.key, plainPorts(active.target))
+      this.#hold.flow(upstreamOf(active))
     } else await this.#hold.hold()
     if (active === null || active.serving === 'none') return
     this.#queue
@@ -134,7 +165,7 @@ export class Frontend {
     if (!isPassed && !this.#sockets.isInherited(name)) {
       return await this.#relay.open(name, address, backlog)
     }
-    const { serving } = this.#options.activeSlot() ?? { serving: 'none' }
+    const { serving } = this.#routes.active ?? { serving: 'none' }
     // The current holder keeps accepting until the active slot changes.
     if (isPassed && (serving === 'pass' || serving === 'hold')) return current
     const at = current ?? (await this.#sockets.listen(name, address, backlog))
@@ -180,8 +211,9 @@ export class Frontend {
   }
 }
 
-/** The ports that expect no PROXY protocol header. */
-function plainPorts({ ports, proxyProtocol = {} }: RelayTarget): RelayTarget['ports'] {
+/** Leaves out the ports that expect a PROXY protocol header. */
+function upstreamOf({ key, target }: ActiveSlot): Upstream {
+  const { ports, proxyProtocol = {} } = target
   const plain = Object.entries(ports).filter(([name]) => !Object.hasOwn(proxyProtocol, name))
-  return Object.fromEntries(plain)
+  return { key, ports: Object.fromEntries(plain) }
 }

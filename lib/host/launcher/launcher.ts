@@ -6,7 +6,7 @@ import { RequestGuard } from './request-guard.ts'
 import { isSendable } from './app-channel.ts'
 import type { LaunchConfig, LauncherView, SpawnOrder } from './types.ts'
 import { DaemonSupervisor } from './daemon-supervisor.ts'
-import { Frontend, type ActiveSlot } from './frontend.ts'
+import { Frontend } from './frontend.ts'
 import { Incarnation } from './incarnation.ts'
 import { takeLauncherLock, type LauncherLock } from './lock.ts'
 import {
@@ -16,6 +16,7 @@ import {
   servingOf,
   signalOf,
   parseSlot,
+  parseSplit,
   requireString,
   waitOf
 } from './requests.ts'
@@ -60,7 +61,6 @@ export class Launcher {
   readonly #selector: DaemonSelector | null
   readonly #fallback: FallbackStarter
   #lock: LauncherLock | null = null
-  #routed: 'a' | 'b' | null = null
   #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
   #ending: ShutdownOptions = defaultShutdown
   #stopped: Promise<void> | null = null
@@ -81,7 +81,7 @@ export class Launcher {
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
     this.#front = new Frontend({
       pids: this.#pids,
-      activeSlot: () => this.#activeSlot(),
+      slots: this.#slots,
       failed: (slot, error) => log('front-failed', { slot, message: error.message })
     })
     this.#server = new ControlServer((command, request) => this.#perform(command, request))
@@ -169,7 +169,7 @@ export class Launcher {
       for (const request of listens) await this.#listen(request)
       this.#ending = ending
       await this.#spawn('a', order, true)
-      await this.#route('a')
+      await this.#front.route('a')
     } catch (error) {
       if (!(error instanceof Error)) throw error
       this.#log('not-started', { release: order.release, message: error.message })
@@ -187,11 +187,14 @@ export class Launcher {
       drain: async (target, how) => await this.#front.drain(name, target, how),
       sweep: async () => await this.#confinement.sweep(name),
       oom: async (signal) => await this.#confinement.oom(name, signal),
-      onExit: () => this.#rollBack(name),
+      onExit: () => {
+        this.#front.setSplit(null)
+        return this.#rollBack(name)
+      },
       emit: (event) => {
         this.#log(`slot-${event.what}`, { slot: name })
         // A restarted process has new ports.
-        if (event.what === 'started' && this.#routed === name) void this.#front.reroute()
+        if (event.what === 'started' && this.#front.routed === name) void this.#front.reroute()
         this.#server.emit(event)
         this.#selector?.reconcile()
       }
@@ -216,12 +219,6 @@ export class Launcher {
     return this.#inc
   }
 
-  #activeSlot(): ActiveSlot | null {
-    const target = this.#routed === null ? null : this.#slots[this.#routed].target
-    if (this.#routed === null || target === null) return null
-    return { key: this.#routed, serving: this.#slots[this.#routed].serving, target }
-  }
-
   /** Switches to the warm old version without needing the daemon or the disk. */
   #rollBack(exited: 'a' | 'b'): boolean {
     const armed = this.#armed
@@ -230,14 +227,9 @@ export class Launcher {
     const warm = this.#slots[armed.to]
     if (warm.target === null) return false
     warm.send('OTA=resume')
-    void this.#route(armed.to)
+    void this.#front.route(armed.to)
     this.#server.emit({ slot: exited, what: 'took-back', to: armed.to })
     return true
-  }
-
-  async #route(to: 'a' | 'b' | null): Promise<void> {
-    this.#routed = to
-    await this.#front.reroute()
   }
 
   async #perform(command: string, request: Record<string, unknown>): Promise<object> {
@@ -270,8 +262,10 @@ export class Launcher {
       case 'signal':
         return { sent: this.#slots[parseSlot(slot)].signal(signalOf(request['sig'])) }
       case 'route':
-        await this.#route(slot === null ? null : parseSlot(slot))
+        await this.#front.route(slot === null ? null : parseSlot(slot))
         return {}
+      case 'split':
+        return { applied: this.#front.setSplit(parseSplit(request['split'])) }
       case 'arm':
         this.#arm(parseSlot(request['on']), parseSlot(request['to']))
         return {}
@@ -331,6 +325,7 @@ export class Launcher {
     const slot = this.#slots[name]
     const release = slot.view()?.release
     if (release !== undefined) this.#fallback.ended(release)
+    this.#front.setSplit(null)
     void slot.end(how)
   }
 
@@ -382,7 +377,9 @@ export class Launcher {
       pid: process.pid,
       daemonStarts: this.#daemon.starts,
       slots: { a: a.view(), b: b.view() },
-      routed: this.#routed,
+      routed: this.#front.routed,
+      split: this.#front.split,
+      requests: { a: a.requests, b: b.requests },
       armed: this.#armed,
       listens: this.#front.addresses,
       traffic: { a: a.traffic, b: b.traffic },

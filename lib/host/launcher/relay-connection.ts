@@ -1,5 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+import { ConnectionObserver } from './http/connection-observer.ts'
+import type { RequestMeter } from './http/request-meter.ts'
 import { proxyHeader } from './proxy-protocol.ts'
 
 /** A process that receives relayed connections. */
@@ -9,6 +11,7 @@ export interface RelayTarget {
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
   readonly links: Set<RelayConnection>
   readonly counts: { connections: number; lost: number }
+  readonly meter: RequestMeter
   /** Whether this process has ever received a connection. */
   served: boolean
 }
@@ -47,6 +50,7 @@ export class RelayConnection {
   readonly #deadline: number
   #upstream: Socket | null = null
   #target: RelayTarget | null = null
+  #observer: ConnectionObserver | null = null
   #bytesUp = 0
   #bytesDown = 0
   #lastMs = 0
@@ -113,6 +117,7 @@ export class RelayConnection {
     const isRecent = performance.now() - this.#lastMs < flowingMs && this.#bytesDown > 0
     const flowing = isRecent || this.#client.writableNeedDrain
     if (this.#target !== null && (this.#requestOpen || flowing)) this.#target.counts.lost++
+    this.#observer?.stop()
     this.#requestOpen = false
     this.#client.end()
     this.#finish()
@@ -162,6 +167,8 @@ export class RelayConnection {
     target.links.add(this)
     target.counts.connections++
     target.served = true
+    const observer = new ConnectionObserver(target.meter)
+    this.#observer = observer
     this.#lastMs = performance.now()
     upstream.on('data', (bytes) => {
       this.#bytesDown += bytes.byteLength
@@ -174,8 +181,10 @@ export class RelayConnection {
           upstream.resume()
         })
       }
+      observer.fromApp(bytes, this.#lastMs)
     })
     upstream.on('end', () => {
+      observer.appEnded(performance.now())
       // A close before any byte can still be retried.
       if (this.#bytesUp + this.#bytesDown > 0) this.#client.end()
       else upstream.destroy()
@@ -199,15 +208,21 @@ export class RelayConnection {
         this.cut()
         return
       }
-      if (upstream?.write(bytes) !== false) return
+      const isFull = upstream?.write(bytes) === false
+      this.#observer?.fromClient(bytes, this.#lastMs)
+      if (!isFull) return
       this.#client.pause()
       upstream.once('drain', () => this.#client.resume())
     })
-    this.#client.on('end', () => this.#upstream?.end())
+    this.#client.on('end', () => {
+      this.#observer?.clientEnded(performance.now())
+      this.#upstream?.end()
+    })
   }
 
   #failed(upstream: Socket): void {
     if (this.#finished || this.#upstream !== upstream) return
+    this.#observer?.appFailed(performance.now())
     const target = this.#target
     this.#target = null
     target?.links.delete(this)
@@ -236,6 +251,7 @@ export class RelayConnection {
   #finish(): void {
     if (this.#finished) return
     this.#finished = true
+    this.#observer?.clientClosed(performance.now())
     this.#target?.links.delete(this)
     this.#upstream?.destroy()
     this.#client.destroySoon()

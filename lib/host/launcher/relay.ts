@@ -1,4 +1,4 @@
-import { createServer, type Server } from 'node:net'
+import { createServer, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RelayConnection, type RelayTarget, type UpstreamAddress } from './relay-connection.ts'
 import type { DrainTimeouts } from './drain-timeouts.ts'
@@ -19,13 +19,13 @@ const gapSearchMs = 1_000
 export class Relay {
   readonly #servers = new Map<string, Server>()
   readonly #public = new Map<string, UpstreamAddress>()
-  readonly #target: () => RelayTarget | null
+  readonly #target: (client: Socket) => RelayTarget | null
   /** When the first client began to wait because no process serves. */
   #stalledSinceMs: number | null = null
   refused = 0
 
-  /** `target` returns the active process, or null while connections must wait. */
-  constructor(target: () => RelayTarget | null) {
+  /** `target` returns the process for a client, or null while it must wait. */
+  constructor(target: (client: Socket) => RelayTarget | null) {
     this.#target = target
   }
 
@@ -51,7 +51,7 @@ export class Relay {
         this.#upstreamFor(name, target)
       const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
       new RelayConnection(client, {
-        target: this.#target,
+        target: () => this.#target(client),
         address: findUpstream,
         findMs,
         refused,

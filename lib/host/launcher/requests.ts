@@ -1,4 +1,5 @@
 /** Validates requests from the daemon, which the launcher does not trust. */
+import type { TrafficSplit } from '../../records/measurement.ts'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { stopSignals, type PassOptions, type ServingMode, type SpawnOrder } from './types.ts'
@@ -10,6 +11,13 @@ export type Request = Readonly<Record<string, unknown>>
 export function parseSlot(value: unknown): 'a' | 'b' {
   if (value !== 'a' && value !== 'b') throw new Error('no such slot')
   return value
+}
+
+export function parseSplit(value: unknown): TrafficSplit | null {
+  if (value === null) return null
+  const { slot, share, sticky } = fieldsOf(value, 'split')
+  if (typeof share !== 'number' || share < 0 || share > 1) throw new Error('invalid share')
+  return { slot: parseSlot(slot), share, sticky: sticky === true }
 }
 
 export function requireString(request: Request, key: string): string {

@@ -4,42 +4,17 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode } from '../../base/errors.ts'
 import { backoffMs, recordExit } from '../../cutover/restart-backoff.ts'
 import { AppChannel } from './app-channel.ts'
-import type { LauncherEventDraft, ServingMode, SlotView, SpawnOrder, Traffic } from './types.ts'
+import type { ServingMode, SlotRequests, SlotView, SpawnOrder, Traffic } from './types.ts'
 import type { RelayTarget } from './relay-connection.ts'
+import { RequestMeter } from './http/request-meter.ts'
+import type { SlotOptions } from './slot-options.ts'
 import { OutputTail } from './output-log.ts'
 import { capTimeouts, type DrainTimeouts } from './drain-timeouts.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
 import { freePort, someTaken } from './ports.ts'
 import { stopGroup } from './process-group.ts'
-import {
-  detachProcess,
-  closeOutput,
-  defaultPassOptions,
-  startProcess,
-  type ConfinedCommand
-} from './start-process.ts'
+import { detachProcess, closeOutput, defaultPassOptions, startProcess } from './start-process.ts'
 import { signalGroup } from '../system/signal-group.ts'
-
-export interface SlotOptions {
-  readonly name: 'a' | 'b'
-  readonly pids: string
-  readonly output: (bytes: Uint8Array) => void
-  readonly emit: (emit: LauncherEventDraft) => void
-  readonly incarnation: { readonly raise: () => number; readonly last: () => number }
-  readonly socket: (name: string) => number | undefined
-  /** Returns a function that confines a command, or an errno if the program is missing. */
-  readonly confine: (
-    order: SpawnOrder
-  ) => Promise<((argv: readonly string[]) => ConfinedCommand) | string>
-  /** Drains the proxies; resolves with the number of requests cut off. */
-  readonly drain: (target: RelayTarget, timeouts: DrainTimeouts) => Promise<number>
-  /** Kills processes that left the process group. */
-  readonly sweep: () => Promise<void>
-  /** Detects an OOM kill and its source. */
-  readonly oom: (signal: string | null) => Promise<'own' | 'machine' | null>
-  /** Called right after an unexpected exit; true if another slot took over. */
-  readonly onExit: () => boolean
-}
 
 export interface ShutdownOptions {
   readonly drain: DrainTimeouts | null
@@ -60,6 +35,7 @@ const flushMs = 500
 export class AppSlot {
   /** How its release is stopped when the launcher stops. */
   ending: ShutdownOptions = { drain: null, graceMs: 5_000 }
+  readonly meter = new RequestMeter()
   readonly #options: SlotOptions
   readonly #counts = { connections: 0, lost: 0 }
   #order: SpawnOrder | null = null
@@ -114,6 +90,14 @@ export class AppSlot {
     return { ...this.#counts, open: this.#target?.links.size ?? 0 }
   }
 
+  get requests(): SlotRequests {
+    const { serving, meter } = this
+    const unmeasured =
+      serving === 'pass' ? 'passed-sockets' : serving === 'none' ? 'no-proxy' : meter.unmeasured
+    const http = unmeasured === null ? meter.counts : null
+    return { generation: meter.generation, http, unmeasured }
+  }
+
   view(): SlotView | null {
     if (this.#order === null) return null
     const { release, gen, pass = defaultPassOptions } = this.#order
@@ -150,6 +134,7 @@ export class AppSlot {
     this.#restart = restart
     this.#live = (order.pass ?? defaultPassOptions).mode === 'live'
     this.#portTries = 0
+    this.meter.clear()
     try {
       await this.#spawn(order)
     } catch (error) {
@@ -161,6 +146,7 @@ export class AppSlot {
   /** Replaces the order without a restart. False unless a process is up. */
   renew(order: SpawnOrder): boolean {
     if (this.#status !== 'up' || this.#child === null) return false
+    if (this.#order?.release !== order.release) this.meter.clear()
     this.#order = order
     return true
   }
@@ -270,7 +256,8 @@ export class AppSlot {
     this.#leader = child
     this.#tree = order.release
     const { proxyProtocol } = order
-    this.#target = { ports, proxyProtocol, links: new Set(), counts: this.#counts, served: false }
+    const counters = { counts: this.#counts, meter: this.meter }
+    this.#target = { ports, proxyProtocol, links: new Set(), ...counters, served: false }
     this.#status = 'up'
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#failed(child, error.code ?? 'unknown')

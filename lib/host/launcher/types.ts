@@ -1,5 +1,6 @@
 /** The launcher's configuration and the types of its protocol with the daemon. */
 import type { Backoff } from '../../cutover/restart-backoff.ts'
+import type { RequestCounts, TrafficSplit, UnmeasuredReason } from '../../records/measurement.ts'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { AppUser } from '../sandbox/privileges/app-user.ts'
@@ -106,6 +107,14 @@ export interface Traffic {
   readonly lost: number
 }
 
+/** The requests that either proxy has passed to the release in a slot. */
+export interface SlotRequests {
+  /** Increases whenever the counts return to zero. */
+  readonly generation: number
+  readonly http: RequestCounts | null
+  readonly unmeasured: UnmeasuredReason | null
+}
+
 export interface LauncherView {
   readonly pid: number
   /** Times the daemon was started, the present one included. */
@@ -123,6 +132,9 @@ export interface LauncherView {
   readonly proxyProtocol?: true
   /** Counters of the hold proxy, if it runs. */
   readonly hold?: HoldCounts | null
+  /** Older launchers omit this and `split`. */
+  readonly requests?: Readonly<Record<'a' | 'b', SlotRequests>>
+  readonly split?: TrafficSplit | null
 }
 
 /** A slot event. `ev` is a consecutive sequence number. */

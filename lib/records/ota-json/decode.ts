@@ -3,6 +3,7 @@ import { GIB, MIB } from '../../base/units.ts'
 import { portVariable, readEnv, readHook, readStart } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { parseJson } from './strict-json.ts'
+import { metricsKey, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
 import { checkCrossFieldRules } from './cross-field-rules.ts'
 import { readHandover, readHealth, readListen } from './service-sections.ts'
@@ -39,7 +40,8 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     'responsibility',
     'eras',
     'params',
-    'parts'
+    'parts',
+    metricsKey
   )
   get('ota').oneOf(1)
   const listen = get('listen').or([], readListen)
@@ -57,6 +59,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     stop: readStop(get('stop')),
     listen,
     health: readHealth(get('health'), { listen, ports }),
+    ...get(metricsKey).or({}, (field) => ({ metrics: readMetrics(field, listen) })),
     handover,
     state: readState(get('state')),
     migrate: get('migrate').or(null, readMigrate),

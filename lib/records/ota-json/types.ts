@@ -34,6 +34,30 @@ export interface Listen {
   readonly proxyProtocol?: ProxyProtocol
 }
 
+/** Selects the Prometheus series of one name that match all the labels. */
+export interface Selector {
+  readonly name: string
+  readonly labels: readonly {
+    readonly name: string
+    /** A final `*` matches any text. */
+    readonly value: string
+    readonly isNegated: boolean
+  }[]
+}
+
+/** A gauge, or the increase of a counter per second or per increase of another counter. */
+export type ScrapedMetric =
+  | { readonly name: string; readonly gauge: Selector }
+  | { readonly name: string; readonly counter: Selector; readonly per: Selector | null }
+
+/** The app's Prometheus endpoint and the metrics to read from it. */
+export interface MetricsEndpoint {
+  readonly listen: string
+  readonly path: string
+  readonly intervalMs: number
+  readonly read: readonly ScrapedMetric[]
+}
+
 export interface Hook {
   readonly run: Argv
   readonly timeoutMs: number
@@ -131,6 +155,7 @@ export interface OtaJson {
     /** 0 disables the watchdog. */
     readonly watchdogMs: number
   }
+  readonly metrics?: MetricsEndpoint
   readonly handover: Handover
   readonly state: StateRules
   readonly migrate: (Hook & { readonly down: Argv | null }) | null

@@ -4,6 +4,7 @@ import { connect, type AddressInfo, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestContext } from 'brittle'
 import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/hold/proxy.ts'
+import { RequestMeter } from '../../../lib/host/launcher/http/request-meter.ts'
 import type { RelayTarget } from '../../../lib/host/launcher/relay-connection.ts'
 import { Relay } from '../../../lib/host/launcher/relay.ts'
 
@@ -48,6 +49,7 @@ export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
     ports,
     links: new Set(),
     counts: { connections: 0, lost: 0 },
+    meter: new RequestMeter(),
     served: false
   }
   let routed: RelayTarget | null = target

@@ -1,5 +1,5 @@
-import { Agent, request, type ClientRequest, type IncomingMessage } from 'node:http'
-import { requestHeaders } from './headers.ts'
+import type { RequestMeter } from '../http/request-meter.ts'
+import { AppConnection } from './app-connection.ts'
 
 /**
  * How a transfer ended. `unsent`: the app was unreachable and got no byte, so the request can be
@@ -11,59 +11,71 @@ export type Outcome = 'passed' | 'lost' | 'unsent' | 'left'
 export interface Transfer {
   /** An event stream or upgraded connection: it is not expected to end by itself. */
   readonly isLongLived: boolean
-  start(): void
   /** Ends it now, with the outcome `lost`. */
   cut(): void
 }
 
-export interface TransferOptions {
-  readonly backend: Backend
-  readonly port: number
-  /** Called exactly once. */
-  readonly onEnd: (outcome: Outcome) => void
-}
-
-/** The timeout is short so that the app never closes an idle connection as it is reused. */
-const agentOptions = { keepAlive: true, timeout: 1_000, scheduling: 'lifo', noDelay: true } as const
+/** Short, so that the app never closes an idle connection as it is reused. */
+const idleMaxMs = 1_000
+const sweepMs = 250
+const idleConnectionsMax = 1_024
 
 /** One app process, with its own connection pool: routing elsewhere does not affect it. */
 export class Backend {
   readonly ports: Readonly<Record<string, number>>
+  readonly meter: RequestMeter
   readonly transfers = new Set<Transfer>()
-  readonly #agent = new Agent(agentOptions)
+  /** By port, the most recently used last. */
+  readonly #idle = new Map<number, AppConnection[]>()
+  #sweeper: NodeJS.Timeout | null = null
   lost = 0
 
-  constructor(ports: Readonly<Record<string, number>>) {
+  constructor(ports: Readonly<Record<string, number>>, meter: RequestMeter) {
     this.ports = ports
+    this.meter = meter
+    for (const port of Object.values(ports)) this.#idle.set(port, [])
   }
 
-  /** Prepares the request to the app. Null if Node parsed it but refuses to send it. */
-  request(
-    port: number,
-    incoming: IncomingMessage,
-    kind: 'plain' | 'upgrade'
-  ): ClientRequest | null {
-    const { method, url: path } = incoming
-    const headers = requestHeaders(incoming, kind)
-    // Many servers stop parsing HTTP on a connection after an upgrade request, even a declined one.
-    const agent = kind === 'plain' ? this.#agent : false
-    try {
-      return request({ host: '127.0.0.1', port, method, path, headers, setHost: false, agent })
-    } catch {
-      return null
+  /** Whether a transfer is in progress that will end by itself. */
+  get isBusy(): boolean {
+    return [...this.transfers].some((transfer) => !transfer.isLongLived)
+  }
+
+  /** An idle connection, or else a new one. */
+  acquire(port: number): AppConnection {
+    const idle = this.#idle.get(port)
+    for (let found = idle?.pop(); found !== undefined; found = idle?.pop()) {
+      if (found.isReusable) return found
     }
+    return new AppConnection(port)
+  }
+
+  release(port: number, connection: AppConnection, nowMs: number): void {
+    const idle = this.#idle.get(port)
+    if (idle === undefined || idle.length >= idleConnectionsMax) {
+      connection.close()
+      return
+    }
+    connection.idleSinceMs = nowMs
+    idle.push(connection)
+    this.#sweeper ??= setInterval(() => this.#closeIdle(idleMaxMs - sweepMs), sweepMs).unref()
   }
 
   /** Cuts all transfers and closes the idle connections. */
   disconnect(): void {
     for (const transfer of this.transfers) transfer.cut()
-    this.#agent.destroy()
+    this.#closeIdle(0)
   }
-}
 
-export function whenConnected(upstream: ClientRequest, send: () => void): void {
-  upstream.on('socket', (socket) => {
-    if (socket.connecting) socket.once('connect', send)
-    else send()
-  })
+  #closeIdle(ageMs: number): void {
+    const limitMs = performance.now() - ageMs
+    let left = 0
+    for (const idle of this.#idle.values()) {
+      while ((idle[0]?.idleSinceMs ?? Infinity) <= limitMs) idle.shift()?.close()
+      left += idle.length
+    }
+    if (left > 0 || this.#sweeper === null) return
+    clearInterval(this.#sweeper)
+    this.#sweeper = null
+  }
 }

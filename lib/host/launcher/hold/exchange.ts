@@ -1,126 +1,211 @@
-import { STATUS_CODES } from 'node:http'
-import type { ClientRequest, IncomingMessage, OutgoingMessage, ServerResponse } from 'node:http'
-import { whenConnected, type Outcome, type Transfer, type TransferOptions } from './backend.ts'
-import { encodeHead, hasBody, pairsOf, responseHeaders, statusLine } from './headers.ts'
+import { hasResponseBody, keepsConnection, type Head } from '../http/message-parser.ts'
+import { AppConnection, type AppListener } from './app-connection.ts'
+import type { Backend, Outcome, Transfer } from './backend.ts'
+import type { ClientConnection, ClientListener } from './client-connection.ts'
+import { Fields, interimHead, responseHead } from './headers.ts'
+import { isCongested, Output } from './output.ts'
+import type { Request } from './request.ts'
+
+interface ExchangeOptions {
+  readonly backend: Backend
+  readonly port: number
+  /** Called exactly once. */
+  readonly onEnd: (outcome: Outcome) => void
+}
 
 /** The headers that `drain` of `upswell/app` sends; the incarnation number is unknown here. */
-const upgraded = { 'retry-after': '0', 'ota-upgraded': '0' }
-const empty = Buffer.alloc(0)
+const upgraded = 'retry-after: 0\r\nota-upgraded: 0\r\n'
+/** The app would close the connection before the pool does. */
+const shortKeepAlive = /^timeout=[01]\b/
 
-/** Forwards one request and its response. */
-export class Exchange implements Transfer {
-  readonly #request: IncomingMessage
-  readonly #response: ServerResponse
-  readonly #options: TransferOptions
-  #upstream: ClientRequest | null = null
-  #answer: IncomingMessage | null = null
-  #ended = false
+/**
+ * Forwards one request and its response. After an upgrade request, raw bytes pass only if the app
+ * answers 101. Any other response ends the connection, so no later request bypasses the proxy.
+ */
+export class Exchange implements Transfer, ClientListener, AppListener {
+  hasResponded = false
+  readonly #request: Request
+  readonly #client: ClientConnection
+  readonly #options: ExchangeOptions
+  readonly #output = new Output()
+  /** Null once the app's part is over. */
+  #app: AppConnection | null = null
+  /** When the latest part of the request was sent; null before the first. */
+  #sentMs: number | null = null
+  #isSent = false
+  /** Of the final response; 0 before it. */
+  #status = 0
+  #contentType = ''
+  #isChunked = false
+  #endsWithClose = false
+  #canReuse = false
+  #isComplete = false
+  #isEnded = false
 
-  constructor(request: IncomingMessage, response: ServerResponse, options: TransferOptions) {
+  constructor(request: Request, client: ClientConnection, options: ExchangeOptions) {
     this.#request = request
-    this.#response = response
+    this.#client = client
     this.#options = options
   }
 
   get isLongLived(): boolean {
-    return /^text\/event-stream/i.test(this.#answer?.headers['content-type'] ?? '')
+    return this.#status === 101 || /^text\/event-stream/i.test(this.#contentType)
   }
 
-  get #isHttp11(): boolean {
-    return this.#request.httpVersion === '1.1'
+  get isCongested(): boolean {
+    return this.#app !== null && isCongested(this.#app.socket)
+  }
+
+  get #waitedMs(): number {
+    return this.#sentMs === null ? 0 : performance.now() - this.#sentMs
   }
 
   start(): void {
-    const request = this.#request
-    const response = this.#response
-    if (request.socket.destroyed) {
-      this.#end('left')
-      return
-    }
-    const upstream = this.#options.backend.request(this.#options.port, request, 'plain')
-    if (upstream === null) {
-      this.#fail('left', 400)
-      return
-    }
-    this.#upstream = upstream
-    let isSent = false
-    whenConnected(upstream, () => {
-      isSent = true
-      if (hasBody(request)) forwardBody(request, upstream)
-      else upstream.end()
-    })
-    upstream.on('error', () => {
-      if (!isSent) this.#end('unsent')
-      else if (this.#answer?.complete !== true) this.#fail('lost', 502)
-    })
-    // An unrequested 101 response closes the connection without an error.
-    upstream.on('close', () => {
-      if (this.#answer === null) this.#fail('lost', 502)
-    })
-    upstream.on('information', (interim) => {
-      if (!this.#isHttp11) return
-      response.socket?.write(encodeHead(statusLine(interim), interim.rawHeaders))
-    })
-    upstream.on('response', (answer) => this.#respond(answer))
-    response.on('close', this.#onClose)
+    const { backend, port } = this.#options
+    // Many servers stop parsing HTTP on a connection after an upgrade request, even a declined one.
+    this.#app = this.#request.isUpgrade ? new AppConnection(port) : backend.acquire(port)
+    this.#app.attach(this)
+    this.#client.listener = this
+    this.onAppWritable()
   }
 
   cut(): void {
-    this.#fail('lost', 503, upgraded)
+    this.#fail(503, upgraded)
   }
 
-  readonly #onClose = (): void => {
-    this.#end(this.#response.writableFinished ? 'passed' : 'left')
+  onClientData(): void {
+    const { output, isComplete } = this.#request
+    const app = this.#app
+    if (app === null) output.clear()
+    else if (app.isConnected) {
+      if (!this.#isSent) this.#sentMs = performance.now()
+      this.#isSent = isComplete
+      output.writeTo(app.socket)
+      if (this.#status === 101 && this.#client.socket.readableEnded) app.socket.end()
+    }
   }
 
-  #respond(answer: IncomingMessage): void {
-    const response = this.#response
-    this.#answer = answer
-    answer.on('error', () => this.#fail('lost', 502))
-    response.sendDate = false
-    const headers = responseHeaders(answer, this.#isHttp11)
-    try {
-      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, headers)
-    } catch {
-      // Node parses some heads that it refuses to send, such as a status below 100.
-      this.#fail('lost', 502)
+  onClientDrain(): void {
+    this.#app?.socket.resume()
+  }
+
+  onClientGone(): void {
+    if (this.#status === 0) this.#options.backend.meter.aborted(this.#isSent, this.#waitedMs)
+    this.#end('left')
+  }
+
+  onAppWritable(): void {
+    this.onClientData()
+    this.#client.updateReading()
+  }
+
+  onHead(head: Head): boolean {
+    const { status } = head
+    const request = this.#request
+    if (status >= 200) return this.#onResponse(head)
+    if (status === 101 && request.isUpgrade && head.isUpgrade) {
+      this.#onAnswered(status)
+      this.#output.addText(interimHead(head))
+      this.#client.startTunnel()
+      this.onAppWritable()
+    } else if (status < 100 || status === 101) this.onAppGone()
+    else if (request.head.isHttp11) this.#output.addText(interimHead(head))
+    return false
+  }
+
+  onBody(bytes: Buffer): void {
+    this.#output.addBody(bytes, this.#isChunked)
+  }
+
+  onEnd(trailers: readonly string[]): void {
+    if (this.#isChunked) this.#output.endChunks(trailers)
+    this.#isComplete = true
+  }
+
+  onAppRead(): void {
+    const { socket } = this.#client
+    this.#output.writeTo(socket)
+    this.hasResponded = this.#status !== 0
+    if (!this.#isComplete) {
+      if (isCongested(socket)) this.#app?.socket.pause()
       return
     }
-    forwardBody(answer, response)
+    const nowMs = performance.now()
+    this.#releaseApp(nowMs)
+    // A drain, and the client's next request, wait until the kernel has the whole response.
+    if (socket.writableLength === 0) this.#pass(nowMs)
+    else socket.write('', (error) => error ?? this.#pass(performance.now()))
   }
 
-  #fail(outcome: Outcome, status: number, extra: Readonly<Record<string, string>> = {}): void {
-    if (!this.#end(outcome)) return
-    const response = this.#response
-    if (!response.headersSent) {
-      const headers = { connection: 'close', 'content-length': '0', ...extra }
-      response.writeHead(status, STATUS_CODES[status], headers).end()
-      return
+  onAppGone(): void {
+    const { meter } = this.#options.backend
+    this.#isComplete ||= this.#status === 101
+    if (this.#isComplete) this.onAppRead()
+    else if (this.#sentMs === null) this.#end('unsent')
+    else {
+      if (this.#status === 0) meter.dropped(this.#isSent, this.#waitedMs)
+      else meter.truncated(this.#status)
+      this.#fail(502)
     }
-    // An HTTP/1.0 client would take a normal close for the end of a complete body.
-    if (!this.#isHttp11) response.socket?.resetAndDestroy()
-    response.destroy()
+  }
+
+  #onResponse(head: Head): boolean {
+    const request = this.#request
+    const { method, isHttp11 } = request.head
+    const fields = new Fields(head)
+    if (fields.isAmbiguous) {
+      this.onAppGone()
+      return false
+    }
+    this.#onAnswered(head.status)
+    const hasBody = hasResponseBody(method, head.status)
+    if (hasBody && fields.length === null) {
+      this.#isChunked = isHttp11 && !request.isUpgrade
+      this.#endsWithClose = !this.#isChunked
+      request.keepAlive &&= this.#isChunked
+    }
+    this.#contentType = fields.contentType
+    this.#canReuse =
+      !request.isUpgrade && keepsConnection(method, head) && !shortKeepAlive.test(fields.keepAlive)
+    this.#output.addText(responseHead(head, fields, this.#isChunked, request.keepAlive))
+    return hasBody
+  }
+
+  #onAnswered(status: number): void {
+    this.#status = status
+    this.#options.backend.meter.answered(status, this.#waitedMs)
+  }
+
+  #releaseApp(nowMs: number): void {
+    const { backend, port } = this.#options
+    const app = this.#app
+    this.#app = null
+    app?.detach()
+    const isClean = this.#canReuse && this.#isSent && app?.socket.writableLength === 0
+    if (isClean && app.isReusable) backend.release(port, app, nowMs)
+    else app?.close()
+    this.#client.updateReading()
+  }
+
+  #pass(nowMs: number): void {
+    if (this.#end('passed')) this.#client.finish(nowMs)
+  }
+
+  #fail(status: number, lines = ''): void {
+    if (!this.#end('lost')) return
+    // Without framing, the client would take a normal close for the end of a complete body.
+    if (this.hasResponded) this.#client.abort(this.#endsWithClose ? 'reset' : 'close')
+    else this.#client.reject(status, lines)
   }
 
   #end(outcome: Outcome): boolean {
-    if (this.#ended) return false
-    this.#ended = true
-    this.#response.off('close', this.#onClose)
-    this.#upstream?.destroy()
+    if (this.#isEnded) return false
+    this.#isEnded = true
+    this.#client.listener = null
+    this.#app?.detach()
+    this.#app?.close()
+    this.#app = null
     this.#options.onEnd(outcome)
     return true
   }
-}
-
-/** Streams a body and its trailers. The head goes out alone only if no body arrived with it. */
-function forwardBody(from: IncomingMessage, to: OutgoingMessage): void {
-  from.on('end', () => {
-    if (from.rawTrailers.length > 0) to.addTrailers(pairsOf(from.rawTrailers))
-  })
-  from.pipe(to)
-  setImmediate(() => {
-    if (from.complete || from.readableDidRead || to.destroyed) return
-    // Unlike `flushHeaders`, an empty write does not re-encode header bytes as UTF-8.
-    to.write(empty)
-  })
 }

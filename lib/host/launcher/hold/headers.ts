@@ -1,73 +1,136 @@
-import type { IncomingMessage } from 'node:http'
-import { isIPv6 } from 'node:net'
+/** Rewrites message heads. Headers keep their order and spelling. */
+import { isIPv6, type Socket } from 'node:net'
+import type { Head } from '../http/message-parser.ts'
 
-/** Header rewriting. Lists alternate names and values, and keep their order and spelling. */
+export const clientIdleMs = 75_000
 
-const hopByHop = ['connection', 'keep-alive', 'proxy-connection', 'upgrade', 'expect', 'te']
-const droppedFromRequest = new Set([...hopByHop, 'x-forwarded-for'])
-const droppedFromUpgrade = new Set(['expect', 'x-forwarded-for'])
-const droppedFromChunked = new Set(hopByHop)
-const droppedFromUnchunked = new Set([...hopByHop, 'transfer-encoding', 'trailer'])
-/** For every other method Node sends a chunked body unless it is given a length. */
+const keepAliveLines = `Connection: keep-alive\r\nKeep-Alive: timeout=${clientIdleMs / 1_000}\r\n`
+/** Some servers require a length with every other method. */
 const bodilessMethods = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
+const endsInChunked = /(?:^|,)[ \t]*chunked$/i
 
-/** The headers that the app receives, always as HTTP/1.1. */
-export function requestHeaders(request: IncomingMessage, kind: 'plain' | 'upgrade'): string[] {
-  const { headers, rawHeaders, socket, method = 'GET' } = request
-  const list = without(rawHeaders, kind === 'plain' ? droppedFromRequest : droppedFromUpgrade)
-  if (headers.host === undefined) {
-    const host = socket.localAddress ?? 'localhost'
-    list.push('Host', `${isIPv6(host) ? `[${host}]` : host}:${socket.localPort}`)
+/** The headers of a message, sorted by how the proxy treats them. */
+export class Fields {
+  /** The lines that are always forwarded. */
+  lines = ''
+  /** The lines that apply to one connection only. */
+  hopLines = ''
+  /** The lines that are valid only with a chunked body. */
+  chunkLines = ''
+  length: string | null = null
+  /** The last `Transfer-Encoding`. */
+  encoding: string | null = null
+  expect: string | null = null
+  /** The addresses in `X-Forwarded-For`, each followed by a comma. */
+  forwardedFor = ''
+  contentType = ''
+  keepAlive = ''
+  hasHost = false
+
+  constructor({ headers, status }: Head) {
+    for (let index = 0; index < headers.length; index += 2) {
+      this.#add(headers[index] ?? '', headers[index + 1] ?? '', status === 0)
+    }
   }
-  if (!hasBody(request) && !bodilessMethods.has(method)) list.push('Content-Length', '0')
-  const chain = headers['x-forwarded-for']
-  const client = socket.remoteAddress ?? 'unknown'
-  list.push('X-Forwarded-For', chain === undefined ? client : `${String(chain)}, ${client}`)
-  if (kind === 'plain') list.push('Connection', 'keep-alive')
-  return list
-}
 
-/** The headers that the client receives. */
-export function responseHeaders(response: IncomingMessage, allowChunked: boolean): string[] {
-  const keepsChunks = allowChunked && isChunked(response)
-  return without(response.rawHeaders, keepsChunks ? droppedFromChunked : droppedFromUnchunked)
-}
-
-export function isChunked({ headers }: IncomingMessage): boolean {
-  return headers['transfer-encoding'] !== undefined
-}
-
-export function hasBody(request: IncomingMessage): boolean {
-  return isChunked(request) || request.headers['content-length'] !== undefined
-}
-
-/** `names` are in lower case. */
-export function without(list: readonly string[], names: ReadonlySet<string>): string[] {
-  const kept: string[] = []
-  for (let index = 0; index < list.length; index += 2) {
-    const name = list[index] ?? ''
-    if (!names.has(name.toLowerCase())) kept.push(name, list[index + 1] ?? '')
+  get isChunked(): boolean {
+    return this.encoding !== null && endsInChunked.test(this.encoding)
   }
-  return kept
+
+  /** Whether two recipients could disagree about where the body ends. */
+  get isAmbiguous(): boolean {
+    return this.encoding !== null && this.length !== null
+  }
+
+  #add(name: string, value: string, isRequest: boolean): void {
+    const line = `${name}: ${value}\r\n`
+    switch (name.toLowerCase()) {
+      case 'host':
+        this.hasHost = true
+        break
+      case 'content-length':
+        this.length = value
+        break
+      case 'content-type':
+        this.contentType = value
+        break
+      case 'keep-alive':
+        this.keepAlive = value
+        this.hopLines += line
+        return
+      case 'connection':
+      case 'proxy-connection':
+      case 'upgrade':
+      case 'te':
+        this.hopLines += line
+        return
+      case 'transfer-encoding':
+        this.encoding = value
+        this.chunkLines += line
+        return
+      case 'trailer':
+        this.chunkLines += line
+        return
+      case 'expect':
+        this.expect = value
+        return
+      case 'x-forwarded-for':
+        if (!isRequest) break
+        this.forwardedFor += `${value}, `
+        return
+      default:
+    }
+    this.lines += line
+  }
 }
 
-export function pairsOf(list: readonly string[]): [string, string][] {
-  return list.flatMap((name, index) => (index % 2 === 0 ? [[name, list[index + 1] ?? '']] : []))
+/** The status with which to reject a request that llhttp accepts; null if it can be forwarded. */
+export function rejectionOf({ method, url, isHttp11 }: Head, fields: Fields): number | null {
+  if (method === 'CONNECT') return 405
+  if (method === '' || /[^!-\u00ff]/.test(url) || (isHttp11 && !fields.hasHost)) return 400
+  if (fields.isAmbiguous || (fields.chunkLines !== '' && !fields.isChunked)) return 400
+  return isHttp11 && fields.expect !== null && !/\b100-continue\b/i.test(fields.expect) ? 417 : null
 }
 
-export function encodeHead(startLine: string, list: readonly string[]): Buffer {
-  const lines = pairsOf(list).map(([name, value]) => `${name}: ${value}`)
-  return Buffer.from([startLine, ...lines, '', ''].join('\r\n'), 'latin1')
-}
-
-export function statusLine(
-  response: Pick<IncomingMessage, 'statusCode' | 'statusMessage'>
+/** The head that the app receives, always as HTTP/1.1. */
+export function requestHead(
+  head: Head,
+  fields: Fields,
+  client: Socket,
+  isUpgrade: boolean
 ): string {
-  return `HTTP/1.1 ${response.statusCode} ${response.statusMessage}`
+  let text = `${head.method} ${head.url} HTTP/1.1\r\n${fields.lines}${fields.chunkLines}`
+  if (!fields.hasHost) {
+    const host = client.localAddress ?? 'localhost'
+    text += `Host: ${isIPv6(host) ? `[${host}]` : host}:${client.localPort}\r\n`
+  }
+  const hasBody = fields.length !== null || fields.encoding !== null
+  if (!hasBody && !bodilessMethods.has(head.method)) text += 'Content-Length: 0\r\n'
+  text += `X-Forwarded-For: ${fields.forwardedFor}${client.remoteAddress ?? 'unknown'}\r\n`
+  return text + (isUpgrade ? `${fields.hopLines}\r\n` : 'Connection: keep-alive\r\n\r\n')
 }
 
-/** Approximate memory use of a request's head, in bytes. */
-export function headSize(request: IncomingMessage): number {
-  const headers = request.rawHeaders.reduce((sum, text) => sum + text.length + 4, 0)
-  return headers + (request.url?.length ?? 0)
+/** The head of a final response as the client receives it. */
+export function responseHead(
+  head: Head,
+  fields: Fields,
+  isChunked: boolean,
+  keepAlive: boolean
+): string {
+  let text = `HTTP/1.1 ${head.status} ${head.reason}\r\n${fields.lines}`
+  if (isChunked)
+    text += fields.chunkLines + (fields.isChunked ? '' : 'Transfer-Encoding: chunked\r\n')
+  return `${text}${keepAlive ? keepAliveLines : 'Connection: close\r\n'}\r\n`
+}
+
+/** A 1xx response with all its headers. */
+export function interimHead({ status, reason, headers }: Head): string {
+  return `HTTP/1.1 ${status} ${reason}\r\n${encodeFields(headers)}\r\n`
+}
+
+export function encodeFields(list: readonly string[]): string {
+  let text = ''
+  for (let index = 0; index < list.length; index += 2)
+    text += `${list[index]}: ${list[index + 1]}\r\n`
+  return text
 }

@@ -1,5 +1,6 @@
 import { isRaw } from '../raw-socket.ts'
-import { HoldProxy } from './proxy.ts'
+import type { Split } from '../split.ts'
+import { HoldProxy, type Upstream } from './proxy.ts'
 
 /**
  * Entry point of the proxy process for `proxy: hold`. It receives listening sockets from the
@@ -30,6 +31,10 @@ process.on('message', (message: unknown, socket: unknown) => {
     case 'flow':
       proxy.flow({ key: String(key), ports: portsOf(ports) })
       break
+    case 'split':
+      // Messages from the launcher are trusted.
+      proxy.split(fields['split'] as Split<Upstream> | null)
+      break
     case 'drain':
       void drain(fields)
       break
@@ -55,9 +60,10 @@ async function hold(settleMs: number, id: number): Promise<void> {
 function reportCounts(): void {
   const { counts } = proxy
   const text = JSON.stringify(counts)
-  if (text === lastReported) return
+  const requests = proxy.takeRequests()
+  if (text === lastReported && requests.length === 0) return
   lastReported = text
-  process.send?.({ counts })
+  process.send?.({ counts, requests })
 }
 
 function portsOf(value: unknown): Readonly<Record<string, number>> {

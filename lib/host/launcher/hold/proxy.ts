@@ -1,12 +1,14 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { Server as NetServer } from 'node:net'
+import { createServer, type Server } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { busyCloseMs, drainLeftMs } from '../stall-limits.ts'
-import { Backend, type Outcome, type Transfer, type TransferOptions } from './backend.ts'
+import type { RequestCounts } from '../../../records/measurement.ts'
+import { RequestMeter } from '../http/request-meter.ts'
+import { pickSide, type Split } from '../split.ts'
+import { Backend, type Outcome } from './backend.ts'
+import { ClientConnection } from './client-connection.ts'
 import { Exchange } from './exchange.ts'
-import { encodeHead, headSize, isChunked, without } from './headers.ts'
-import { rejectUpgrade, Tunnel } from './tunnel.ts'
+import type { Request } from './request.ts'
 
 /** Queue limits. A request beyond them is rejected and counts as lost. */
 export interface HoldBounds {
@@ -37,9 +39,8 @@ export interface HoldCounts {
 /** A request that has not been sent to the app yet. */
 interface Entry {
   readonly name: string
-  readonly request: IncomingMessage
-  /** Null for an upgrade request. */
-  readonly response: ServerResponse | null
+  readonly request: Request
+  readonly client: ClientConnection
   readonly sinceMs: number
 }
 
@@ -48,11 +49,9 @@ interface QueuedEntry extends Entry {
   timer: NodeJS.Timeout
 }
 
-const clientIdleMs = 75_000
 const retryMs = 20
 /** Up to this much time spent waiting for a drain does not count against `HoldBounds.ms`. */
 const drainCreditMs = 30_000
-const bodyBytesMax = 65_536
 
 /**
  * An HTTP/1.1 proxy that queues requests while no process serves. A request that was even partly
@@ -62,6 +61,8 @@ export class HoldProxy {
   #bounds: HoldBounds
   readonly #servers = new Map<string, Server>()
   readonly #backends = new Map<string, Backend>()
+  readonly #meters = new Map<string, RequestMeter>()
+  #split: Split<Backend> | null = null
   #queue: QueuedEntry[] = []
   #queuedBytes = 0
   #active: Backend | null = null
@@ -82,22 +83,25 @@ export class HoldProxy {
     return { ...this.#counts }
   }
 
+  /** The requests since the previous call, by process key. */
+  takeRequests(): [string, RequestCounts][] {
+    const taken: [string, RequestCounts][] = []
+    for (const [key, meter] of this.#meters) {
+      if (meter.isEmpty) continue
+      taken.push([key, meter.counts])
+      meter.clear()
+    }
+    return taken
+  }
+
   /** Creates the server for `name`; the caller makes it listen. */
   serve(name: string): Server {
-    const server = createServer({ keepAliveTimeout: clientIdleMs, requestTimeout: 0 })
-    server.on('request', (request, response) => {
-      // Another listener has the address now: make the client reconnect.
-      if (!this.#servers.has(name)) response.shouldKeepAlive = false
-      this.#send({ name, request, response, sinceMs: performance.now() })
-    })
-    server.on('upgrade', (request, socket, head) => {
-      socket.unshift(head)
-      if (isChunked(request)) {
-        ignoreUpgrade(server, request)
-        return
-      }
-      socket.on('error', () => socket.destroy())
-      this.#send({ name, request, response: null, sinceMs: performance.now() })
+    const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+      const client: ClientConnection = new ClientConnection(socket, (request) => {
+        // Another listener has the address now: make the client reconnect.
+        if (!this.#servers.has(name)) request.keepAlive = false
+        this.#send({ name, request, client, sinceMs: performance.now() })
+      })
     })
     this.close(name)
     this.#servers.set(name, server)
@@ -106,33 +110,38 @@ export class HoldProxy {
 
   /** Stops accepting for `name`; existing connections stay open. */
   close(name: string): void {
-    const server = this.#servers.get(name)
+    this.#servers.get(name)?.close()
     this.#servers.delete(name)
-    if (server !== undefined) stopAccepting(server)
   }
 
   /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
   async hold(settleMs: number): Promise<void> {
-    const backend = this.#active
+    const wasFlowing = this.#active !== null
     this.#active = null
-    if (backend === null) return
+    if (!wasFlowing) return
     const until = performance.now() + settleMs
-    const isBusy = (): boolean => [...backend.transfers].some((pending) => !pending.isLongLived)
+    const isBusy = (): boolean => [...this.#backends.values()].some((backend) => backend.isBusy)
     while (isBusy() && performance.now() < until) await sleep(2)
   }
 
   /** Sends waiting and new requests to this process. Requests in flight stay where they are. */
-  flow({ key, ports }: Upstream): void {
-    const known = this.#backends.get(key)
-    const isSame = known !== undefined && isDeepStrictEqual(known.ports, ports)
-    this.#active = isSame ? known : new Backend(ports)
-    this.#backends.set(key, this.#active)
+  flow(upstream: Upstream): void {
+    this.#active = this.#backendOf(upstream)
     const queue = this.#queue
     this.#queue = []
     this.#queuedBytes = 0
     for (const waiting of queue) {
       clearTimeout(waiting.timer)
       this.#send(waiting)
+    }
+  }
+
+  /** While requests flow, divides them between two processes. */
+  split(split: Split<Upstream> | null): void {
+    this.#split = split && {
+      ...split,
+      chosen: this.#backendOf(split.chosen),
+      other: this.#backendOf(split.other)
     }
   }
 
@@ -157,8 +166,20 @@ export class HoldProxy {
     return backend.lost - lostBefore
   }
 
+  #backendOf({ key, ports }: Upstream): Backend {
+    const known = this.#backends.get(key)
+    if (known !== undefined && isDeepStrictEqual(known.ports, ports)) return known
+    const meter = this.#meters.get(key) ?? new RequestMeter()
+    const backend = new Backend(ports, meter)
+    this.#meters.set(key, meter)
+    this.#backends.set(key, backend)
+    return backend
+  }
+
   #send(entry: Entry): void {
-    const backend = this.#active
+    if (entry.client.isClosed) return
+    const split = this.#active === null ? null : this.#split
+    const backend = split === null ? this.#active : pickSide(split, entry.request.origin)
     const port = backend?.ports[entry.name]
     if (backend === null) this.#enqueue(entry)
     else if (port === undefined) this.#reject(entry)
@@ -167,7 +188,7 @@ export class HoldProxy {
         backend.transfers.delete(transfer)
         this.#ended(entry, backend, outcome)
       }
-      const transfer = createTransfer(entry, { backend, port, onEnd })
+      const transfer = new Exchange(entry.request, entry.client, { backend, port, onEnd })
       backend.transfers.add(transfer)
       transfer.start()
     }
@@ -184,16 +205,14 @@ export class HoldProxy {
     }
   }
 
-  #reject({ request, response }: Entry): void {
+  #reject({ client }: Entry): void {
     this.#counts.turnedAway++
     this.#counts.lost++
-    const headers = { 'retry-after': '1', connection: 'close', 'content-length': '0' }
-    if (response === null) rejectUpgrade(request.socket, 503)
-    else if (!response.destroyed) response.writeHead(503, headers).end()
+    client.reject(503, 'retry-after: 1\r\n')
   }
 
   #enqueue(entry: Entry): QueuedEntry | null {
-    const bytes = queuedSize(entry.request)
+    const bytes = entry.request.queuedSize
     const isFull = this.#queue.length >= this.#bounds.requests
     const leftMs = this.#waitLeftMs(entry)
     if (isFull || this.#queuedBytes + bytes > this.#bounds.bytes || leftMs <= 0) {
@@ -232,26 +251,4 @@ export class HoldProxy {
     this.#queuedBytes -= waiting.bytes
     return true
   }
-}
-
-function createTransfer({ request, response }: Entry, options: TransferOptions): Transfer {
-  return response === null ? new Tunnel(request, options) : new Exchange(request, response, options)
-}
-
-function queuedSize(request: IncomingMessage): number {
-  const body = isChunked(request) ? Infinity : Number(request.headers['content-length'] ?? 0)
-  return headSize(request) + Math.min(body, bodyBytesMax)
-}
-
-/** Parses a request again without `Upgrade`: only then does Node find the end of a chunked body. */
-function ignoreUpgrade(server: Server, request: IncomingMessage): void {
-  const { method, url, httpVersion, rawHeaders, socket } = request
-  const headers = without(rawHeaders, new Set(['upgrade']))
-  socket.unshift(encodeHead(`${method} ${url} HTTP/${httpVersion}`, headers))
-  server.emit('connection', socket)
-}
-
-/** Not `http.Server.close`, which ends idle connections between two requests. */
-function stopAccepting(server: Server): void {
-  NetServer.prototype.close.call(server)
 }

@@ -5,7 +5,9 @@ import { removePidFile, writePidFile } from '../pid-files.ts'
 import { isSystemError } from '../../system/system-errors.ts'
 import type { RawSocket } from '../raw-socket.ts'
 import type { DrainLimits } from '../stall-limits.ts'
-import type { HoldCounts } from './proxy.ts'
+import type { RequestCounts } from '../../../records/measurement.ts'
+import type { Split } from '../split.ts'
+import type { HoldCounts, Upstream } from './proxy.ts'
 
 const script = join(import.meta.dirname, 'main.js')
 const restartMs = 200
@@ -15,10 +17,12 @@ const zeroCounts: HoldCounts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 /** Supervises the hold proxy process (slot `p`) and tells it where to route. */
 export class HoldSupervisor {
   readonly #pids: string
+  readonly #onRequests: (key: string, counts: RequestCounts) => void
   readonly #drains = new Map<number, (lost: number) => void>()
   readonly #sockets = new Map<string, () => RawSocket | undefined>()
   #child: ChildProcess | null = null
-  #flow: { readonly key: string; readonly ports: Readonly<Record<string, number>> } | null = null
+  #flow: Upstream | null = null
+  #split: Split<Upstream> | null = null
   #waitMs: number | null = null
   #lastId = 0
   /** Totals of earlier proxy processes. */
@@ -26,7 +30,9 @@ export class HoldSupervisor {
   #counts: HoldCounts = zeroCounts
   #stopped = false
 
-  constructor(pids: string) {
+  /** `onRequests` receives the requests of a process since the previous call. */
+  constructor(pids: string, onRequests: (key: string, counts: RequestCounts) => void) {
+    this.#onRequests = onRequests
     this.#pids = pids
   }
 
@@ -61,9 +67,14 @@ export class HoldSupervisor {
     this.#child?.send({ do: 'wait', ms })
   }
 
-  flow(key: string, ports: Readonly<Record<string, number>>): void {
-    this.#flow = { key, ports }
-    this.#child?.send({ do: 'flow', key, ports })
+  flow(upstream: Upstream): void {
+    this.#flow = upstream
+    this.#child?.send({ do: 'flow', ...upstream })
+  }
+
+  split(split: Split<Upstream> | null): void {
+    this.#split = split
+    this.#child?.send({ do: 'split', split })
   }
 
   /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
@@ -114,6 +125,7 @@ export class HoldSupervisor {
     for (const [name, socket] of this.#sockets) this.#sendSocket(name, socket)
     if (this.#waitMs !== null) child.send({ do: 'wait', ms: this.#waitMs })
     if (this.#flow !== null) child.send({ do: 'flow', ...this.#flow })
+    if (this.#split !== null) child.send({ do: 'split', split: this.#split })
   }
 
   #sendSocket(name: string, socket: () => RawSocket | undefined): void {
@@ -128,6 +140,8 @@ export class HoldSupervisor {
     const counts = fields.get('counts')
     // Messages from the proxy process are trusted.
     if (counts !== undefined) this.#counts = counts as HoldCounts
+    const requests = (fields.get('requests') ?? []) as [string, RequestCounts][]
+    for (const [key, added] of requests) this.#onRequests(key, added)
     const id = fields.get('drained')
     if (typeof id !== 'number') return
     this.#drains.get(id)?.(Number(fields.get('lost')))

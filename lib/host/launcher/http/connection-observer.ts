@@ -52,7 +52,7 @@ export class ConnectionObserver {
       parserOptions
     )
     // HTTP continues after an upgrade request if the app declines it.
-    for (let rest = bytes; ; ) {
+    for (let rest = bytes; ;) {
       const consumed = this.#requests.parse(rest)
       if (consumed === rest.length) return
       if (typeof consumed !== 'number') break
@@ -136,7 +136,7 @@ export class ConnectionObserver {
   }
 
   #onResponse(head: Head): boolean {
- const { status } = head
+    const { status } = head
     if (status < 200 && status !== 101) return false
     const request = this.#pending.shift()
     if (request === undefined) {

@@ -18,6 +18,10 @@ export class RequestMeter {
     return { ...this.#counts, latency: [...this.#counts.latency] }
   }
 
+  get isEmpty(): boolean {
+    return this.#counts.requests + this.#counts.resets + this.#counts.aborted === 0
+  }
+
   /** Increases whenever the counts return to zero. */
   get generation(): number {
     return this.#generation

@@ -11,6 +11,7 @@ import {
 import { waitOf } from '../../../../lib/host/launcher/requests.ts'
 import { startLoad } from '../../../support/host/http-load.ts'
 import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { listen, until } from '../../../support/host/proxies.ts'
 import { reservePort } from '../../../support/ports.ts'
 
 function portOf(server: net.Server): number {
@@ -31,15 +32,9 @@ async function startApp(t: TestContext, listener: RequestListener): Promise<numb
 async function startProxy(
   t: TestContext,
   bounds: HoldBounds = defaultHoldBounds
-): Promise<{ proxy: HoldProxy; port: number; server: net.Server }> {
+): Promise<{ proxy: HoldProxy; port: number }> {
   const instance = new HoldProxy(bounds)
-  const server = instance.serve('http').listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  t.teardown(() => {
-    server.closeAllConnections()
-    server.close()
-  })
-  return { proxy: instance, port: portOf(server), server }
+  return { proxy: instance, port: await listen(t, instance.serve('http')) }
 }
 
 interface Answer {
@@ -142,10 +137,10 @@ test('a request sent to a process that dies is not retried', async (t) => {
 test('a request whose connect failed is retried on the next process', async (t) => {
   const closedPort = await reservePort()
   const next = await startApp(t, (_, response) => response.end('next'))
-  const { proxy: holdProxy, port, server } = await startProxy(t)
+  const { proxy: holdProxy, port } = await startProxy(t)
   holdProxy.flow({ key: 'a', ports: { http: closedPort } })
   const asked = send(port)
-  await once(server, 'request')
+  await until(() => holdProxy.counts.held > 0)
   holdProxy.flow({ key: 'b', ports: { http: next } })
   t.is((await asked).body, 'next')
   t.is(holdProxy.counts.lost, 0)

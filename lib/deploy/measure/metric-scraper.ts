@@ -1,0 +1,101 @@
+import type { Clock, Log } from '../../base/ports.ts'
+import { inBackground } from '../../base/resource.ts'
+import type { LauncherView } from '../../host/launcher/types.ts'
+import type { MetricsEndpoint } from '../../records/ota-json/types.ts'
+import { isPresent, readingOf, scrape, type Scraped } from '../../records/prometheus-text.ts'
+import { toLoopback } from '../app/app-process.ts'
+import type { MetricListener } from '../app/process-executor.ts'
+import type { RunSpec } from '../app/runspec-format.ts'
+import { fetchMetrics } from './fetch-metrics.ts'
+
+interface ScraperOptions {
+  readonly slot: 'a' | 'b'
+  readonly pid: number
+  readonly endpoint: MetricsEndpoint
+  readonly listen: RunSpec['listen']
+  readonly view: () => Promise<LauncherView | null>
+  readonly onMetric: MetricListener
+}
+
+/** Turns the Prometheus endpoint of one process into readings, until the process exits. */
+export class MetricScraper {
+  readonly pid: number
+  readonly #clock: Clock
+  readonly #log: Log
+  readonly #options: ScraperOptions
+  readonly #previous = new Map<string, Scraped>()
+  #problem: string | null = null
+  #cancel: () => void = () => undefined
+  #isStopped = false
+
+  constructor(clock: Clock, log: Log, options: ScraperOptions) {
+    this.pid = options.pid
+    this.#clock = clock
+    this.#log = log
+    this.#options = options
+    this.#schedule()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancel()
+  }
+
+  #schedule(): void {
+    if (this.#isStopped) return
+    this.#cancel = this.#clock.after(this.#options.endpoint.intervalMs, () => {
+      this.#poll().then(() => this.#schedule(), inBackground)
+    })
+  }
+
+  async #poll(): Promise<void> {
+    const { slot, endpoint, listen } = this.#options
+    const view = await this.#options.view()
+    if (view === null) return
+    const running = view.slots[slot]
+    const entry = listen.find(({ name }) => name === endpoint.listen)
+    if (running?.pid !== this.pid || running.status !== 'up' || entry === undefined) {
+      this.stop()
+      return
+    }
+    const port = running.ports[entry.name]
+    if (!isAttributable(view, slot, port !== undefined)) {
+      this.#previous.clear()
+      return
+    }
+    const shared = view.listens[entry.name] ?? entry.address
+    const address = port === undefined ? toLoopback(shared) : `127.0.0.1:${port}`
+    const { release } = running
+    const problem = await fetchMetrics(address, endpoint.path, entry.proxyProtocol).then(
+      (page) => this.#record(release, page),
+      (error: Error) => error.message
+    )
+    if (problem !== null && problem !== this.#problem && !this.#isStopped) {
+      this.#log('metrics-not-read', { slot, message: `GET ${address}${endpoint.path}: ${problem}` })
+    }
+    this.#problem = problem
+  }
+
+  /** Returns a description of the metrics that the page lacks, or null. */
+  #record(release: string, page: string): string | null {
+    if (this.#isStopped) return null
+    const lines = page.split('\n')
+    const missing: string[] = []
+    for (const metric of this.#options.endpoint.read) {
+      const { name } = metric
+      const scraped = scrape(lines, metric, this.#clock.steadyMs())
+      const value = readingOf(metric, scraped, this.#previous.get(name))
+      if (value !== null) this.#options.onMetric({ release, name, value })
+      if (isPresent(scraped)) this.#previous.set(name, scraped)
+      else missing.push(name)
+    }
+    return missing.length === 0 ? null : `no series for ${missing.join(', ')}`
+  }
+}
+
+/** Beside another version, a process must receive traffic and be the only one on its port. */
+function isAttributable(view: LauncherView, slot: 'a' | 'b', hasOwnPort: boolean): boolean {
+  const other = view.slots[slot === 'a' ? 'b' : 'a']
+  if ((other?.pid ?? null) === null) return true
+  return hasOwnPort && (view.routed === slot || (view.split ?? null) !== null)
+}

@@ -1,0 +1,104 @@
+import { maxHeaderSize } from 'node:http'
+import { connect, type Socket } from 'node:net'
+import { MessageParser, type Head, type MessageHandler } from '../http/message-parser.ts'
+
+/** The exchange that uses a connection to the app. */
+export interface AppListener {
+  /** The connection is established or has drained. */
+  onAppWritable(): void
+  onHead(head: Head): boolean
+  onBody(bytes: Buffer): void
+  onEnd(trailers: readonly string[]): void
+  /** Everything from one read has been delivered. */
+  onAppRead(): void
+  /** The connection ended, or its bytes are not valid HTTP. */
+  onAppGone(): void
+}
+
+const parserOptions = { headBytesMax: maxHeaderSize, isLenient: false }
+/** Shared by all connections: each read is parsed or copied before the next. */
+const readBuffer = Buffer.allocUnsafe(65_536)
+
+/** A connection to the app that carries one request at a time. */
+export class AppConnection implements MessageHandler {
+  readonly socket: Socket
+  isConnected = false
+  idleSinceMs = 0
+  readonly #parser: MessageParser
+  #listener: AppListener | null = null
+  #state: 'idle' | 'waiting' | 'body' | 'tunnel' | 'closed' = 'idle'
+
+  constructor(port: number) {
+    this.#parser = new MessageParser('RESPONSE', this, parserOptions)
+    const callback = (length: number): boolean => {
+      this.#onData(readBuffer.subarray(0, length))
+      return true
+    }
+    const onread = { buffer: readBuffer, callback }
+    this.socket = connect({ host: '127.0.0.1', port, noDelay: true, onread })
+    this.socket.on('connect', () => {
+      this.isConnected = true
+      this.#listener?.onAppWritable()
+    })
+    this.socket.on('drain', () => this.#listener?.onAppWritable())
+    this.socket.on('error', () => this.#onGone())
+    this.socket.on('end', () => {
+      this.#parser.finish()
+      this.#onGone()
+    })
+  }
+
+  /** Open, with nothing received beyond its last response. */
+  get isReusable(): boolean {
+    return this.#state === 'idle'
+  }
+
+  attach(listener: AppListener): void {
+    this.#listener = listener
+    this.#state = 'waiting'
+  }
+
+  detach(): void {
+    this.#listener = null
+  }
+
+  close(): void {
+    this.#state = 'closed'
+    this.#parser.close()
+    this.socket.destroy()
+  }
+
+  onBegin(): void {
+    // A response that nobody asked for must not reach the next client.
+    if (this.#state !== 'waiting') this.close()
+  }
+
+  onHead(head: Head): boolean {
+    if (head.status >= 200) this.#state = 'body'
+    else if (head.status === 101) this.#state = 'tunnel'
+    return this.#listener?.onHead(head) ?? false
+  }
+
+  onBody(bytes: Buffer): void {
+    this.#listener?.onBody(bytes)
+  }
+
+  onEnd(trailers: readonly string[]): void {
+    if (this.#state !== 'body') return
+    this.#state = 'idle'
+    this.#listener?.onEnd(trailers)
+  }
+
+  #onData(bytes: Buffer): void {
+    const consumed = this.#state === 'tunnel' ? 0 : this.#parser.parse(bytes)
+    if (this.#state === 'tunnel' && typeof consumed === 'number') {
+      this.onBody(Buffer.from(bytes.subarray(consumed)))
+    } else if (consumed !== bytes.length) this.#onGone()
+    this.#listener?.onAppRead()
+  }
+
+  #onGone(): void {
+    this.close()
+    this.#listener?.onAppGone()
+  }
+}

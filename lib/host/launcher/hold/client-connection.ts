@@ -1,0 +1,197 @@
+import { maxHeaderSize, STATUS_CODES } from 'node:http'
+import type { Socket } from 'node:net'
+import { MessageParser, type Head, type MessageHandler } from '../http/message-parser.ts'
+import { clientIdleMs, Fields, rejectionOf } from './headers.ts'
+import { bufferedBytesMax, Request } from './request.ts'
+
+/** The exchange that serves a connection's current request. */
+export interface ClientListener {
+  /** Whether the app reads more slowly than the client sends. */
+  readonly isCongested: boolean
+  /** Whether the client has received part of a final response. */
+  readonly hasResponded: boolean
+  /** The request's output has grown, or the client has ended an upgraded connection. */
+  onClientData(): void
+  onClientDrain(): void
+  onClientGone(): void
+}
+
+const parserOptions = { headBytesMax: maxHeaderSize, isLenient: false }
+/** Closing with unread input resets the connection, and the client could lose the response. */
+const lingerMs = 2_000
+
+/** Parses a client's requests and hands them out one at a time, in order. */
+export class ClientConnection implements MessageHandler {
+  readonly socket: Socket
+  listener: ClientListener | null = null
+  isClosed = false
+  readonly #onRequest: (request: Request) => void
+  readonly #parser: MessageParser
+  /** The request that is being served, and those pipelined behind it. */
+  #current: Request | null = null
+  readonly #pipelined: Request[] = []
+  /** The request whose body is arriving; null while the body of an answered one is discarded. */
+  #incoming: Request | null = null
+  /** The status to send once the requests before an invalid one are answered. */
+  #rejection: number | null = null
+  /** `upgrading`: keep further bytes until the app agrees; `done`: discard them. */
+  #input: 'http' | 'upgrading' | 'tunnel' | 'done' = 'http'
+  readonly #early: Buffer[] = []
+  #isPaused = false
+  #idleSinceMs = performance.now()
+  #timer: NodeJS.Timeout
+
+  constructor(socket: Socket, onRequest: (request: Request) => void) {
+    this.socket = socket
+    this.#onRequest = onRequest
+    this.#parser = new MessageParser('REQUEST', this, parserOptions)
+    this.#timer = setTimeout(() => this.#checkIdle(), clientIdleMs).unref()
+    socket.on('data', (bytes: Buffer) => this.#onData(bytes))
+    socket.on('drain', () => this.listener?.onClientDrain())
+    socket.on('error', () => socket.destroy())
+    socket.on('close', () => this.#stop())
+    socket.on('end', () => {
+      if (this.#input === 'tunnel' || this.#input === 'upgrading') this.listener?.onClientData()
+      else this.#close()
+    })
+  }
+
+  onHead(head: Head): boolean {
+    const fields = new Fields(head)
+    const rejection = rejectionOf(head, fields)
+    if (rejection === null) {
+      this.#incoming = new Request(head, fields, this.socket)
+      this.#pipelined.push(this.#incoming)
+    } else this.#onInvalid(rejection)
+    return true
+  }
+
+  onBody(bytes: Buffer): void {
+    this.#incoming?.output.addBody(bytes, this.#incoming.isChunked)
+  }
+
+  onEnd(trailers: readonly string[]): void {
+    const request = this.#incoming
+    if (request === null) return
+    this.#incoming = null
+    request.isComplete = true
+    if (request.isChunked) request.output.endChunks(trailers)
+    if (request.keepAlive) return
+    this.#input = request.isUpgrade ? 'upgrading' : 'done'
+    this.#parser.close()
+  }
+
+  /** From now on the client's bytes go to the current request's output unparsed. */
+  startTunnel(): void {
+    this.#input = 'tunnel'
+    this.#parser.close()
+    for (const bytes of this.#early.splice(0)) this.#current?.output.addBody(bytes, false)
+  }
+
+  /** The current response is complete: serves the next request or closes. */
+  finish(nowMs: number): void {
+    const request = this.#current
+    if (request?.keepAlive !== true) {
+      this.#close()
+      return
+    }
+    if (this.#incoming === request) this.#incoming = null
+    this.#current = null
+    this.#idleSinceMs = nowMs
+    this.#serveNext()
+    this.updateReading()
+  }
+
+  /** Answers with an empty error response and closes. `lines` are additional header lines. */
+  reject(status: number, lines = ''): void {
+    if (this.isClosed) return
+    const start = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`
+    this.socket.write(`${start}${lines}connection: close\r\ncontent-length: 0\r\n\r\n`)
+    this.#close()
+  }
+
+  /** Closes in the middle of a response. */
+  abort(how: 'close' | 'reset'): void {
+    this.#stop()
+    if (how === 'reset' && this.socket.writable) this.socket.resetAndDestroy()
+    else this.socket.destroy()
+  }
+
+  /** Reads only while there is room for more. */
+  updateReading(): void {
+    const isFull =
+      this.#pipelined.length + this.#early.length > 0 ||
+      (this.#current?.output.bodyBytes ?? 0) >= bufferedBytesMax ||
+      this.listener?.isCongested === true
+    const shouldPause = isFull && !this.isClosed
+    if (shouldPause === this.#isPaused) return
+    this.#isPaused = shouldPause
+    if (shouldPause) this.socket.pause()
+    else this.socket.resume()
+  }
+
+  #onData(bytes: Buffer): void {
+    let offset = 0
+    while (this.#input === 'http' && offset < bytes.length) {
+      const consumed = this.#parser.parse(offset === 0 ? bytes : bytes.subarray(offset))
+      if (typeof consumed === 'number') offset += consumed
+      else this.#onInvalid(consumed === 'too-large' ? 431 : 400)
+    }
+    if (this.#input === 'tunnel') this.#current?.output.addBody(Buffer.from(bytes), false)
+    else if (this.#input === 'upgrading' && offset < bytes.length) {
+      this.#early.push(Buffer.from(bytes.subarray(offset)))
+    }
+    if (this.#current === null) this.#serveNext()
+    else this.listener?.onClientData()
+    this.updateReading()
+  }
+
+  #onInvalid(status: number): void {
+    if (this.#input === 'done') return
+    this.#input = 'done'
+    this.#parser.close()
+    this.#rejection = status
+    if (this.#incoming === null) return
+    if (this.#incoming !== this.#current) this.#pipelined.pop()
+    else if (this.listener?.hasResponded === true) this.abort('reset')
+    else this.reject(status)
+  }
+
+  #serveNext(): void {
+    if (this.isClosed) return
+    const request = this.#pipelined.shift()
+    if (request === undefined) {
+      if (this.#rejection !== null) this.reject(this.#rejection)
+      return
+    }
+    this.#current = request
+    if (request.fields.expect !== null && request.head.isHttp11) {
+      this.socket.write('HTTP/1.1 100 Continue\r\n\r\n')
+    }
+    this.#onRequest(request)
+  }
+
+  #checkIdle(): void {
+    const idleMs = this.#current === null ? performance.now() - this.#idleSinceMs : 0
+    // A client may reuse the connection just before the announced timeout.
+    const leftMs = clientIdleMs + lingerMs - idleMs
+    if (leftMs <= 0) this.#close()
+    else this.#timer = setTimeout(() => this.#checkIdle(), leftMs).unref()
+  }
+
+  #close(): void {
+    if (this.isClosed) return
+    this.#stop()
+    this.socket.end()
+    this.updateReading()
+    this.#timer = setTimeout(() => this.socket.destroy(), lingerMs).unref()
+  }
+
+  #stop(): void {
+    clearTimeout(this.#timer)
+    this.isClosed = true
+    this.#input = 'done'
+    this.#parser.close()
+    this.listener?.onClientGone()
+  }
+}

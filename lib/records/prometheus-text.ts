@@ -1,0 +1,85 @@
+/** Reads selected series from the Prometheus and OpenMetrics text formats. */
+import type { ScrapedMetric, Selector } from './ota-json/types.ts'
+
+/** Values by label set. */
+type Samples = ReadonlyMap<string, number>
+
+/** What one scrape found for a metric. */
+export interface Scraped {
+  readonly atMs: number
+  readonly values: Samples
+  readonly per: Samples | null
+}
+
+const labelPattern = /^\s*(\w+)\s*(!?=)\s*"((?:[^"\\]|\\.)*)"\s*(?:,|(?=\}))/
+const lineMax = 16_384
+
+/** Parses the `name{label="value"}` at the start of `text`. Values stay escaped. */
+export function parseSeries(text: string): { series: Selector; rest: string } | null {
+  const [start = '', name, brace] = /^([A-Za-z_:][\w:]*)(\s*\{)?/.exec(text) ?? []
+  if (name === undefined) return null
+  const labels: Selector['labels'][number][] = []
+  let rest = text.slice(start.length)
+  if (brace === undefined) return { series: { name, labels }, rest }
+  for (let match = labelPattern.exec(rest); match !== null; match = labelPattern.exec(rest)) {
+    labels.push({ name: match[1] ?? '', isNegated: match[2] === '!=', value: match[3] ?? '' })
+    rest = rest.slice(match[0].length)
+  }
+  rest = rest.trimStart()
+  return rest.startsWith('}') ? { series: { name, labels }, rest: rest.slice(1) } : null
+}
+
+/** Skips malformed lines and values that are not finite. */
+export function scrape(lines: readonly string[], metric: ScrapedMetric, atMs: number): Scraped {
+  if ('gauge' in metric) return { atMs, values: select(lines, metric.gauge), per: null }
+  const per = metric.per === null ? null : select(lines, metric.per)
+  return { atMs, values: select(lines, metric.counter), per }
+}
+
+/** Many clients omit a counter until its first increase, so a ratio needs only its denominator. */
+export function isPresent({ values, per }: Scraped): boolean {
+  return (per ?? values).size > 0
+}
+
+/** The reading of a metric; null if it is absent, was reset, or its denominator did not change. */
+export function readingOf(metric: ScrapedMetric, now: Scraped, before?: Scraped): number | null {
+  if (!isPresent(now)) return null
+  if ('gauge' in metric) return [...now.values.values()].reduce((sum, value) => sum + value, 0)
+  if (before === undefined) return null
+  const per = now.per === null ? (now.atMs - before.atMs) / 1_000 : increase(now.per, before.per)
+  const value = increase(now.values, before.values) / per
+  return Number.isFinite(value) ? value : null
+}
+
+/** NaN if a series went down. */
+function increase(now: Samples, before: Samples | null): number {
+  let sum = 0
+  for (const [key, value] of now) {
+    const change = value - (before?.get(key) ?? 0)
+    sum += change < 0 ? Number.NaN : change
+  }
+  return sum
+}
+
+function select(lines: readonly string[], selector: Selector): Samples {
+  const samples = new Map<string, number>()
+  for (const line of lines) {
+    const text = line.trimStart()
+    const parsed =
+      text.startsWith(selector.name) && text.length <= lineMax ? parseSeries(text) : null
+    if (parsed === null || !matches(parsed.series, selector)) continue
+    const value = Number(/\S+/.exec(parsed.rest)?.[0])
+    const labels = parsed.series.labels.map((label) => `${label.name}="${label.value}"`)
+    if (Number.isFinite(value)) samples.set(labels.toSorted().join(), value)
+  }
+  return samples
+}
+
+function matches(series: Selector, selector: Selector): boolean {
+  if (series.name !== selector.name) return false
+  return selector.labels.every(({ name, value, isNegated }) => {
+    const actual = series.labels.find((label) => label.name === name)?.value ?? ''
+    const isEqual = value.endsWith('*') ? actual.startsWith(value.slice(0, -1)) : actual === value
+    return isEqual !== isNegated
+  })
+}
