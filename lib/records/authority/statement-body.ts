@@ -63,7 +63,15 @@ export function decodeBody({ network, type, body }: Statement): Body {
 }
 
 /** The policy extension tags that this version supports. */
-export const policyTags = { metrics: 1, stops: 2, strata: 3, ballot: 16, endorser: 17 } as const
+export const policyTags = {
+  metrics: 1,
+  stops: 2,
+  strata: 3,
+  requiredAnalysis: 4,
+  ballot: 16,
+  endorser: 17,
+  analysis: 132
+} as const
 
 /** The policy extensions that this version does not support. */
 export function unknownInPolicy(ext: readonly Ext[]): readonly Ext[] {

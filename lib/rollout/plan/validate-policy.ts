@@ -4,6 +4,7 @@ import { DAY, MINUTE, PPM, SECOND } from '../../base/units.ts'
 import { policyTags } from '../../records/authority/statement-body.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import type { Release } from '../../records/authority/release.ts'
+import { analysisTermsOf } from '../../records/authority/analysis-extension.ts'
 import { strataOf } from '../../records/authority/strata-extension.ts'
 import { findApprovalError } from '../approval/read-terms.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
@@ -77,6 +78,7 @@ function checkExtensions(policy: Policy): void {
   if (critical !== undefined) failUnsupported('ext', `tag ${critical.tag}`)
   if (metricsOf(policy) === null) fail('gate.metrics', 'the list cannot be read')
   if (stopsOf(policy) === null) fail('extraStop', 'the list cannot be read')
+  if (analysisTermsOf(policy.ext) === null) fail('analysis', 'the settings cannot be read')
   const strata = strataOf(policy.ext)
   if (strata === 'unreadable') fail('gate.strata', 'the list cannot be read')
   const unread = strata === 'none' ? undefined : strata.find((test) => parseSelector(test) === null)

@@ -1,0 +1,47 @@
+/**
+ * An e-process for the hypothesis "in every window, at most `limit` of the observations are bad".
+ * While that holds, the evidence reaches 1/α with probability at most α, however often it is read
+ * (Ville's inequality). Only this node uses the value, so floating point is sufficient.
+ */
+
+export interface Observation {
+  readonly bad: number
+  readonly total: number
+  /** The tolerated share of bad observations, between 0 and 1 exclusive. */
+  readonly limit: number
+}
+
+/** Half the prior weight is on a regression from the start, and half on later onsets. */
+export const initialEvidence = 0.5
+/** Half of the later onsets' weight falls within this many windows. */
+const onsetWindows = 90
+/**
+ * Failures come in bursts, so no window may multiply the evidence by more than e^1.5. Lowering a
+ * likelihood ratio keeps the test valid.
+ */
+const logRatioMax = 1.5
+/** Keeps the value finite, so that it can be stored as JSON. */
+const evidenceMax = 1e12
+
+/** Adds window number `index`, counted from 0. The alternative has `odds` times the limit's odds. */
+export function updateEvidence(
+  evidence: number,
+  { bad, total, limit }: Observation,
+  odds: number,
+  index: number
+): number {
+  if (total === 0) return evidence
+  const onset =
+    ((1 - initialEvidence) * onsetWindows) / ((onsetWindows + index) * (onsetWindows + index + 1))
+  const logRatio = bad * Math.log(odds) - total * Math.log1p(limit * (odds - 1))
+  return Math.min(evidenceMax, (evidence + onset) * Math.exp(Math.min(logRatioMax, logRatio)))
+}
+
+/** The one-sided 99 % quantile of the normal distribution. */
+export const z99 = 2.326
+
+/** The Wilson upper confidence bound of a share observed in `total` trials. */
+export function upperBound(share: number, total: number): number {
+  const k = z99 ** 2 / total
+  return Math.min(1, (share + k / 2 + Math.sqrt(k * share * (1 - share) + k ** 2 / 4)) / (1 + k))
+}
