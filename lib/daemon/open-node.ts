@@ -84,7 +84,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const params: ControlDeps['params'] = async (release, current) =>
     await previewParamsChange(disk, deployer.home, { release, running: current })
   const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
-  const callbacks = { machine: readDeployment, params, self, quit }
+  const callbacks = { machine: readDeployment, params, self, quit, traffic: deployer.traffic }
   const controlDeps = { clock, identity, authority, pool, store, wire, mirrors, ...callbacks }
   const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
@@ -146,10 +146,11 @@ function deployerDeps(
   deployer: Deployer
 ): Pick<
   NodeDeps,
-  'machine' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify'
+  'machine' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify' | 'traffic'
 > {
   return {
     machine: deployer,
+    traffic: deployer.traffic,
     responsibility: () => deployer.responsibility,
     isMemoryLow: async () => await deployer.isMemoryLow(),
     describeDiskShortfall: async (release) => await deployer.describeDiskShortfall(release),

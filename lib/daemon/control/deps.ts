@@ -4,6 +4,7 @@ import type { Pool } from '../../evidence/pool.ts'
 import type { MirrorSet } from '../../feed/mirror/mirror-set.ts'
 import type { ReleaseStore } from '../../feed/release-store.ts'
 import type { GossipNetwork } from '../../gossip/gossip-network.ts'
+import type { TrafficPort } from '../../records/measurement.ts'
 import type { Identity } from '../../replica/identity.ts'
 import type { DeploymentReleases, DeploymentView } from '../status/deployment.ts'
 import type { ParamsChange } from '../status/app-params.ts'
@@ -18,6 +19,7 @@ export interface ControlDeps {
   readonly store: Pick<ReleaseStore, 'feeds'>
   readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind'>
   readonly mirrors: Pick<MirrorSet, 'views'>
+  readonly traffic?: Pick<TrafficPort, 'read'>
   /** Reports the app's isolation, limits, shadow result and failures. */
   readonly machine: (names: DeploymentReleases) => Promise<DeploymentView>
   /** Stops launcher and daemon. With `keep`, leaves the app running and returns its pid. */

@@ -28,7 +28,17 @@ export function createControlHandlers(
       const failures = currentFailures(all, status)
       const behind = findNewerFleetRelease(deps)
       const self = await deps.self()
-      return { ...status, slot: ownSlot(deps), mirrors, behind, machine, self, failures }
+      const measurements = await deps.traffic?.read()
+      return {
+        ...status,
+        slot: ownSlot(deps),
+        mirrors,
+        behind,
+        machine,
+        self,
+        failures,
+        measurements
+      }
     },
     why: async (release) => {
       const view = await node.why(release)

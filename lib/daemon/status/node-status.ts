@@ -1,6 +1,7 @@
 import type { MirrorView } from '../../feed/mirror/mirror-set.ts'
 import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
 import type { StatusView } from '../../node/status/views.ts'
+import type { Measurements } from '../../records/measurement.ts'
 import type { BehindView } from './newer-release.ts'
 import type { DeploymentView } from './deployment.ts'
 import type { SelfUpdateView } from '../self-update/status.ts'
@@ -18,6 +19,8 @@ export interface NodeStatus extends StatusView {
   readonly machine?: DeploymentView
   /** Older daemons omit it. */
   readonly failures?: readonly Failure[]
+  /** Counters of the running versions. Older daemons omit it. */
+  readonly measurements?: Measurements | undefined
   /** Null if self-update is not configured. */
   readonly self?: SelfUpdateView | null
 }

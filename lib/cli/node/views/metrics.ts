@@ -1,20 +1,34 @@
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import {
+  latencyBoundMs,
+  latencyBucketsPerDoubling,
+  type AppMeasurement,
+  type Measurements,
+  type RequestCounts
+} from '../../../records/measurement.ts'
 
 type Labels = Readonly<Record<string, string>>
 
 interface Metric {
   readonly name: string
   readonly help: string
-  readonly type: 'gauge' | 'counter'
-  readonly values: readonly { readonly labels: Labels; readonly value: number }[]
+  readonly type: 'gauge' | 'counter' | 'histogram' | 'summary'
+  readonly values: readonly {
+    readonly labels: Labels
+    readonly value: number
+    readonly suffix?: string
+  }[]
 }
 
 /** Formats a status as Prometheus text (0.0.4). Metric names and labels are a stable API. */
 export function formatMetrics(status: NodeStatus): string {
-  const lines = collectMetrics(status).flatMap(({ name, help, type, values }) => [
+  const metrics = [...collectMetrics(status), ...measuredMetrics(status.measurements)]
+  const lines = metrics.flatMap(({ name, help, type, values }) => [
     `# HELP upswell_${name} ${help}`,
     `# TYPE upswell_${name} ${type}`,
-    ...values.map(({ labels, value }) => `upswell_${name}${formatLabels(labels)} ${value}`)
+    ...values.map(
+      ({ labels, value, suffix = '' }) => `upswell_${name}${suffix}${formatLabels(labels)} ${value}`
+    )
   ])
   return `${lines.join('\n')}\n`
 }
@@ -77,6 +91,84 @@ function collectMetrics(status: NodeStatus): readonly Metric[] {
       status.alarms.flatMap((code) => sample(1, { code }))
     )
   ]
+}
+
+function measuredMetrics(measurements: Measurements | undefined): readonly Metric[] {
+  if (measurements === undefined) return []
+  const { apps, split } = measurements
+  const each = (read: (app: AppMeasurement) => Metric['values'] | null): Metric['values'] =>
+    apps.flatMap((app) =>
+      (read(app) ?? []).map((entry) => ({
+        ...entry,
+        labels: { release: app.release, slot: app.slot, ...entry.labels }
+      }))
+    )
+  const count = (key: Exclude<keyof RequestCounts, 'latency'>): Metric['values'] =>
+    each(({ http }) => http && sample(http[key]))
+  return [
+    counter('app_requests_total', 'Requests answered or dropped.', count('requests')),
+    counter('app_server_errors_total', 'Responses with status 5xx.', count('serverErrors')),
+    counter('app_resets_total', 'Requests dropped or answered incompletely.', count('resets')),
+    counter('app_client_aborts_total', 'Requests that the client gave up.', count('aborted')),
+    {
+      name: 'app_latency_seconds',
+      help: 'Time from a request to the head of its response.',
+      type: 'histogram',
+      values: each(({ http }) => http && histogram(http))
+    },
+    gauge(
+      'app_unmeasured',
+      'Why requests are not measured.',
+      each(({ unmeasured }) => unmeasured && sample(1, { reason: unmeasured }))
+    ),
+    counter(
+      'app_cpu_seconds_total',
+      'CPU time of the app.',
+      each(({ cpuMs }) => (cpuMs === null ? null : sample(cpuMs / 1_000)))
+    ),
+    gauge(
+      'app_memory_bytes',
+      'Resident memory of the app.',
+      each(({ memoryBytes }) => (memoryBytes === null ? null : sample(memoryBytes)))
+    ),
+    {
+      name: 'app_metric',
+      help: 'Readings of the named metrics of the app.',
+      type: 'summary',
+      values: each(({ metrics }) =>
+        Object.entries(metrics).flatMap(([name, totals]) => sumAndCount(totals, { name }))
+      )
+    },
+    gauge(
+      'app_traffic_share',
+      'Share of new traffic during a split.',
+      each(({ slot }) => split && sample(slot === split.slot ? split.share : 1 - split.share))
+    )
+  ]
+}
+
+/** One bucket per doubling keeps the output short. */
+function histogram({ latency, latencySumMs }: RequestCounts): Metric['values'] {
+  let count = 0
+  const buckets = latency.flatMap((inBucket, bucket) => {
+    count += inBucket
+    const bound = latencyBoundMs(bucket) / 1_000
+    if (bucket % latencyBucketsPerDoubling !== 0 && bound !== Infinity) return []
+    const le = bound === Infinity ? '+Inf' : String(bound)
+    return [{ suffix: '_bucket', labels: { le }, value: count }]
+  })
+  return [...buckets, ...sumAndCount({ sum: latencySumMs / 1_000, count }, {})]
+}
+
+function sumAndCount(totals: { sum: number; count: number }, labels: Labels): Metric['values'] {
+  return [
+    { suffix: '_sum', labels, value: totals.sum },
+    { suffix: '_count', labels, value: totals.count }
+  ]
+}
+
+function counter(name: string, help: string, values: Metric['values']): Metric {
+  return { name, help, type: 'counter', values }
 }
 
 function sample(value: number, labels: Labels = {}): Metric['values'] {
