@@ -16,7 +16,7 @@ const layers = [
   ['config'],
   ['replica'],
   ['node', 'subscribe'],
-  ['sim', 'offline'],
+  ['sim', 'offline', 'updater'],
   ['publish'],
   ['daemon'],
   ['cli/shared'],

@@ -86,11 +86,12 @@ export class LoopbackPublisher {
 
   static async create(
     t: TestContext,
-    bootstrap: GossipOptions['bootstrap'] = 'none'
+    bootstrap: GossipOptions['bootstrap'] = 'none',
+    membership: 'enrolled' | 'open' = 'enrolled'
   ): Promise<LoopbackPublisher> {
     const root = await t.tmp()
     const nowMs = clock.wallMs() - DAY
-    const network = foundNetwork({ issuedMs: nowMs, expiresMs: nowMs + 365 * DAY })
+    const network = foundNetwork({ issuedMs: nowMs, expiresMs: nowMs + 365 * DAY, membership })
     const disk = realDisk()
     const folder = join(root, 'publisher')
     for (const name of ['trusted', 'pending']) await disk.makeFolder(join(folder, name))

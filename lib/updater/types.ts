@@ -1,0 +1,81 @@
+/** Public types of `upswell/updater`. */
+import type {
+  FailureCause,
+  ReleaseInfo,
+  SubscribeOptions,
+  SubscriptionEventOf
+} from '../subscribe/subscribe-types.ts'
+
+/** An installed version. */
+export interface Version {
+  /** The release id; null for the bundled version. */
+  readonly id: string | null
+  readonly label: string
+  /** The absolute path of its folder. */
+  readonly path: string
+}
+
+/** `reason` is a sentence for display. */
+export type CheckResult =
+  | { readonly status: 'up-to-date' | 'offline'; readonly release: null; readonly reason: string }
+  | {
+      readonly status: 'available' | 'not-your-turn'
+      readonly release: ReleaseInfo
+      readonly reason: string
+    }
+
+export interface CheckOptions extends SubscribeOptions {
+  /** The label of the release that the program was installed from; an alternative to `running`. */
+  readonly version?: string
+  /** How long to wait for peers. Default: 10 seconds. */
+  readonly timeoutMs?: number
+}
+
+export interface UpdaterOptions extends CheckOptions {
+  /** A folder shipped with the program, used until a release is installed. Never modified. */
+  readonly bundled?: string
+  /** Stay online and download updates until `close`. Default: true. */
+  readonly background?: boolean
+  /** Checks a download before it is staged. Throw or return false to fail the release. */
+  readonly validate?: (version: Version) => unknown
+}
+
+export interface UpdateOptions {
+  /** Overrides the updater's `timeoutMs`. */
+  readonly timeoutMs?: number
+  /** Interrupts the download after this long; the next call resumes it. Default: no limit. */
+  readonly downloadMs?: number
+}
+
+export type UpdaterEvent =
+  /** A restart or `apply()` would switch to `version`. */
+  | { readonly tag: 'update'; readonly version: Version; readonly rollback: boolean }
+  | SubscriptionEventOf<'progress'>
+  /** A download, a validation or background work failed. The app is unaffected. */
+  | { readonly tag: 'error'; readonly error: Error }
+
+export interface Updater {
+  /** The version this process should run. Only `apply` changes it. */
+  readonly current: Version
+  /** The version that a restart or `apply` would switch to, or null. */
+  readonly next: Version | null
+  /** The `file:` URL of a file in the current version, for `import()`. */
+  url(file: string): string
+  /** Confirms that the current version works. Without it, the next start rolls back. */
+  confirm(): Promise<void>
+  /** Marks the current version as failed. `next` becomes the version before it, if there is one. */
+  fail(cause?: FailureCause): Promise<void>
+  /** Switches to `next` without a restart, or returns false. Load it, then call `confirm`. */
+  apply(): Promise<boolean>
+  /** Asks peers for an update, without downloading it. */
+  check(options?: Pick<UpdateOptions, 'timeoutMs'>): Promise<CheckResult>
+  /** Like `check`, but also downloads an available release, which then becomes `next`. */
+  update(options?: UpdateOptions): Promise<CheckResult>
+  /** Adds a listener. Returns a function that removes it. */
+  on<T extends UpdaterEvent['tag']>(
+    tag: T,
+    listener: (event: Extract<UpdaterEvent, { readonly tag: T }>) => void
+  ): () => void
+  /** Leaves the network and releases the version's folder. Idempotent. */
+  close(): Promise<void>
+}
