@@ -136,9 +136,11 @@ export class MirrorSet extends Resource {
   }
 
   /** Logs the error and puts the mirror on cooldown. */
-  drop(mirror: MirrorClient, { code, message }: OtaError): void {
+  drop(mirror: MirrorClient, { code, message, facts }: OtaError): void {
     if (this.#stop.signal.aborted || this.#activeCooldown(mirror) !== null) return
-    const untilMs = this.#deps.clock.steadyMs() + (cooldownMs[code] ?? HOUR)
+    const { retryAfterMs } = facts
+    const delayMs = typeof retryAfterMs === 'number' ? retryAfterMs : (cooldownMs[code] ?? HOUR)
+    const untilMs = this.#deps.clock.steadyMs() + delayMs
     this.#cooldowns.set(mirror, { code, text: message, untilMs })
     this.#deps.log('mirror-dropped', { mirror: mirror.name, code, text: message })
   }
@@ -179,7 +181,11 @@ export class MirrorSet extends Resource {
 
   async #read(mirror: MirrorClient, consumer: MirrorConsumer): Promise<void> {
     const index = await mirror.index()
-    if (index === null) throw new OtaError('INCOMPLETE', 'it has no file "index"')
+    if (index === null) {
+      throw new OtaError('INCOMPLETE', 'it has no file "index"', {
+        facts: { retryAfterMs: MINUTE }
+      })
+    }
     if (!equal(index.network, this.#network)) {
       throw new OtaError('WRONG_NETWORK', 'it is a mirror of another network')
     }

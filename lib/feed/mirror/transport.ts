@@ -1,9 +1,10 @@
 /** Reads byte ranges of mirror files over HTTP or from a local folder. */
-import { fromText, type Bytes } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
+import { alloc, concat, fromText, type Bytes } from '../../base/bytes.ts'
+import { errorCode, isOtaError, OtaError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
 import { parseMirrorLocation } from '../../records/mirror-location.ts'
+import { bodyOffset, isWebPage, sniffBytes } from './http-response.ts'
 
 /** A request fails if no data arrives for this long. */
 const stallMs = 15 * SECOND
@@ -24,7 +25,7 @@ export interface MirrorTransport {
   /**
    * Streams at least the range `from` to `to` (exclusive), or returns null if the file does not
    * exist. Ending the iteration aborts the request. Throws `NO_PEERS` if unreachable, `TIMEOUT`,
-   * `NO_PERMISSION`, or `UNSUPPORTED` for an unexpected response such as a redirect.
+   * `NO_PERMISSION`, or `UNSUPPORTED` for an unexpected response such as a cross-origin redirect.
    */
   open(name: string, from: number, to: number): Promise<RangeStream | null>
 }
@@ -94,81 +95,88 @@ class HttpTransport implements MirrorTransport {
   async open(name: string, from: number, to: number): Promise<RangeStream | null> {
     const stop = new AbortController()
     const watchdog = new RequestWatchdog(this.#deps, (error) => stop.abort(error))
+    const end = (): void => {
+      watchdog.end()
+      stop.abort()
+    }
     try {
-      const response = await fetch(`${this.#base}${name}`, {
-        redirect: 'manual',
+      const { httpGet, decodedBody } = await import('./http-get.ts')
+      const response = await httpGet(`${this.#base}${name}`, {
         signal: stop.signal,
         headers: {
           ...this.#authHeaders,
+          // Only the index changes, so caches must revalidate it.
+          ...(name === 'index' ? { 'cache-control': 'no-cache' } : {}),
           range: `bytes=${from}-${to - 1}`,
-          'accept-encoding': 'identity'
+          'accept-encoding': 'identity',
+          'user-agent': 'upswell'
         }
       })
       watchdog.reset()
-      const start = bodyOffset(response, from)
-      if (start === null || response.body === null) {
-        watchdog.end()
-        stop.abort()
-        if (start !== null || response.status === 404 || response.status === 410) return null
-        throw statusError(response)
+      const start = bodyOffset(response, { name, from, to }, this.#deps.clock.wallMs())
+      if (start !== null) {
+        const body = streamBody(decodedBody(response), watchdog, stop.signal)
+        const head = await readAtLeast(body, sniffBytes)
+        if (start > 0 || !isWebPage(response, head))
+          return { from: start, pieces: prepend(head, body, end) }
       }
-      return { from: start, pieces: streamBody(response.body, watchdog, stop) }
+      end()
+      return null
     } catch (error) {
-      watchdog.end()
-      throw translateNetworkError(error)
+      const failure = translateNetworkError(error, stop.signal)
+      end()
+      throw failure
     }
   }
 }
 
-/** File offset of the body, or null if unsuccessful. Servers may ignore the range and send 200. */
-function bodyOffset(response: Response, from: number): number | null {
-  if (response.status === 200) return 0
-  if (response.status !== 206) return null
-  const range = /^bytes (\d+)-/.exec(response.headers.get('content-range') ?? '')
-  if (range !== null && Number(range[1]) === from) return from
-  throw new OtaError('UNSUPPORTED', 'the server returned the wrong range')
-}
-
-function statusError({ status, headers }: Response): OtaError {
-  if (status >= 300 && status < 400) {
-    const to = headers.get('location') ?? 'nowhere'
-    return new OtaError('UNSUPPORTED', `it redirects to ${to.slice(0, 200)}`)
-  }
-  if (status === 401 || status === 403) {
-    const message = `HTTP status ${status}: give the address as https://USER:PASSWORD@HOST/PATH`
-    return new OtaError('NO_PERMISSION', message)
-  }
-  if (status >= 500 || status === 429) return new OtaError('NO_PEERS', `HTTP status ${status}`)
-  return new OtaError('UNSUPPORTED', `HTTP status ${status}`)
-}
-
 async function* streamBody(
-  body: ReadableStream<Bytes>,
+  body: AsyncIterable<Bytes>,
   watchdog: RequestWatchdog,
-  stop: AbortController
+  signal: AbortSignal
 ): AsyncGenerator<Bytes> {
   try {
     for await (const piece of body) {
       watchdog.reset()
       yield piece
     }
+    // A body without a declared length ends normally when the request is aborted.
+    signal.throwIfAborted()
   } catch (error) {
-    throw translateNetworkError(error)
-  } finally {
-    watchdog.end()
-    stop.abort()
+    throw translateNetworkError(error, signal)
   }
 }
 
-/** Converts network errors to `NO_PEERS` and returns other errors unchanged. */
-function translateNetworkError(error: unknown): unknown {
-  if (isOtaError(error)) return error
-  // `fetch` throws a generic error with the details in `cause`.
-  const isNetwork = error instanceof TypeError || (error instanceof Error && 'code' in error)
-  if (!isNetwork) return error
-  const { cause } = error
-  const detail = cause instanceof Error && 'code' in cause ? `: ${String(cause.code)}` : ''
-  return new OtaError('NO_PEERS', `the server is unreachable${detail}`, { cause: error })
+/** Returns fewer bytes only at the end of the body. */
+async function readAtLeast(body: AsyncIterator<Bytes>, count: number): Promise<Bytes> {
+  let bytes = alloc(0)
+  while (bytes.byteLength < count) {
+    const next = await body.next()
+    if (next.done === true) break
+    bytes = concat([bytes, next.value])
+  }
+  return bytes
+}
+
+async function* prepend(
+  head: Bytes,
+  rest: AsyncIterable<Bytes>,
+  onEnd: () => void
+): AsyncGenerator<Bytes> {
+  try {
+    yield head
+    yield* rest
+  } finally {
+    onEnd()
+  }
+}
+
+/** Prefers the reason for an abort, and converts network errors to `NO_PEERS`. */
+function translateNetworkError(error: unknown, { reason }: AbortSignal): unknown {
+  if (isOtaError(reason)) return reason
+  const code = errorCode(error)
+  if (isOtaError(error) || code === null) return error
+  return new OtaError('NO_PEERS', `the transfer failed: ${code}`, { cause: error })
 }
 
 /** Aborts a request when it stalls, times out or is cancelled. */

@@ -135,9 +135,11 @@ test('an oversized mirror response is cut off', async (t) => {
   const web = await serve(t, async (request, response) => {
     if (request.url !== '/files/index') return await right(request, response)
     response.writeHead(200)
+    // Paced, so that the count reflects what the client reads and not the kernel's send buffer.
     const flood = (): void => {
-      while (!response.destroyed && response.write(Buffer.alloc(65_536))) continue
-      response.once('drain', flood)
+      if (response.destroyed) return
+      response.write(Buffer.alloc(65_536))
+      setTimeout(flood, 1)
     }
     flood()
   })

@@ -14,6 +14,9 @@ import { disk } from '../../support/artifact/trees.ts'
 import type { Release } from '../../support/feed/releases.ts'
 import { openStore, type TestStore } from '../../support/feed/stores.ts'
 
+// Requests must reach the test's own servers, whatever proxy the machine uses.
+process.env['no_proxy'] = '*'
+
 export const network = new Uint8Array(32).fill(7)
 
 /** Writes a mirror folder containing these releases. */
