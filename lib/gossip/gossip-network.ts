@@ -155,6 +155,10 @@ export class GossipNetwork extends Resource {
     return this.#swarm.address()
   }
 
+  relayAddress(): string | null {
+    return this.#swarm.relayAddress?.() ?? null
+  }
+
   /** The swarm key in use. */
   get key(): Bytes {
     return this.#swarm.key

@@ -27,6 +27,10 @@ export interface GossipOptions {
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
   /** Act as a persistent DHT node. Requires a fixed, reachable port. */
   readonly rendezvous: boolean
+  /** Relay connections for peers that cannot reach each other. Requires a reachable port. */
+  readonly relay?: boolean
+  /** Relays as `HOST:PORT#KEY`, used until a direct connection succeeds. */
+  readonly relayThrough?: readonly string[]
   /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
   readonly membership: Bytes | null
   readonly nodePair: KeyPair | null

@@ -1,15 +1,16 @@
-import HyperDHT, { type ConnectOptions, type DhtAddress } from 'hyperdht'
 import Hyperswarm, { type Connection } from 'hyperswarm'
-import { toHex, type Bytes } from '../../base/bytes.ts'
+import { fromText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { peersOutMax } from '../../base/limits.ts'
 import { noop } from '../../base/noop.ts'
 import type { Clock } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
-import type { KeyPair } from '../../trust/keys.ts'
-import { formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
+import { keyPairFromSeed, type KeyPair } from '../../trust/keys.ts'
+import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
 import { JoinedTopics } from './joined-topics.ts'
+import { DirectDialDht, RendezvousDht } from './dht-node.ts'
+import { hash } from '../../trust/hash.ts'
 
 /**
  * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
@@ -41,24 +42,8 @@ export interface SwarmOptions {
   readonly peers: readonly StaticPeer[]
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
   readonly rendezvous: boolean
-}
-
-/** A DHT node that dials peers at known addresses directly. */
-class DirectDialDht extends HyperDHT {
-  readonly #addresses = new Map<string, DhtAddress>()
-
-  /** Records a peer's address. Host names are resolved on every call, since they may change. */
-  async addAddress({ key, host, port }: StaticPeer): Promise<void> {
-    const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
-    const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
-    this.#addresses.set(toHex(key), { host: resolved.host, port })
-  }
-
-  override connect(key: Uint8Array, options: ConnectOptions = {}): unknown {
-    const address = this.#addresses.get(toHex(key))
-    // Using the peer as its own relay makes it answer the handshake directly.
-    return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
-  }
+  readonly relay?: boolean
+  readonly relayThrough?: readonly string[]
 }
 
 /** A DHT node and its swarm, for one key pair. */
@@ -94,6 +79,8 @@ export interface SwarmAdapter {
   visit(peer: StaticPeer): void
   forget(key: Bytes): void
   address(): string | null
+  /** `HOST:PORT#KEY` of the relay that this node runs, if any. */
+  relayAddress?(): string | null
   close(): Promise<void>
 }
 
@@ -102,6 +89,7 @@ export class OwnedSwarm implements SwarmAdapter {
   readonly #clock: Clock
   readonly #options: SwarmOptions
   readonly #onConnection: (stream: Connection) => void
+  readonly #relays: readonly StaticPeer[]
   #instance: SwarmInstance
   #subscriptions: readonly TopicSubscription[]
   #isClosed = false
@@ -111,6 +99,7 @@ export class OwnedSwarm implements SwarmAdapter {
     this.#clock = clock
     this.#options = options
     this.#onConnection = onConnection
+    this.#relays = (options.relayThrough ?? []).map(parsePeer)
     this.#subscriptions = [{ topic: discoveryTopic(options.network), announces: true }]
     this.#instance = this.#createInstance(options.keyPair ?? options.freshPair())
   }
@@ -213,6 +202,13 @@ export class OwnedSwarm implements SwarmAdapter {
     return formatPeer({ host, port: local.port, key: keyPair.key })
   }
 
+  relayAddress(): string | null {
+    const address = this.#options.relay === true ? this.address() : null
+    return address === null
+      ? null
+      : formatPeer({ ...parsePeer(address), key: relayPair(this.pair).key })
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#renewal?.catch(noop)
@@ -220,21 +216,25 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   #createInstance(keyPair: KeyPair): SwarmInstance {
-    const { host, port, bootstrap, rendezvous } = this.#options
-    const dht = new DirectDialDht({
+    const { host, port, bootstrap, rendezvous, relay = false } = this.#options
+    const relayKeys = this.#relays.map(({ key }) => key)
+    const Dht = rendezvous ? RendezvousDht : DirectDialDht
+    const dht = new Dht({
       ...(bootstrap === 'public' ? {} : { bootstrap: bootstrap === 'none' ? [] : bootstrap }),
       ...(host === null ? {} : { host }),
       ...(port === null ? {} : { port, anyPort: false }),
       ...(rendezvous ? { ephemeral: false } : {}),
       // Directly reachable, so skip NAT detection.
-      ...(rendezvous || isLoopback(host) ? { firewalled: false } : {})
+      ...(rendezvous || relay || isLoopback(host) ? { firewalled: false } : {})
     })
     const swarm = new Hyperswarm({
       dht,
       keyPair: { publicKey: keyPair.key, secretKey: keyPair.secret },
       maxPeers,
       maxClientConnections: maxLookupConnections,
-      backoffs
+      backoffs,
+      // Always offered, because a small DHT has too few nodes to detect a symmetric NAT.
+      ...(relayKeys.length > 0 ? { relayThrough: () => relayKeys } : {})
     })
     swarm.on('connection', this.#onConnection)
     return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
@@ -254,6 +254,22 @@ export class OwnedSwarm implements SwarmAdapter {
     instance.swarm.listen().catch(onError)
     for (const peer of this.#options.peers) this.#dialStaticPeer(instance, peer, onError)
     this.#join(instance, onError)
+    for (const relay of this.#relays) instance.dht.addAddress(relay).catch(onError)
+    this.#startServices(instance, onError).catch(onError)
+  }
+
+  /** Starts the rendezvous and relay roles, if configured. */
+  async #startServices(
+    { dht, topics, keyPair }: SwarmInstance,
+    onError: (error: unknown) => void
+  ): Promise<void> {
+    if (dht instanceof RendezvousDht) {
+      await dht.becomePersistent(this.#options.host)
+      if (!this.#isClosed) topics.refresh(onError)
+    }
+    if (this.#options.relay !== true) return
+    const { serveRelay } = await import('./relay-server.ts')
+    if (!this.#isClosed) await serveRelay(dht, relayPair(keyPair))
   }
 
   #join({ topics }: SwarmInstance, onError: (error: unknown) => void): void {
@@ -295,6 +311,11 @@ export class OwnedSwarm implements SwarmAdapter {
     timer.cancel()
     if (!isDestroyed) await swarm.destroy({ force: true })
   }
+}
+
+/** The relay needs its own key, because hyperswarm allows one connection per peer on the node's. */
+function relayPair({ secret }: KeyPair): KeyPair {
+  return keyPairFromSeed(hash([fromText('upswell/relay/1'), secret]))
 }
 
 function isLoopback(host: string | null): boolean {

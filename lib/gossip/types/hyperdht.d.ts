@@ -1,4 +1,5 @@
 declare module 'hyperdht' {
+  import type { Connection, SwarmKeyPair } from 'hyperswarm'
   export interface DhtAddress {
     readonly host: string
     readonly port: number
@@ -14,6 +15,10 @@ declare module 'hyperdht' {
   export interface ConnectOptions {
     readonly relayAddresses?: readonly DhtAddress[] | null
   }
+  export interface DhtRequest {
+    /** The address that the sender dialled. */
+    readonly to: DhtAddress
+  }
   export default class HyperDHT {
     constructor(options?: DhtOptions)
     /** Public address as other nodes report it; null while unknown. */
@@ -23,6 +28,24 @@ declare module 'hyperdht' {
     readonly udx: {
       lookup(host: string, options: { readonly family: 4 }): Promise<{ readonly host: string }>
     }
+    readonly destroyed: boolean
+    /** An ephemeral node makes queries, but stores nothing and has no id. */
+    readonly ephemeral: boolean
+    get id(): Uint8Array | null
+    protected readonly bootstrapNodes: DhtAddress[]
+    protected readonly io: {
+      table: { readonly id: Uint8Array; closest(target: Uint8Array): unknown }
+    }
+    protected _natAdd(host: string, port: number): void
+    protected _updateNetworkState(): Promise<boolean>
+    protected _onrequest(request: DhtRequest, isExternal: boolean): void
+    fullyBootstrapped(): Promise<void>
+    createRawStream(options: object): object
+    /** `firewall` returns true to refuse a connection. */
+    createServer(
+      options: { readonly firewall: () => boolean },
+      onConnection: (connection: Connection) => void
+    ): { listen(keyPair: SwarmKeyPair): Promise<unknown> }
     bind(): Promise<void>
     localAddress(): DhtAddress | null
     connect(key: Uint8Array, options?: ConnectOptions): unknown

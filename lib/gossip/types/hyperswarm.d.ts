@@ -31,6 +31,8 @@ declare module 'hyperswarm' {
       readonly maxPeers: number
       readonly maxClientConnections: number
       readonly backoffs: readonly number[]
+      /** Returns the relays to choose from for a connection. */
+      readonly relayThrough?: () => readonly Uint8Array[]
     })
     readonly keyPair: SwarmKeyPair
     readonly connections: Iterable<Connection>

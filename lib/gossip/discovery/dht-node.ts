@@ -1,0 +1,67 @@
+/* oxlint-disable no-underscore-dangle -- names defined by dht-rpc */
+import HyperDHT, { type ConnectOptions, type DhtAddress, type DhtRequest } from 'hyperdht'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { hash } from '../../trust/hash.ts'
+import type { StaticPeer } from './peer-address.ts'
+
+/** A DHT node that dials peers at known addresses directly. */
+export class DirectDialDht extends HyperDHT {
+  readonly #addresses = new Map<string, DhtAddress>()
+
+  /** Records a peer's address. Host names are resolved on every call, since they may change. */
+  async addAddress({ key, host, port }: StaticPeer): Promise<void> {
+    const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
+    const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
+    this.#addresses.set(toHex(key), { host: resolved.host, port })
+  }
+
+  override connect(key: Uint8Array, options: ConnectOptions = {}): unknown {
+    const address = this.#addresses.get(toHex(key))
+    // Using the peer as its own relay makes it answer the handshake directly.
+    return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
+  }
+}
+
+/** A DHT node that works as the only one. It relies on internals of the pinned dht-rpc version. */
+export class RendezvousDht extends DirectDialDht {
+  #requestId: Bytes | null = null
+
+  /**
+   * dht-rpc stores no announcements until other DHT nodes have told it its address. If none has,
+   * this uses the local address. The node also queries itself, so that it is announced too.
+   */
+  async becomePersistent(boundHost: string | null): Promise<void> {
+    await this.fullyBootstrapped()
+    const local = this.destroyed ? null : this.localAddress()
+    if (local === null || !this.ephemeral) return
+    const host = boundHost === null || boundHost === '0.0.0.0' ? local.host : boundHost
+    this._natAdd(host, local.port)
+    await this._updateNetworkState()
+    this.bootstrapNodes.push({ host, port: local.port })
+  }
+
+  override get id(): Bytes | null {
+    return this.#requestId ?? super.id
+  }
+
+  /**
+   * Clients ignore a node whose id is not the hash of the address they dialled. With several
+   * interfaces or a forwarded port that address varies, so each reply uses the matching id.
+   */
+  protected override _onrequest(request: DhtRequest, isExternal: boolean): void {
+    if (this.ephemeral) return super._onrequest(request, isExternal)
+    const { table } = this.io
+    const id = (this.#requestId = nodeId(request.to))
+    this.io.table = { id, closest: (target) => table.closest(target) }
+    try {
+      super._onrequest(request, isExternal)
+    } finally {
+      this.io.table = table
+      this.#requestId = null
+    }
+  }
+}
+
+function nodeId({ host, port }: DhtAddress): Bytes {
+  return hash([Uint8Array.of(...host.split('.').map(Number), port & 0xff, port >> 8)])
+}

@@ -1,0 +1,11 @@
+declare module 'blind-relay' {
+  class Server {
+    constructor(options: { readonly createStream: (options: object) => object })
+    accept(
+      stream: object,
+      options: { readonly id: Uint8Array }
+    ): { on(event: 'error', fn: () => void): void }
+  }
+  const relay: { readonly Server: typeof Server }
+  export default relay
+}

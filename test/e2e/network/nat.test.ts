@@ -1,0 +1,51 @@
+// One rendezvous node and a relay, on routed networks with real NAT.
+import test from 'brittle'
+import { until } from '../../support/net/test-network.ts'
+import { canBuildNetworks, Host } from './namespaces.ts'
+import type { PeerReport } from './peer-main.ts'
+
+const options = { skip: !canBuildNetworks, timeout: 180_000 }
+const port = 49_900
+const bootstrap = [{ host: '192.0.2.2', port }]
+const linked = (a: PeerReport, b: PeerReport): boolean =>
+  a.peers.includes(b.key) && b.peers.includes(a.key)
+
+test(
+  'nodes find each other through one rendezvous node behind a forwarded port',
+  options,
+  async (t) => {
+    const internet = await Host.create(t)
+    const gateway = await internet.attach('192.0.2')
+    gateway.forwardPort(port, '10.0.0.2')
+    const server = await gateway.attach('10.0.0')
+    const rendezvous = await server.startPeer({ rendezvous: true, port, hasTrust: true })
+    const a = await (await internet.attach('198.51.100')).startPeer({ bootstrap })
+    await until('the first node to connect', () => linked(a, rendezvous))
+    const b = await (await internet.attach('203.0.113')).startPeer({ bootstrap })
+    await until('the nodes to connect', () => linked(a, b) && b.trustVersion === 2)
+    t.ok(linked(a, rendezvous))
+  }
+)
+
+test('nodes behind symmetric NATs connect through a relay, and only then', options, async (t) => {
+  const internet = await Host.create(t)
+  const server = await internet.attach('192.0.2')
+  const site = async (outside: string, inside: string): Promise<Host> => {
+    const router = await internet.attach(outside)
+    router.enableSymmetricNat()
+    return await router.attach(inside)
+  }
+  const [east, west] = [await site('198.51.100', '10.0.1'), await site('203.0.113', '10.0.2')]
+  const relay = await server.startPeer({ rendezvous: true, relay: true, port })
+  const a = await east.startPeer({ bootstrap, hasTrust: true })
+  const direct = await west.startPeer({ bootstrap })
+  await until('both to reach the server', () => linked(a, relay) && linked(direct, relay))
+
+  const relayed = await west.startPeer({ bootstrap, relayThrough: [relay.relay] })
+  await until('the relayed connection', () => linked(a, relayed) && linked(relayed, relay))
+  const late = await east.startPeer({ bootstrap })
+  await until('a later node to use the offered relay', () => linked(late, relayed))
+  t.is(relayed.trustVersion, 2)
+  t.ok(linked(a, relayed))
+  t.absent(linked(a, direct), 'the NATs prevent a direct connection')
+})
