@@ -87,6 +87,8 @@ export const journalLineBytesMax = 4 * KIB
 export const journalBytesMax = 256 * KIB
 /** `ota.json` at the top of a tree. */
 export const otaJsonBytesMax = 64 * KIB
+/** A plan, configuration, environment or other text file that a user names. */
+export const userFileBytesMax = MIB
 /** A line on the launcher's or the control socket. */
 export const socketLineBytesMax = 64 * KIB
 /** Free space required in addition to the size of an install. */

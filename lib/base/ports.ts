@@ -24,8 +24,11 @@ export interface Random {
  * or `INTERNAL` with the cause. A missing file is a value, not an error.
  */
 export interface Disk {
-  /** The whole file, or null if there is none. */
-  read(path: string): Promise<Bytes | null>
+  /**
+   * The whole file, or null if there is none. Pass `bytesMax` for a path that a user chose: more
+   * data throws `OVER_LIMIT`, and an unused pipe does not block forever.
+   */
+  read(path: string, bytesMax?: number): Promise<Bytes | null>
   /**
    * Reads `size` bytes at `offset`, or fewer at the end of the file. An implementation may read
    * into the buffer `into`, which must have that size.

@@ -20,8 +20,29 @@ export function formatParseError({ line, column, reason }: ParseError): string {
  * encodings are an error, because guessing could change the content.
  */
 export function decodeUserText(bytes: Bytes): string | ParseError {
-  const text = new TextDecoder(detectEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
+  const text = decodeLossy(bytes)
   return text.includes('\ufffd') ? notUtf8(text) : text
+}
+
+/** Like `decodeUserText`, but invalid bytes become U+FFFD. */
+export function decodeLossy(bytes: Bytes): string {
+  return new TextDecoder(detectEncoding(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
+}
+
+/** Converts a note or reason to the form that can be signed: NFC, with LF and without tabs. */
+export function normalizeNote(text: string): string {
+  return text
+    .replaceAll(/\r\n?|[\v\f\u0085]/g, '\n')
+    .replaceAll('\t', ' ')
+    .normalize('NFC')
+}
+
+/** Like `normalizeNote`, for a single line such as a label. */
+export function normalizeLine(text: string): string {
+  return normalizeNote(text)
+    .split('\n')
+    .filter((line) => line !== '')
+    .join(' ')
 }
 
 /** The error for the first line that contains a replacement character. */

@@ -1,10 +1,13 @@
 /** Reads the app's environment variables from `[app] envFile`. */
-import { readFile, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import type { Bytes } from '../base/bytes.ts'
 import { decodeUserText } from '../base/user-text.ts'
 import { KIB } from '../base/units.ts'
 import { isReservedEnv } from '../records/ota-json/commands.ts'
+import { readBounded } from '../host/system/read-bounded.ts'
+import { isOtaError } from '../base/errors.ts'
+import { userFileBytesMax } from '../base/limits.ts'
 
 export interface EnvFile {
   readonly env: Readonly<Record<string, string>>
@@ -21,8 +24,9 @@ const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }
 
 export async function readEnvFile(path: string): Promise<EnvFile> {
   try {
-    return parseEnvFile(await readFile(path))
+    return parseEnvFile(await readBounded(path, userFileBytesMax))
   } catch (error) {
+    if (isOtaError(error)) return failure(null, error.message)
     if (!(error instanceof Error && 'code' in error)) throw error
     return failure(null, `the file cannot be read (${String(error.code)})`)
   }

@@ -1,9 +1,11 @@
 /** Reads and merges the configuration layers: main file, drop-ins and environment. */
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../base/bytes.ts'
-import { OtaError } from '../base/errors.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
 import { readToml } from './toml.ts'
+import { readBounded } from '../host/system/read-bounded.ts'
+import { userFileBytesMax } from '../base/limits.ts'
 
 /** A configuration error and its location. */
 export interface ConfigError {
@@ -70,18 +72,23 @@ async function listDropIns(folder: string): Promise<string[]> {
 }
 
 async function readBytes(path: string): Promise<Bytes | null> {
-  return await defaultIfMissing(null, () => readFile(path))
+  return await defaultIfMissing(null, () => readBounded(path, userFileBytesMax))
 }
 
 async function defaultIfMissing<T>(value: T, read: () => Promise<T>): Promise<T> {
   try {
     return await read()
   } catch (error) {
+    if (isOtaError(error)) throw new OtaError('CONFIG_INVALID', error.message, { cause: error })
     // Node's file errors carry their errno name.
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT') return value
     const isDenied = code === 'EACCES' || code === 'EPERM'
-    const reason = isDenied ? 'permission denied' : (code ?? 'fault')
+    const reason = isDenied
+      ? 'permission denied'
+      : code === 'EISDIR'
+        ? 'it is a folder (EISDIR)'
+        : (code ?? 'fault')
     const hint = isDenied ? { hint: 'run the command as the owner of the home' } : {}
     throw new OtaError('CONFIG_INVALID', `the configuration cannot be read: ${reason}`, {
       cause: error,
@@ -158,6 +165,8 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['swarm', 'peers', asList],
   ['swarm', 'bootstrap', asBootstrap],
   ['swarm', 'rendezvous', asBoolean],
+  ['swarm', 'relay', asBoolean],
+  ['swarm', 'relayThrough', asList],
   ['swarm', 'seed', asText],
   ['mirrors', 'urls', asList],
   ['mirrors', 'homes', asList],

@@ -106,6 +106,8 @@ const swarm = v.strictObject({
     'public'
   ),
   rendezvous: v.optional(v.boolean(), false),
+  relay: v.optional(v.boolean(), false),
+  relayThrough: v.optional(peers, []),
   // Which trees to seed: all, about one in four, or none.
   seed: v.optional(v.picklist(['full', 'sparse', 'off']), 'full')
 })

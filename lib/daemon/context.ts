@@ -108,7 +108,7 @@ export async function createNodeNetwork(
 ): Promise<GossipNetwork> {
   const { random, disk, log, home, authority, pool, identity } = context
   const { swarm, channel } = context.config
-  const needsStableKey = swarm.port !== 0 || swarm.rendezvous
+  const needsStableKey = swarm.port !== 0 || swarm.rendezvous || swarm.relay
   const path = join(home, 'daemon', 'keys', 'swarm')
   const passive = await openPeerCache(disk, log, join(home, 'daemon', 'peers'))
   const state = { authority, pool, identity, channel }
@@ -122,6 +122,8 @@ export async function createNodeNetwork(
       ? swarm.bootstrap.map(parseHostPort)
       : swarm.bootstrap,
     rendezvous: swarm.rendezvous,
+    relay: swarm.relay,
+    relayThrough: swarm.relayThrough,
     passive,
     running: options.running,
     servesBytes: swarm.seed !== 'off'

@@ -50,6 +50,8 @@ export async function runSeeder(
     await own(new Replication({ clock, authority, pool, store, wire }, { onChange })).ready()
     await wire.ready()
     onOpen(wire.address())
+    const relay = wire.relayAddress()
+    if (relay !== null) context.log('relay', { address: relay })
     downloader.open()
     own(context.mirrors)
     await context.mirrors.ready()

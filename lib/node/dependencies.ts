@@ -34,6 +34,7 @@ export interface NodeDeps {
     ReleaseStore,
     | 'fetchTree'
     | 'fetchCore'
+    | 'hasWhole'
     | 'blocks'
     | 'rebuild'
     | 'drop'

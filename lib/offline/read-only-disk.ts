@@ -7,7 +7,7 @@ const discard = async (): Promise<void> => {
 /** Wraps a disk so that writes report success but change nothing. */
 export function readOnlyDisk(disk: Disk): Disk {
   return {
-    read: async (path) => await disk.read(path),
+    read: async (path, bytesMax) => await disk.read(path, bytesMax),
     readAt: async (path, offset, size, into) => await disk.readAt(path, offset, size, into),
     list: async (path) => await disk.list(path),
     stat: async (path) => await disk.stat(path),

@@ -12,6 +12,8 @@ import { hash } from '../trust/hash.ts'
 import { fromZ32, toZ32, toShortZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
 import * as json from '../records/json-format.ts'
+import { decodeLossy } from '../base/user-text.ts'
+import { otaJsonBytesMax } from '../base/limits.ts'
 
 /** An artifact and the folder it was packed from. */
 export interface PackFile {
@@ -40,10 +42,12 @@ export async function packFolder(
   platform: string
 ): Promise<Packed> {
   checkPlatform(platform)
+  await refuseOversized(publisher, `${folder}/ota.json`)
   const pack = await packTree(publisher.disk, folder, platform, compressOnThisThread)
   const otaJson = await readOtaJson(publisher, folder)
   checkProgram(otaJson.start[0] ?? '', pack.manifest.entries)
   // Catch invalid parameters before they reach nodes.
+  if (otaJson.params.size > 0) await refuseOversized(publisher, `${folder}/${paramsFile}`)
   const params = otaJson.params.size === 0 ? null : await readParams(publisher, folder)
   if (params === null) keepParams(null, otaJson.params)
   else decodeParams(params, otaJson.params)
@@ -188,13 +192,22 @@ export async function readOtaJson(publisher: PublisherContext, folder: string): 
   if ((await publisher.disk.stat(path))?.type === 'link') {
     throw new OtaError('BAD_TREE', '"ota.json" is a link, but must be a regular file')
   }
-  const bytes = await publisher.disk.read(path)
+  await refuseOversized(publisher, path)
+  const bytes = await publisher.disk.read(path, otaJsonBytesMax)
   if (bytes === null) {
     throw new OtaError('BAD_TREE', `${folder} has no ota.json at its top level`, {
       hint: 'it defines how to start and probe the program: see docs/ota-json.md'
     })
   }
   return decodeOtaJson(bytes)
+}
+
+async function refuseOversized({ disk }: PublisherContext, path: string): Promise<void> {
+  const size = (await disk.stat(path))?.size ?? 0
+  if (size <= otaJsonBytesMax) return
+  throw new OtaError('BAD_TREE', `${path}: at most ${otaJsonBytesMax} bytes, have ${size}`, {
+    hint: 'move long content to another file'
+  })
 }
 
 /** Returns null unless `params.json` is a regular file. */
@@ -235,7 +248,7 @@ export function encodePackFile({ artifact, folder }: PackFile): Bytes {
 
 /** Throws `NOT_CANONICAL` for an invalid pack file. */
 export function decodePackFile(bytes: Bytes, path: string): PackFile {
-  const { folder, ...artifact } = json.parseOr(packFormat, toText(bytes), (problem): never => {
+  const { folder, ...artifact } = json.parseOr(packFormat, decodeLossy(bytes), (problem): never => {
     throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
       hint: 'create one: ota-publish pack DIR -o FILE'
     })

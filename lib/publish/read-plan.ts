@@ -1,6 +1,11 @@
 import type { Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
-import { formatParseError, decodeUserText, type ParseError } from '../base/user-text.ts'
+import {
+  decodeLossy,
+  formatParseError,
+  decodeUserText,
+  type ParseError
+} from '../base/user-text.ts'
 import type { PublisherContext } from './context.ts'
 import { requireRelease } from './drafts/release.ts'
 import { parseJsonText, type Json } from '../records/ota-json/strict-json.ts'
@@ -11,6 +16,7 @@ import { readToml } from '../config/toml.ts'
 import { parseDateTime } from '../host/system/date-time.ts'
 import { zoneOffset } from '../config/time-zone.ts'
 import { openAuthority, resolveRelease } from './trust-store.ts'
+import { userFileBytesMax } from '../base/limits.ts'
 
 /**
  * Reads `--plan`: a preset, or a JSON or TOML policy file. Throws `POLICY_INVALID` for a bad field.
@@ -28,7 +34,7 @@ export async function readPlan(
     const policy = compilePlan(preset ?? presetFor(nodes), { nodes })
     return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
   }
-  const bytes = await publisher.disk.read(arg)
+  const bytes = await publisher.disk.read(arg, userFileBytesMax)
   if (bytes === null) {
     throw new OtaError('USAGE', `--plan: "${arg}" is neither a preset nor a file`, {
       hint: `presets are ${presets.join(', ')}`
@@ -77,6 +83,12 @@ export function planValues(bytes: Bytes, path: string): unknown {
   const refuse = (error: ParseError): never => {
     throw new OtaError('POLICY_INVALID', `${path}, ${formatParseError(error)}`, {
       hint: error.hint
+    })
+  }
+  const lines = decodeLossy(bytes).split('\n')
+  if (lines.every((line) => /^\s*(?:#|$)/.test(line))) {
+    throw new OtaError('POLICY_INVALID', `the plan file ${path} is empty`, {
+      hint: 'omit --plan to use the default plan'
     })
   }
   if (!/\.toml$/i.test(path)) {

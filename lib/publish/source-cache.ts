@@ -6,6 +6,8 @@ import { hash } from '../trust/hash.ts'
 import { toZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
 import { fromLine, toLine } from './z32-file.ts'
+import { userFileBytesMax } from '../base/limits.ts'
+import { decodeLossy } from '../base/user-text.ts'
 
 /** Distinguishes a source file from a pack file, which is JSON. */
 const HEAD = 'upswell/source/1'
@@ -18,7 +20,7 @@ export async function cacheSource(
 ): Promise<void> {
   const { disk } = publisher
   await disk.makeFolder(publisher.paths.packs, 0o700)
-  const recipe = await disk.read(`${tree}/${recipeFile}`)
+  const recipe = await disk.read(`${tree}/${recipeFile}`, userFileBytesMax)
   if (recipe !== null) await disk.writeDurable(recipePath(publisher, source), recipe)
   const stored = bundlePath(publisher, source)
   if ((await disk.stat(stored)) !== null) return
@@ -50,9 +52,9 @@ export function encodeSourceFile(source: Source): Bytes {
 
 /** Null for a file of another kind; `NOT_CANONICAL` for a damaged one. */
 export function readSourceFile(bytes: Bytes, path: string): Source | null {
-  const text = toText(bytes.subarray(0, HEAD.length + 1))
-  if (text !== `${HEAD} `) return null
-  return decodeSource(fromLine(bytes.subarray(HEAD.length + 1), path))
+  const text = decodeLossy(bytes).trimStart()
+  if (!text.startsWith(`${HEAD} `)) return null
+  return decodeSource(fromLine(fromText(text.slice(HEAD.length)), path))
 }
 
 export function bundlePath({ paths }: PublisherContext, { bundleHash }: Source): string {

@@ -18,6 +18,7 @@ import {
 } from '../../publish/keys/key-store.ts'
 import { fromZ32 } from '../../trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
+import { userFileBytesMax } from '../../base/limits.ts'
 
 /** Allows time to find a hardware token, enter a PIN and touch it. */
 const SIGN_TIMEOUT_MS = 2 * MINUTE
@@ -106,7 +107,7 @@ export function externalSignerFor(
 
 /** `--public`: an OpenSSH public key file, or the key itself in z32. */
 export async function readPublicKey(publisher: PublisherContext, arg: string): Promise<Bytes> {
-  const bytes = await publisher.disk.read(arg)
+  const bytes = await publisher.disk.read(arg, userFileBytesMax)
   if (bytes !== null) return readSshPublicKey(toText(bytes), arg)
   if (/^[a-z0-9]{52}$/.test(arg)) return fromZ32(arg)
   throw new OtaError('USAGE', `--public: ${arg} is neither a file nor a z32 key`, {

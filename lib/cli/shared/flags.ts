@@ -115,7 +115,7 @@ export function parseFlags(argv: readonly string[], table: FlagTable, help: stri
   const rest = terminator < 0 ? null : argv.slice(terminator + 1)
   try {
     const parsed = parseArgs({
-      args: [...beforeTerminator],
+      args: attachDashedValues(beforeTerminator, all),
       options: toParseOptions(all),
       strict: true,
       allowPositionals: true
@@ -128,6 +128,19 @@ export function parseFlags(argv: readonly string[], table: FlagTable, help: stri
   } catch (cause) {
     throw toUsageError(cause, { argv: beforeTerminator, table: all, help })
   }
+}
+
+/** `parseArgs` takes text such as "- fixes a crash" for a flag unless it follows an equals sign. */
+function attachDashedValues(argv: readonly string[], table: FlagTable): string[] {
+  const args: string[] = []
+  for (const arg of argv) {
+    const flag = args.at(-1) ?? ''
+    const takesValue =
+      flag.startsWith('--') && (table[flag.slice(2)]?.type ?? 'switch') !== 'switch'
+    if (takesValue && /^-[^=\s]*\s/.test(arg)) args[args.length - 1] = `${flag}=${arg}`
+    else args.push(arg)
+  }
+  return args
 }
 
 function toParseOptions(table: FlagTable): NonNullable<ParseArgsConfig['options']> {

@@ -17,7 +17,7 @@ export interface ControlDeps {
   readonly authority: Pick<Authority, 'trustState' | 'height'>
   readonly pool: Pool
   readonly store: Pick<ReleaseStore, 'feeds'>
-  readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind'>
+  readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind' | 'relayAddress'>
   readonly mirrors: Pick<MirrorSet, 'views'>
   readonly traffic?: Pick<TrafficPort, 'read'>
   /** Reports the app's isolation, limits, shadow result and failures. */

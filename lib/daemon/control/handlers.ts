@@ -12,6 +12,7 @@ import type { BundleService } from '../bundles/bundle-service.ts'
 import { checkForUpdates } from './check-for-updates.ts'
 import { fleetView } from '../status/fleet-versions.ts'
 import { inviteSlotStatus, type SlotView } from '../status/invite-slot.ts'
+import { normalizeLine } from '../../base/user-text.ts'
 
 /** Creates the control socket handlers, which pass operator commands to the `Node`. */
 export function createControlHandlers(
@@ -21,6 +22,7 @@ export function createControlHandlers(
 ): ControlApi {
   return {
     status: async () => {
+      const relay = deps.wire.relayAddress()
       const mirrors = deps.mirrors.views()
       const status = await node.status()
       const names = { running: node.runs(), next: status.next?.release ?? null }
@@ -33,6 +35,7 @@ export function createControlHandlers(
         ...status,
         slot: ownSlot(deps),
         mirrors,
+        relay,
         behind,
         machine,
         self,
@@ -210,7 +213,8 @@ function parseLabels(args: Args): Readonly<Record<string, string>> {
   return Object.fromEntries(
     pairs.map((pair) => {
       const separator = pair.indexOf('=')
-      if (separator > 0) return [pair.slice(0, separator), pair.slice(separator + 1)] as const
+      if (separator > 0)
+        return [pair.slice(0, separator), normalizeLine(pair.slice(separator + 1))] as const
       throw new OtaError('USAGE', `invalid label "${pair}": expected name=value`)
     })
   )

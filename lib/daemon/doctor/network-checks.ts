@@ -1,5 +1,5 @@
 /** The `doctor` checks of daemon, clock, trust, feeds, peers, mirrors and slot. */
-import { DAY, HOUR, MINUTE } from '../../base/units.ts'
+import { HOUR, MINUTE } from '../../base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../evidence/offer-results.ts'
 import { finding, type Finding } from './machine-checks.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -9,6 +9,7 @@ import { formatDuration } from '../../base/quantities.ts'
 import { VERSION } from '../../base/package-version.ts'
 import type { NodeConfig } from '../../config/schema.ts'
 import type { NodeStatus } from '../status/node-status.ts'
+import { renewalPeriodMs } from '../../trust/queries/expiry.ts'
 
 /** Gathered from the daemon, or from the home's files if none is running. */
 export interface NetworkFacts {
@@ -22,8 +23,6 @@ export interface NetworkFacts {
   readonly config: NodeConfig
 }
 
-/** Signers need time to renew a trust, so its expiry is reported this far ahead. */
-const renewMs = 60 * DAY
 const skewWarnMs = MINUTE
 
 /** Returns the findings in a fixed order. */
@@ -94,7 +93,7 @@ function checkTrust({ trustState, nowMs, config }: NetworkFacts): Finding {
   const leftMs = expiresMs - nowMs
   const left = leftMs <= 0 ? 'has expired' : `expires in ${formatDuration(leftMs)}`
   const text = `trust ${version} ${left}`
-  if (leftMs > renewMs) return finding('trust', 'ok', text)
+  if (leftMs > renewalPeriodMs) return finding('trust', 'ok', text)
   return finding('trust', 'fail', text, 'ask the signers to renew it: ota-publish trust propose')
 }
 

@@ -11,6 +11,8 @@ import type { SlotView } from './invite-slot.ts'
 export interface NodeStatus extends StatusView {
   /** Null in an open network or without an invite. */
   readonly slot: SlotView | null
+  /** The address for `--relay-through`, if this node is a relay. */
+  readonly relay?: string | null
   /** The configured mirrors, if any. */
   readonly mirrors?: readonly MirrorView[]
   /** Set if the fleet has completed a newer release than the running one. */

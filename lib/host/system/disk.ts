@@ -6,6 +6,7 @@ import type { Disk, Stat } from '../../base/ports.ts'
 import { KeyedMutex } from '../../base/queue.ts'
 import { FileCloner } from './file-cloner.ts'
 import { errnoOf, onDisk } from './system-errors.ts'
+import { readBounded } from './read-bounded.ts'
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 /** Non-blocking, because a file may have been replaced by a FIFO. */
@@ -22,8 +23,8 @@ export function realDisk({ links = true } = {}): Disk {
   const writes = new KeyedMutex()
 
   return {
-    read: async (path) =>
-      await onDisk('read', path, async () => await nullIfMissing(readWhole(path))),
+    read: async (path, bytesMax) =>
+      await onDisk('read', path, async () => await nullIfMissing(readWhole(path, bytesMax))),
     readAt: async (path, offset, size, into) =>
       await onDisk('read', path, async () => await readPart(path, offset, size, into)),
     list: async (path) => await onDisk('list', path, async () => await listNames(path)),
@@ -75,7 +76,8 @@ export async function nullIfMissing<T>(found: Promise<T>): Promise<T | null> {
   }
 }
 
-async function readWhole(path: string): Promise<Bytes> {
+async function readWhole(path: string, bytesMax?: number): Promise<Bytes> {
+  if (bytesMax !== undefined) return await readBounded(path, bytesMax)
   return plain(await fs.readFile(path))
 }
 

@@ -9,12 +9,18 @@ const codes: Readonly<Record<string, Code>> = {
   EPERM: 'NO_PERMISSION',
   EROFS: 'NO_PERMISSION',
   EISDIR: 'USAGE',
+  ENXIO: 'USAGE',
+  ELOOP: 'USAGE',
+  ENAMETOOLONG: 'USAGE',
   ENOTDIR: 'USAGE'
 }
 
 /** Errors for a path that exists but has the wrong type. */
 const kinds: Readonly<Record<string, string>> = {
   EISDIR: 'is a folder, need a file',
+  ENXIO: 'is a socket or device, need a file',
+  ELOOP: 'is a link that cannot be followed',
+  ENAMETOOLONG: 'is too long for a file name',
   ENOTDIR: 'lies below a file, need a folder'
 }
 

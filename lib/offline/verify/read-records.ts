@@ -89,7 +89,7 @@ async function readFile(disk: Disk, path: string, source: string): Promise<reado
     const message = `is larger than ${maxFileBytes} bytes`
     return [{ tag: 'unreadable', source, code: 'OVER_LIMIT', message, hint: formatHint }]
   }
-  const bytes = (await disk.read(path)) ?? new Uint8Array()
+  const bytes = (await disk.read(path, maxFileBytes)) ?? new Uint8Array()
   const record = classify(bytes, source)
   if (record !== null) return [record]
   return parseTextRecords(bytes, source)

@@ -15,6 +15,7 @@ import { checkPolicy } from '../../rollout/plan/validate-policy.ts'
 import { currentTrust, statementHead } from './control.ts'
 import type { PackFile } from '../pack.ts'
 import { createDraft, type Draft } from './request.ts'
+import { normalizeLine, normalizeNote } from '../../base/user-text.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
@@ -45,7 +46,7 @@ export interface Proposal {
 export function proposeRelease(trustState: TrustState, proposal: Proposal): Draft {
   const trust = currentTrust(trustState)
   const { packs, channel } = proposal
-  const label = proposal.label ?? packs[0]?.otaJson.version ?? ''
+  const label = normalizeLine(proposal.label ?? packs[0]?.otaJson.version ?? '')
   checkOnePackPerPlatform(packs, proposal.source !== null)
   checkComponents(packs)
   refusePreRelease(channel, label)
@@ -62,7 +63,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     epoch,
     seq: seqFor(trustState, { channel, epoch }, proposal),
     label,
-    notes: proposal.notes,
+    notes: normalizeNote(proposal.notes),
     kind: proposal.kind,
     supersedes: proposal.supersedes,
     fixes: proposal.fixes,

@@ -8,6 +8,7 @@ import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 import { resumeNumber } from '../../trust/queries/release-permission.ts'
 import type { EvidenceJournalEntry } from './journal.ts'
+import { normalizeNote } from '../../base/user-text.ts'
 
 const NOTE_BYTES_MAX = 96
 /** Maximum brakes per key and epoch (S104). */
@@ -28,7 +29,7 @@ const REASONS = ['security', 'data-loss', 'outage', 'other'] as const
  */
 export function parseReason(text: string): Pick<BrakeRequest, 'reason' | 'note'> {
   const prefix = REASONS.find((reason) => text.startsWith(`${reason}:`))
-  const note = (prefix === undefined ? text : text.slice(prefix.length + 1)).trim().normalize('NFC')
+  const note = normalizeNote(prefix === undefined ? text : text.slice(prefix.length + 1)).trim()
   const size = fromText(note).byteLength
   if (size === 0) throw new OtaError('USAGE', '--reason is empty')
   if (size > NOTE_BYTES_MAX) {

@@ -17,6 +17,7 @@ import { checkLabel, decodeKeyFile, encodePublic, type KeyFile, type KeyInfo } f
 import { fromLine, readLineFile, toLine } from '../z32-file.ts'
 
 export type { KeyInfo } from './key-codec.ts'
+import { userFileBytesMax } from '../../base/limits.ts'
 
 /** A local or external key that is ready to sign. */
 export interface SigningKey extends KeyInfo {
@@ -267,7 +268,7 @@ async function openBox(file: KeyFile, passphrase: Bytes): Promise<Bytes> {
 async function readKeyFile(publisher: PublisherContext, label: string): Promise<KeyFile> {
   checkLabel(label)
   const path = keyPath(publisher, label)
-  const line = await publisher.disk.read(path)
+  const line = await publisher.disk.read(path, userFileBytesMax)
   if (line === null) {
     throw new OtaError('USAGE', `there is no key "${label}"`, {
       hint: 'see: ota-publish keys list'

@@ -42,7 +42,9 @@ function member(role: number): Codec<Member> {
       key.write(writer, value.key)
       label.write(writer, value.label)
       if (value.draw !== null) draw.write(writer, value.draw)
-      if (value.organisation !== null) name.write(writer, value.organisation)
+      if (value.organisation === null) return
+      writer.field = 'organisation'
+      name.write(writer, value.organisation)
     },
     read: (reader) => ({
       key: key.read(reader),

@@ -24,6 +24,7 @@ export function encodeWhole<T>(codec: Codec<T>, value: T, what: string): Bytes {
 /** Whether `value` re-encodes to `bytes`. Calls never nest, so they share one writer. */
 function encodesTo<T>(codec: Codec<T>, value: T, bytes: Bytes): boolean {
   scratchWriter.truncate(0)
+  scratchWriter.field = ''
   codec.write(scratchWriter, value)
   return equal(scratchWriter.since(0), bytes)
 }
@@ -84,7 +85,12 @@ export function struct<T extends object>(fields: {
   const entries = Object.entries(fields) as [keyof T & string, Codec<T[keyof T & string]>][]
   return {
     write(writer, value) {
-      for (const [name, codec] of entries) codec.write(writer, value[name])
+      const parent = writer.field
+      for (const [name, codec] of entries) {
+        writer.field = name
+        codec.write(writer, value[name])
+      }
+      writer.field = parent
     },
     read(reader) {
       const value: Partial<T> = {}

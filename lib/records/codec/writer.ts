@@ -14,6 +14,8 @@ type State = ReturnType<typeof c.state>
  */
 export class Writer {
   readonly what: string
+  /** The field being written, for errors. */
+  field = ''
   readonly #state: State
 
   /** `fail` bound to this writer, for passing to validators. */
@@ -94,7 +96,8 @@ export class Writer {
 
   /** Throws an error that names the record. */
   fail(code: Code, reason: string): never {
-    throw new OtaError(code, `${this.what}: ${reason}`, { facts: { record: this.what } })
+    const subject = this.field === '' ? this.what : `${this.what} ${this.field}`
+    throw new OtaError(code, `${subject}: ${reason}`, { facts: { record: this.what } })
   }
 
   #byte(value: number): void {

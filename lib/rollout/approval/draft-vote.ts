@@ -8,6 +8,7 @@ import { rolloutsOf } from '../../evidence/rollouts.ts'
 import type { Evidence, EvidenceDraft, Vote } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
+import { normalizeNote } from '../../base/user-text.ts'
 
 export type VoteChoice = 'yes' | 'no' | 'abstain'
 
@@ -101,7 +102,7 @@ export function draftVote(
 }
 
 function checkReason(text: string): string {
-  const reason = text.trim().normalize('NFC')
+  const reason = normalizeNote(text).trim()
   const size = fromText(reason).byteLength
   if (size <= reasonBytesMax) return reason
   throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${reasonBytesMax}`)

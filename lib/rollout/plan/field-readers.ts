@@ -85,7 +85,7 @@ export function readFlag(value: unknown, path: string): boolean {
 }
 
 export function readText(value: unknown, path: string): string {
-  return typeof value === 'string' ? value : rejectValue(value, path, 'text')
+  return typeof value === 'string' ? value.normalize('NFC') : rejectValue(value, path, 'text')
 }
 
 export function oneOf<T extends string>(

@@ -196,6 +196,11 @@ function shortStages(nodes: number, bakes: { readonly firstMs: number; readonly 
 /** Below this fleet size every node reports. */
 const fullSampleNodes = 200
 
+/** The period over which a staged plan spreads its downloads. */
+export function defaultPrefetchMs(nodes: number): number {
+  return nodes <= 1_000 ? 30 * MINUTE : 6 * HOUR
+}
+
 function stagedPolicy(
   base: Policy,
   nodes: number,
@@ -204,7 +209,7 @@ function stagedPolicy(
 ): Policy {
   const { holdBackPpm } = base.plan
   const stages = withQuotas(drafts, nodes, holdBackPpm)
-  const prefetchMs = nodes <= 1_000 ? 30 * MINUTE : 6 * HOUR
+  const prefetchMs = defaultPrefetchMs(nodes)
   return {
     ...base,
     plan: { ...base.plan, nodes, small: false, members: 0, stages, prefetchMs },

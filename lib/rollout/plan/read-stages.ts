@@ -1,6 +1,12 @@
 import { MINUTE, PPM } from '../../base/units.ts'
 import type { Policy } from '../../records/authority/policy.ts'
-import { smallPolicy, withFixStages, withQuotas, type StageDraft } from './presets.ts'
+import {
+  defaultPrefetchMs,
+  smallPolicy,
+  withFixStages,
+  withQuotas,
+  type StageDraft
+} from './presets.ts'
 import {
   oneOf,
   readCount,
@@ -19,16 +25,18 @@ export function readPlan(
   options: { readonly nodes: number; readonly custom: boolean; readonly fixes: boolean }
 ): Policy {
   const { fixes } = options
+  const listed = file.get<readonly unknown[]>('stages', [], readList)
+  const custom = options.custom || listed.length > 0
+  const prefetchMs =
+    custom && !base.how.urgent ? defaultPrefetchMs(options.nodes) : base.plan.prefetchMs
   const plan = {
     ...base.plan,
     holdBackPpm: file.get('holdBack', base.plan.holdBackPpm, readShare),
     jitter: file.get('jitter', base.plan.jitter, readJitter),
-    prefetchMs: file.get('prefetch', base.plan.prefetchMs, readDuration),
+    prefetchMs: file.get('prefetch', prefetchMs, readDuration),
     fillWithinMs: file.get('fillWithin', base.plan.fillWithinMs, readDuration)
   }
   const bakes = file.get('bake', null, readBakes)
-  const listed = file.get<readonly unknown[]>('stages', [], readList)
-  const custom = options.custom || listed.length > 0
   if (base.plan.small && !custom) {
     if (bakes !== null) rejectField('bake', 'plan small has no bake time: set `gate.checkpoints`')
     return smallPolicy(base.plan.members, { ...base, plan })

@@ -3,6 +3,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { OrderBound, Policy, Waypoint } from '../../records/authority/policy.ts'
 import { parseSelector } from './selector.ts'
 import { readCount, readList, readText, rejectField, rejectKeys, Section } from './field-readers.ts'
+import { normalizeNote } from '../../base/user-text.ts'
 
 /** A release that a policy file refers to by label or id. */
 export interface NamedRelease {
@@ -63,7 +64,10 @@ function readWaypoints(value: unknown, path: string, find: FindRelease): readonl
   return list.map((entry, i) => {
     const item = new Section(entry, `${path}[${i}]`)
     const reference = item.get('release', '', readText)
-    const waypoint = { release: find(reference).id, reason: item.get('reason', '', readText) }
+    const waypoint = {
+      release: find(reference).id,
+      reason: normalizeNote(item.get('reason', '', readText))
+    }
     item.end()
     return waypoint
   })

@@ -10,6 +10,14 @@ import { findApprovalError } from '../approval/read-terms.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 import { metricsOf, stopsOf } from './gate-extensions.ts'
 import { parseSelector } from './selector.ts'
+import {
+  exactShare,
+  checkDuration,
+  checkFactor,
+  checkFraction,
+  checkRange,
+  checkShare
+} from './range-checks.ts'
 
 const reportersPerStageMax = 3_200
 
@@ -21,15 +29,15 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
   checkPlan(policy.plan)
   checkGate(policy.gate)
   const { halt, others, time, how } = policy
-  checkRange('halt.undoUpTo', halt.undoUpToPpm, 0, 100_000)
-  checkRange('halt.undoSpread', halt.undoSpreadMs, 0, DAY)
+  checkShare('undoUpTo', halt.undoUpToPpm, 0, 100_000)
+  checkDuration('undoSpread', halt.undoSpreadMs, 0, DAY)
   checkRange('shadow.first', others.first, 1, 64)
   checkRange('shadow.failures', others.failures, 1, others.first)
-  checkRange('shadow.wait', others.waitMs, 0, 14 * DAY)
-  checkRange('deadlines.report', time.reportMs, 1, 14 * DAY)
-  checkRange('deadlines.start', time.startMs, 1, DAY)
+  checkDuration('shadow.wait', others.waitMs, 0, 14 * DAY)
+  checkDuration('deadlines.report', time.reportMs, 1, 14 * DAY)
+  checkDuration('deadlines.start', time.startMs, 1, DAY)
   for (const name of ['downloadMs', 'migrateMs', 'shadowMs', 'trialMs'] as const) {
-    checkRange(`deadlines.${name.slice(0, -2)}`, time[name], 0, 14 * DAY)
+    checkDuration(`deadlines.${name.slice(0, -2)}`, time[name], 0, 14 * DAY)
   }
   checkRange('retry.host', time.retryHost, 0, 10)
   const { protoLow, protoHigh } = policy.who.requires
@@ -44,7 +52,7 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
   checkReservedFields(policy)
   time.windows.forEach(({ startMinute, lengthMs }, i) => {
     checkRange(`windows[${i}].start`, startMinute, 0, 24 * 60 - 1)
-    checkRange(`windows[${i}].length`, lengthMs, 10 * MINUTE, 7 * DAY)
+    checkDuration(`windows[${i}].length`, lengthMs, 10 * MINUTE, 7 * DAY)
   })
   const { selector } = policy.who
   if (selector !== '' && parseSelector(selector) === null) failUnsupported('selector', selector)
@@ -92,10 +100,10 @@ function checkExtensions(policy: Policy): void {
 function checkPlan(plan: Policy['plan']): void {
   checkRange('plan.nodes', plan.nodes, 1, Number.MAX_SAFE_INTEGER)
   checkRange('plan.stages', plan.stages.length, 1, 64)
-  checkRange('holdBack', plan.holdBackPpm, 0, 100_000)
-  checkRange('jitter', plan.jitter, 0, 1_000)
-  checkRange('prefetch', plan.prefetchMs, 0, 14 * DAY)
-  checkRange('fillWithin', plan.fillWithinMs, 1, 90 * DAY)
+  checkShare('holdBack', plan.holdBackPpm, 0, 100_000)
+  checkFactor('jitter', plan.jitter, 0, 1_000)
+  checkDuration('prefetch', plan.prefetchMs, 0, 14 * DAY)
+  checkDuration('fillWithin', plan.fillWithinMs, 1, 90 * DAY)
   if (plan.small) {
     checkRange('plan.members', plan.members, 1, 1_000)
     if (plan.stages.length !== 1) fail('stages', 'plan small must have exactly one stage')
@@ -120,8 +128,8 @@ function checkPlan(plan: Policy['plan']): void {
 
 function checkStage(stage: Stage, i: number, small: boolean): void {
   const path = `stages[${i}]`
-  checkRange(`${path}.share`, stage.sharePpm, 1, PPM)
-  checkRange(`${path}.bake`, stage.bakeMs, SECOND, 14 * DAY)
+  checkShare(`${path}.share`, stage.sharePpm, 1, PPM)
+  checkDuration(`${path}.bake`, stage.bakeMs, SECOND, 14 * DAY)
   checkRange(`${path}.who`, stage.who, 0, 1)
   checkRange(`${path}.approve`, stage.approve, 0, 2)
   if (small) {
@@ -142,7 +150,10 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
   const path = `stages[${i}].share`
   if (previous.who === stage.who) {
     if (stage.sharePpm <= previous.sharePpm) {
-      fail(path, `shares must increase, but ${stage.sharePpm} ppm follows ${previous.sharePpm} ppm`)
+      fail(
+        path,
+        `shares must increase, but ${exactShare(stage.sharePpm)} follows ${exactShare(previous.sharePpm)}`
+      )
     }
     return
   }
@@ -152,22 +163,22 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
 }
 
 function checkGate(gate: Policy['gate']): void {
-  checkRange('gate.alpha', gate.alphaPpm, 1_000, 50_000)
-  checkRange('gate.beta', gate.betaPpm, 1_000, 200_000)
-  checkRange('gate.holdAt', gate.holdAt, 2_000, 100_000)
-  checkRange('gate.rho0', gate.rho0, 1_000, 3_000)
-  checkRange('gate.epsilon', gate.epsilonPpm, 100, 50_000)
-  checkRange('gate.hardCeiling', gate.hardCeilingPpm, 1_000, 500_000)
-  checkRange('gate.riskPerStage', gate.riskPerStagePpm, 100, 100_000)
-  checkRange('gate.coverage', gate.coveragePpm, 900_000, PPM)
-  checkRange('gate.liarBudget', gate.liarBudgetPpm, 0, 100_000)
-  checkRange('gate.operatorCap', gate.operatorCapPpm, 0, PPM)
-  checkRange('gate.settle', gate.settleMs, 100, DAY)
-  checkRange('gate.openHold', gate.openHoldMs, 0, 7 * DAY)
-  checkRange('gate.windowsOpen', gate.windowsOpenMs, 0, DAY)
+  checkFraction('gate.alpha', gate.alphaPpm, 1_000, 50_000)
+  checkFraction('gate.beta', gate.betaPpm, 1_000, 200_000)
+  checkFactor('gate.holdAt', gate.holdAt, 2_000, 100_000)
+  checkFactor('gate.rho0', gate.rho0, 1_000, 3_000)
+  checkFraction('gate.epsilon', gate.epsilonPpm, 100, 50_000)
+  checkShare('gate.hardCeiling', gate.hardCeilingPpm, 1_000, 500_000)
+  checkShare('gate.riskPerStage', gate.riskPerStagePpm, 100, 100_000)
+  checkShare('gate.coverage', gate.coveragePpm, 900_000, PPM)
+  checkShare('gate.liarBudget', gate.liarBudgetPpm, 0, 100_000)
+  checkShare('gate.operatorCap', gate.operatorCapPpm, 0, PPM)
+  checkDuration('gate.settle', gate.settleMs, 100, DAY)
+  checkDuration('gate.openHold', gate.openHoldMs, 0, 7 * DAY)
+  checkDuration('gate.windowsOpen', gate.windowsOpenMs, 0, DAY)
   if (gate.checkpointsMs.length !== 5) fail('gate.checkpoints', 'must list exactly five durations')
   gate.checkpointsMs.forEach((age, i) => {
-    checkRange(`gate.checkpoints[${i}]`, age, 1, 90 * DAY)
+    checkDuration(`gate.checkpoints[${i}]`, age, 1, 90 * DAY)
     const previous = gate.checkpointsMs[i - 1] ?? 0
     if (age <= previous) fail(`gate.checkpoints[${i}]`, 'checkpoints must increase')
   })
@@ -196,12 +207,6 @@ export function smallPlanSteps(members: number): number {
 export function smallWidth(good: number, members: number): number {
   if (good < 3) return 1
   return good < 5 ? 2 : Math.ceil(members / 4)
-}
-
-function checkRange(path: string, value: number, low: number, high: number): void {
-  // Written as a positive test so that NaN fails.
-  if (Number.isSafeInteger(value) && value >= low && value <= high) return
-  fail(path, `${value} is not a whole number between ${low} and ${high}`)
 }
 
 function failUnsupported(path: string, value: string): never {

@@ -49,7 +49,13 @@ export async function serveNode(
     authority,
     pool,
     store: { feeds: () => [] },
-    wire: { peers: () => [], search: () => undefined, rung: 0, behind: () => null },
+    wire: {
+      peers: () => [],
+      search: () => undefined,
+      rung: 0,
+      relayAddress: () => null,
+      behind: () => null
+    },
     mirrors: { views: () => [] },
     self: async () => await Promise.resolve(null),
     quit: async ({ keep }: { readonly keep: boolean }) =>

@@ -1,4 +1,4 @@
-import type { Bytes } from '../../../lib/base/bytes.ts'
+import { equal, type Bytes } from '../../../lib/base/bytes.ts'
 import type { NodeDeps } from '../../../lib/node/dependencies.ts'
 
 type Store = NodeDeps['store']
@@ -17,6 +17,13 @@ export class FakeStore implements Store {
   async fetchTree(): Promise<void> {
     this.fetched += 1
     await this.whileFetching()
+  }
+
+  /** Keys of the cores that are complete locally. */
+  stored: readonly Bytes[] = []
+
+  hasWhole({ key }: { readonly key: Bytes }): Promise<boolean> {
+    return Promise.resolve(this.stored.some((other) => equal(other, key)))
   }
 
   async fetchCore(): Promise<void> {}

@@ -65,6 +65,7 @@ async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) 
   })
   const wire = {
     rung,
+    relayAddress: () => null,
     behind: () => null,
     peers: () => Array.from({ length: peers }, peer),
     search: (on: boolean) => {

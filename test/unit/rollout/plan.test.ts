@@ -173,7 +173,7 @@ test('S57 a policy that is missing, NaN, ambiguous or out of range is refused', 
   t.is(read(stages(50, 20, 100)), 'POLICY_INVALID stages[1].share', 'shares must increase')
   t.is(read(stages(50)), 'POLICY_INVALID stages[0].share', 'the last stage must be 100 %')
   t.is(read({ plan: 'custom' }), 'POLICY_INVALID plan.stages', 'no list')
-  t.is(read({ undoUpTo: 40 }), 'POLICY_INVALID halt.undoUpTo', 'undo reaches 10 % at most')
+  t.is(read({ undoUpTo: 40 }), 'POLICY_INVALID undoUpTo', 'undo reaches 10 % at most')
   t.is(
     read({ gate: { checkpoints: ['3s', '1s', '6s', '7s', '8s'] } }),
     'POLICY_INVALID gate.checkpoints[1]'

@@ -41,6 +41,10 @@ function flagsToLayer({ flags }: CommandContext): ConfigLayer {
       port: flags.count('port', 0, 65_535) ?? undefined,
       peers: peers.length === 0 ? undefined : peers,
       bootstrap: bootstrap === null || isKeyword ? (bootstrap ?? undefined) : bootstrap.split(','),
+      relay: flags.has('relay') ? true : undefined,
+      relayThrough: flags.has('relay-through')
+        ? flags.list('relay-through').flatMap((list) => list.split(','))
+        : undefined,
       rendezvous: flags.has('rendezvous') ? true : undefined
     }
   }

@@ -8,6 +8,8 @@ const runFlags: FlagTable = {
   peers: { type: 'list' },
   bootstrap: { type: 'text' },
   rendezvous: { type: 'switch' },
+  relay: { type: 'switch' },
+  'relay-through': { type: 'list' },
   host: { type: 'text' },
   port: { type: 'text' },
   level: { type: 'text' },
@@ -22,6 +24,8 @@ const networkFlagsHelp = `
   --peers HOST:PORT#KEY,...  peers to always connect to
   --bootstrap HOST:PORT,...  use these instead of the public DHT; none: use only --peers
   --rendezvous               let other nodes bootstrap from this one when there is no DHT
+  --relay                    relay connections for peers behind symmetric NAT
+  --relay-through ADDRESS    use this relay, as shown by its "status"; repeatable
   --host ADDRESS --port N    where to listen for peers
   --mirror URL|DIR           fallback when no peer has the data; repeatable`
 

@@ -19,6 +19,7 @@ import { selfUpdateRows } from './self-update.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
+import { expiryWarning } from '../../../trust/queries/expiry.ts'
 
 /** Formats the output of `ota-node status`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
@@ -76,6 +77,9 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
   if (view.behind) rows.push(['behind', formatNewerRelease(view.behind)])
   if (view.slot !== null) rows.push(['slot', slotLine(view.slot)])
   if (view.address !== null) rows.push(['address', view.address])
+  if (typeof view.relay === 'string') rows.push(['relay', view.relay])
+  const expiry = expiryWarning(view.trust, nowMs)
+  if (expiry !== null) rows.push(['warning', expiry])
   for (const { url, dropped } of view.mirrors ?? []) {
     const state = dropped === null ? '' : `, suspended: ${escapeText(dropped.text)}`
     rows.push(['mirror', `${escapeText(url)}${state}`])

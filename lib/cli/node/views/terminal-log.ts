@@ -10,6 +10,8 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   ready: ({ address }) => (address === '' ? 'ready' : `ready, reachable at ${address}`),
   listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
   'client-address-hidden': ({ text }) => `warning: ${text}`,
+  'trust-expiry': ({ text }) => `warning: ${text}`,
+  relay: ({ address }) => `relaying at ${address}`,
   'drop-in-ignored': ({ text }) => `warning: ${text}`,
   edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
   built: ({ release, commit }) =>

@@ -21,6 +21,7 @@ import { formatDuration } from '../../../base/quantities.ts'
 import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { parseFloor } from '../../../publish/operations/propose.ts'
+import { normalizeNote } from '../../../base/user-text.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
@@ -119,7 +120,7 @@ async function control(
 }
 
 function normaliseReason(text: string | null): string {
-  const reason = (text ?? '').normalize('NFC')
+  const reason = normalizeNote(text ?? '')
   const size = fromText(reason).byteLength
   if (size <= REASON_BYTES) return reason
   throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${REASON_BYTES}`)

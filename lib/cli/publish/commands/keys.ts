@@ -14,6 +14,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { formatTable } from '../../../base/format-text.ts'
 import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
 import { externalSignerFor, readPublicKey } from '../open-key.ts'
+import { userFileBytesMax } from '../../../base/limits.ts'
 
 /**
  * `keys new`: creates an encrypted signing key, its feed and its public card. With `--sign-with`
@@ -98,7 +99,7 @@ export async function keysExport(context: CommandContext): Promise<CommandResult
 export async function keysImport(context: CommandContext): Promise<CommandResult> {
   const publisher = createPublisherContext(context)
   const path = context.args[0] ?? ''
-  const line = await publisher.disk.read(path)
+  const line = await publisher.disk.read(path, userFileBytesMax)
   if (line === null) throw new OtaError('USAGE', `file not found: ${path}`)
   if (context.dryRun) return { data: { file: path } }
   const info = await importKey(publisher, line, path)

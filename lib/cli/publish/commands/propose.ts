@@ -18,6 +18,7 @@ import {
   type ReleaseSettings
 } from '../../../publish/operations/propose.ts'
 import { syncIfConfigured } from '../sync-option.ts'
+import { userFileBytesMax } from '../../../base/limits.ts'
 
 /** A sequence number is a u32. */
 const SEQ_MAX = 0xffff_ffff
@@ -87,7 +88,7 @@ export async function readPacks(
   let source: Proposal['source'] = null
   const packs: Proposal['packs'][number][] = []
   for (const path of paths) {
-    const bytes = await publisher.disk.read(path)
+    const bytes = await publisher.disk.read(path, userFileBytesMax)
     if (bytes === null) throw new OtaError('USAGE', `file not found: ${path}`)
     const parsed = readSourceFile(bytes, path)
     if (parsed !== null && source !== null) {
@@ -102,9 +103,9 @@ export async function readPacks(
 
 async function readNotes(publisher: PublisherContext, path: string | null): Promise<string> {
   if (path === null) return ''
-  const bytes = await publisher.disk.read(path)
+  const bytes = await publisher.disk.read(path, userFileBytesMax)
   if (bytes === null) throw new OtaError('USAGE', `file not found: ${path}`)
   const text = decodeUserText(bytes)
-  if (typeof text === 'string') return text.normalize('NFC').trimEnd()
+  if (typeof text === 'string') return text.trimEnd()
   throw new OtaError('USAGE', `${path}, ${formatParseError(text)}`, { hint: text.hint })
 }

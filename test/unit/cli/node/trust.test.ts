@@ -276,7 +276,13 @@ test('a running daemon gives the same dump plus feed states', async (t) => {
     store: {
       feeds: () => [{ key: idOf(9), state: 'forked' as const, isDead: false, length: 7, peers: 2 }]
     },
-    wire: { peers: () => [], search: () => undefined, rung: 0, behind: () => null },
+    wire: {
+      peers: () => [],
+      search: () => undefined,
+      rung: 0,
+      relayAddress: () => null,
+      behind: () => null
+    },
     mirrors: { views: () => [] },
     params: async () => await Promise.resolve(null),
     self: async () => await Promise.resolve(null),
