@@ -3,7 +3,7 @@ import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError, isOtaError } from '../base/errors.ts'
 import { Authority } from '../authority/authority.ts'
 import { noop } from '../base/noop.ts'
-import { decodeStatement } from '../records/authority/statement.ts'
+import { decodeStatement, encodeStatement } from '../records/authority/statement.ts'
 import type { Trust } from '../records/authority/trust.ts'
 import type { PublisherContext } from './context.ts'
 import { draftFromStatement, readRequest, type Draft } from './drafts/request.ts'
@@ -11,6 +11,7 @@ import { listTrustDrafts, readTrustDraft } from './sign.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { formatJoin, parseJoin, type Join } from '../trust/join-string.ts'
 import { findByIdPrefix } from '../trust/find-by-id-prefix.ts'
+import { toShortZ32, toZ32 } from '../trust/z32.ts'
 
 /** Reads this home's join string. Returns null before `init` or `join`. */
 export async function readJoin({ disk, paths }: PublisherContext): Promise<Join | null> {
@@ -67,6 +68,30 @@ export async function openAuthorityFor(
     join: formatJoin(join.network, join.checkpoint),
     nowMs: () => clock.wallMs()
   })
+}
+
+/** Adds the statements that other commands have stored since `authority` was opened. */
+export async function reloadStatements(
+  { disk, paths }: PublisherContext,
+  authority: Authority
+): Promise<void> {
+  const changed: Bytes[] = []
+  const known = new Map(
+    [...authority.trustState.held.values()].map(({ parsed }) => [
+      toZ32(parsed.known.id),
+      parsed.known.statement
+    ])
+  )
+  for (const folder of [`${paths.home}/trusted`, `${paths.home}/pending`]) {
+    for (const name of await disk.list(folder)) {
+      const bytes = name.includes('.') ? null : await disk.read(`${folder}/${name}`)
+      const statement = known.get(name)
+      if (bytes === null || (statement !== undefined && equal(encodeStatement(statement), bytes)))
+        continue
+      changed.push(bytes)
+    }
+  }
+  await Promise.all(changed.map((bytes) => authority.intake(bytes, 'home')))
 }
 
 /** Loads a draft from a request file or by the id of a stored statement. */
@@ -162,6 +187,14 @@ export function resolveRelease(trustState: TrustState, arg: string): Bytes {
   // Only labels of releases with a quorum are trusted.
   const [labelled, ...others] = trustState.releases.filter(({ body }) => body.label === arg)
   if (arg !== '' && labelled !== undefined && others.length === 0) return labelled.id
+  if (arg !== '' && labelled !== undefined) {
+    const names = [labelled, ...others].map(
+      ({ id, body }) => `${toShortZ32(id)} (${body.channel} ${body.seq})`
+    )
+    throw new OtaError('USAGE', `${names.length} releases have the label "${arg}"`, {
+      hint: `use an id: ${names.join(', ')}`
+    })
+  }
   const ids = [...trustState.held.values()].flatMap(({ parsed }) =>
     parsed.tag === 'release' ? [parsed.known.id] : []
   )

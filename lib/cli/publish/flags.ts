@@ -1,14 +1,16 @@
 /** Flag definitions for `ota-publish` commands. */
 import type { FlagTable } from '../shared/flags.ts'
 
-/** Flags of commands that go online. */
-export const networkFlags: FlagTable = {
+const swarmFlags: FlagTable = {
   peers: { type: 'list' },
   bootstrap: { type: 'text' },
   host: { type: 'text' },
-  port: { type: 'text' },
-  invite: { type: 'text' }
+  port: { type: 'text' }
 }
+
+/** Flags of commands that go online. */
+export const networkFlags: FlagTable = { ...swarmFlags, invite: { type: 'text' } }
+const addressFlags: FlagTable = { ...swarmFlags, advertise: { type: 'text' } }
 
 /** Flags for signing with a key file or an external signer. */
 export const signerFlags: FlagTable = {
@@ -33,6 +35,8 @@ export const initFlags: FlagTable = {
   expires: { type: 'text' },
   'allow-split': { type: 'switch' },
   solo: { type: 'switch' },
+  slots: { type: 'text' },
+  ...addressFlags,
   key: { type: 'text' },
   ...signerFlags,
   output: { type: 'text', short: 'o' }
@@ -44,6 +48,8 @@ export const inviteFlags: FlagTable = {
   until: { type: 'text' },
   vote: { type: 'switch' },
   weight: { type: 'text' },
+  'no-addresses': { type: 'switch' },
+  ...addressFlags,
   key: { type: 'text' },
   ...signerFlags,
   output: { type: 'text', short: 'o' }

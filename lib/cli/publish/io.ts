@@ -2,50 +2,31 @@
 import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { blockingDisk } from '../../host/system/blocking-disk.ts'
-import { realClock } from '../../host/system/clock.ts'
 import { readDescriptor } from '../../host/system/read-descriptor.ts'
-import { realRandom } from '../../host/system/random.ts'
 import { unpackInput } from '../../builder/unpack-input.ts'
 import { addSignatures } from '../../builder/signatures.ts'
-import { publisherPaths, pathsInHome, type PublisherContext } from '../../publish/context.ts'
+import type { PublisherContext } from '../../publish/context.ts'
 import { toLine } from '../../publish/z32-file.ts'
 import { boxCostMax, boxMemoryMin } from '../../trust/secretbox.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { firstLine } from '../shared/prompt.ts'
 import { escapeText } from '../../base/format-text.ts'
 import { parseSize } from '../../base/quantities.ts'
+import { openContext } from '../../publish/open-context.ts'
 
 const PASSPHRASE_BYTES_MAX = 4_096
 const STDIN_BYTES_MAX = 256 * 1024
 
 /** Uses the real disk and clock. The path `-` reads standard input. */
 export function createPublisherContext(context: CommandContext): PublisherContext {
-  const disk = blockingDisk()
+  const publisher = openContext(context.home, context.terminal.env)
+  const { disk } = publisher
   const withStdin: Disk = {
     ...disk,
     read: async (path) =>
       path === '-' ? await readDescriptor(0, STDIN_BYTES_MAX) : await disk.read(path)
   }
-  return {
-    disk: withStdin,
-    random: realRandom(),
-    clock: realClock(),
-    paths: resolvePaths(context)
-  }
-}
-
-/**
- * Uses `--home`, or else the XDG config folder for keys and state folder for the rest. Empty
- * variables count as unset.
- */
-function resolvePaths({ home, terminal }: CommandContext) {
-  if (home !== null) return pathsInHome(absolute(home))
-  const { env } = terminal
-  const user = env['HOME'] ?? ''
-  const config = env['XDG_CONFIG_HOME'] || `${user}/.config`
-  const state = env['XDG_STATE_HOME'] || `${user}/.local/state`
-  return publisherPaths(absolute(`${config}/upswell/keys`), absolute(`${state}/upswell/publish`))
+  return { ...publisher, disk: withStdin }
 }
 
 /** Returns a normalised absolute path. */

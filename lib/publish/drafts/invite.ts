@@ -10,7 +10,11 @@ import {
   type Invite,
   type Label
 } from '../../records/authority/membership.ts'
-import { decodeInviteFile, encodeInviteFile } from '../../records/signer-exchange.ts'
+import {
+  decodeInviteFile,
+  encodeInviteFile,
+  type InviteAddresses
+} from '../../records/signer-exchange.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { hasKey } from '../../trust/state/quorum.ts'
 import { keyPairFromSeed } from '../../trust/keys.ts'
@@ -36,6 +40,7 @@ export interface InviteOptions {
   readonly weight?: number
   /** Whether its nodes may vote on releases. Defaults to false. */
   readonly mayVote?: boolean
+  readonly addresses?: InviteAddresses | undefined
 }
 
 /**
@@ -83,7 +88,7 @@ export async function makeInvite(
     })
     const invite = decodeInvite(concat([canonical, await key.sign(canonical)]))
     const join = { version: trust.body.version, trustId: trust.id }
-    return encodeInviteFile({ invite, seed, join })
+    return encodeInviteFile({ invite, seed, join, addresses: options.addresses })
   } finally {
     wipe(seed)
     wipe(pair.secret)

@@ -14,6 +14,8 @@ export class MirrorUpdater {
   readonly #publisher: PublisherContext
   readonly #peer: PublisherPeer
   readonly #authority: Authority
+  /** Stops watching for changes. */
+  readonly close: () => void
   #isStale = true
   #lastError = ''
 
@@ -37,8 +39,7 @@ export class MirrorUpdater {
     this.#peer = peer
     this.#authority = authority
     const markStale = (): void => void (this.#isStale = true)
-    // No need to unsubscribe: both last as long as the command.
-    authority.onChange(markStale)
+    this.close = authority.onChange(markStale)
     peer.wire?.onChange(markStale)
   }
 

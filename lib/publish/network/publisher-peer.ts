@@ -1,7 +1,7 @@
-import { toHex, equal, type Bytes } from '../../base/bytes.ts'
+import { toHex, equal, alloc, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
-import { Resource, inBackground } from '../../base/resource.ts'
+import { Resource, inBackground, type Closable } from '../../base/resource.ts'
 import type { Authority } from '../../authority/authority.ts'
 import { sleep } from '../../base/sleep.ts'
 import { Pool } from '../../evidence/pool.ts'
@@ -20,6 +20,8 @@ import { wipe } from '../../trust/secretbox.ts'
 import { authorityDigest } from '../../trust/queries/state-digest.ts'
 import { writeCensus } from '../fleet-size.ts'
 import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts'
+import { keyPairFromSeed, type KeyPair } from '../../trust/keys.ts'
+import { assert } from '../../base/assert.ts'
 
 const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
 
@@ -34,12 +36,17 @@ export interface PublisherNetworkOptions {
   readonly identity: Identity | null
 }
 
-export interface PublisherPeerOptions {
+interface Connection {
   /** Null stays offline. */
   readonly network: PublisherNetworkOptions | null
+  /** Whether to open the store. */
+  readonly feeds: boolean
+  /** The port to bind if `network` fixes none. */
+  readonly lastPort?: number | null
+}
+
+export interface PublisherPeerOptions {
   readonly log: Log
-  /** False skips opening the store, which another command may have locked. Default: true. */
-  readonly feeds?: boolean
   /** Total limit for trees and patches; unlimited by default. */
   readonly uploadBytesPerSecond?: number
 }
@@ -51,32 +58,33 @@ export interface PublisherPeerOptions {
 export class PublisherPeer extends Resource {
   readonly #publisher: PublisherContext
   readonly #authority: Authority
-  readonly #network: PublisherNetworkOptions | null
   readonly #log: Log
-  readonly #hasFeeds: boolean
-  readonly store: ReleaseStore
+  readonly #uploadBytesPerSecond: number
+  readonly #connected: Closable[] = []
+  /** The swarm key while seeding without a fixed port. */
+  readonly #storeKeyPair: KeyPair
   readonly pool: Pool
+  #network: PublisherNetworkOptions | null = null
+  #store: ReleaseStore | null = null
   #wire: GossipNetwork | null = null
   #evidence: EvidenceStore | null = null
 
   constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
     super()
-    const { network, log, feeds, uploadBytesPerSecond = Infinity } = options
-    this.#hasFeeds = feeds ?? true
     this.#publisher = publisher
     this.#authority = authority
-    this.#network = network
-    this.#log = log
-    const { clock, random, disk, paths } = publisher
-    this.store = new ReleaseStore(clock, random, log, {
-      disk,
-      folder: paths.store,
-      uploadBytesPerSecond
-    })
+    this.#log = options.log
+    this.#uploadBytesPerSecond = options.uploadBytesPerSecond ?? Infinity
+    this.#storeKeyPair = keyPairFromSeed(publisher.random.fill(alloc(32)))
     this.pool = new Pool(authority.trustState)
   }
 
-  /** Null while offline. */
+  get store(): ReleaseStore {
+    assert(this.#store !== null, 'the store is open')
+    return this.#store
+  }
+
+  /** Null while offline. Each `connect` replaces it. */
   get wire(): GossipNetwork | null {
     return this.#wire
   }
@@ -90,25 +98,47 @@ export class PublisherPeer extends Resource {
 
   protected override async start(): Promise<void> {
     await recoverRestoredHome(this.#publisher)
-    const { pool } = this
-    const authority = this.#authority
-    this.own(trackAuthority(pool, authority))
-    const evidence = (this.#evidence = this.own(
-      await openEvidenceStore(this.#publisher, pool, this.#log)
-    ))
-    if (this.#hasFeeds) await this.#startStore()
-    if (this.#network !== null) this.#wire = this.own(await this.#createWire(this.#network))
-    const store = this.#hasFeeds ? this.store : null
-    const deps = { clock: this.#publisher.clock, authority, pool, store, wire: this.#wire }
-    const onChange = (): void => void evidence.write().catch(inBackground)
-    await this.own(new Replication(deps, { onChange })).ready()
-    if (this.#wire === null) return
-    await this.#wire.ready()
-    this.own({ close: async () => await this.saveCensus() })
+    this.own(trackAuthority(this.pool, this.#authority))
+    this.#evidence = this.own(await openEvidenceStore(this.#publisher, this.pool, this.#log))
+    this.own({ close: async () => await this.disconnect() })
+  }
+
+  /** Replaces the store and the connections. Statements and evidence are kept. */
+  async connect({ network, feeds, lastPort = null }: Connection): Promise<void> {
+    await this.disconnect()
+    this.#network = network
+    if (feeds) await this.#startStore()
+    const wire = network === null ? null : await this.#createWire(network, lastPort)
+    if (wire !== null) this.#connected.push(wire)
+    const { clock } = this.#publisher
+    const deps = { clock, authority: this.#authority, pool: this.pool, store: this.#store, wire }
+    const onChange = (): void => void this.#evidence?.write().catch(inBackground)
+    const replication = new Replication(deps, { onChange })
+    this.#connected.push(replication)
+    await replication.ready()
+    if (wire === null) return
+    await wire.ready()
+    this.#wire = wire
+    this.#connected.push({ close: async () => await this.saveCensus() })
+  }
+
+  /** Closes the connections, then the store, even if a step fails. */
+  async disconnect(): Promise<void> {
+    this.#wire = this.#store = null
+    const last = this.#connected.pop()
+    if (last === undefined) return
+    try {
+      await last.close()
+    } finally {
+      await this.disconnect()
+    }
   }
 
   async #startStore(): Promise<void> {
-    this.own(this.store)
+    const { clock, random, disk, paths } = this.#publisher
+    const options = { disk, folder: paths.store, uploadBytesPerSecond: this.#uploadBytesPerSecond }
+    this.#store = new ReleaseStore(clock, random, this.#log, options)
+    this.#connected.push(this.#store)
     await this.store.ready().catch((cause: unknown) => {
       if (isOtaError(cause, 'INTERNAL')) {
         const hint = `if it is damaged, move ${this.#publisher.paths.store}/cores away: peers refill it`
@@ -120,7 +150,10 @@ export class PublisherPeer extends Resource {
     })
   }
 
-  async #createWire(network: PublisherNetworkOptions): Promise<GossipNetwork> {
+  async #createWire(
+    network: PublisherNetworkOptions,
+    lastPort: number | null
+  ): Promise<GossipNetwork> {
     const { clock, random, disk, paths } = this.#publisher
     const { identity, ...connection } = network
     if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
@@ -128,13 +161,14 @@ export class PublisherPeer extends Resource {
         hint: 'enrol once with --invite FILE, created by "ota-publish invite"'
       })
     }
+    const temporary = this.#store === null ? null : this.#storeKeyPair
     // A fixed port is part of an address that peers are configured with, so the key must persist.
     const keyPair =
-      network.port === null ? null : await openKeyPair(disk, random, `${paths.home}/swarm`)
+      network.port === null ? temporary : await openKeyPair(disk, random, `${paths.home}/swarm`)
     return createNetwork(
       { clock, random, log: this.#log },
       { authority: this.#authority, pool: this.pool, identity, channel: null },
-      { ...connection, keyPair, rendezvous: false }
+      { ...connection, port: network.port ?? lastPort, keyPair, rendezvous: false }
     )
   }
 

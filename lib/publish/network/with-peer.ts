@@ -1,38 +1,27 @@
-import type { Log } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
-import type { Authority } from '../../authority/authority.ts'
 import { sleep } from '../../base/sleep.ts'
 import type { PublisherContext } from '../context.ts'
 import type { OperationOptions } from '../operation.ts'
 import { pluralize } from '../../base/format-text.ts'
-import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
+import { withSession, type SessionOptions } from './peer-session.ts'
 
-interface WithPeerOptions {
-  readonly publisher: PublisherContext
-  readonly authority: Authority
-  /** Null stays offline. */
-  readonly network: PublisherNetworkOptions | null
-  /** False skips opening the store, which another command may have locked. */
+interface WithPeerOptions extends SessionOptions {
+  /** False leaves the store closed, so that the home's seeder need not pause. */
   readonly feeds?: boolean
-  /** Limit for trees and patches; unlimited by default. */
-  readonly uploadBytesPerSecond?: number
 }
 
 /** Runs `work` with an open publisher peer and always closes it. */
 export async function withPeer<T>(
-  { out }: OperationOptions,
-  { publisher, authority, ...options }: WithPeerOptions,
+  operation: OperationOptions,
+  { feeds = true, ...options }: WithPeerOptions,
   work: (peer: PublisherPeer) => Promise<T>
 ): Promise<T> {
-  const log: Log = (event, facts) =>
-    out.detail(facts === undefined ? event : `${event} ${JSON.stringify(facts)}`)
-  const peer = new PublisherPeer(publisher, authority, { ...options, log })
-  try {
-    await peer.ready()
-    return await work(peer)
-  } finally {
-    await peer.close()
-  }
+  return await withSession(operation, options, async (session) => {
+    if (feeds) return await session.withStore('online', () => work(session.peer))
+    await session.connect(null)
+    return await work(session.peer)
+  })
 }
 
 /** Waits until `isDone` is true. A timeout is not an error. */

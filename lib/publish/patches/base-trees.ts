@@ -11,10 +11,11 @@ import type { PublisherContext } from '../context.ts'
 import { packedFolder } from '../pack.ts'
 import type { PatchBase } from './bases.ts'
 import { recoverRestoredHome } from '../restored-home.ts'
+import { requestHomeLock, type HomeLock } from '../home-locks.ts'
 
 export interface MissingTree {
   readonly base: PatchBase
-  /** `locked`: another command, such as `seed`, has the store open. */
+  /** `locked`: another command did not give up the store. */
   readonly why: 'gone' | 'locked'
 }
 
@@ -31,11 +32,11 @@ export interface FoundTrees {
 export async function findBaseTrees(
   publisher: PublisherContext,
   bases: readonly PatchBase[],
-  options: { readonly scratch: string; readonly signal: AbortSignal }
+  options: { readonly scratch: string; readonly signal: AbortSignal; readonly store?: ReleaseStore }
 ): Promise<FoundTrees> {
   const found: { base: PatchBase; tree: TreeOnDisk }[] = []
   const missing: MissingTree[] = []
-  const store = new LazyTreeStore(publisher)
+  const store = new LazyTreeStore(publisher, options.store ?? null)
   try {
     for (const [index, base] of bases.entries()) {
       options.signal.throwIfAborted()
@@ -68,13 +69,16 @@ async function treeIn(disk: Disk, folder: string | null, { artifact }: PatchBase
   }
 }
 
-/** Opens the publisher's store on first use. */
+/** Opens the publisher's store on first use, unless the caller has it open. */
 class LazyTreeStore {
   readonly #publisher: PublisherContext
+  readonly #given: ReleaseStore | null
+  #lock: HomeLock | null = null
   #store: ReleaseStore | null = null
   #isLocked = false
 
-  constructor(publisher: PublisherContext) {
+  constructor(publisher: PublisherContext, given: ReleaseStore | null) {
+    this.#given = given
     this.#publisher = publisher
   }
 
@@ -86,7 +90,7 @@ class LazyTreeStore {
     const { disk, paths } = this.#publisher
     if (this.#isLocked) return 'locked'
     if ((await disk.stat(`${paths.store}/cores`)) === null) return 'gone'
-    const store = await this.#open()
+    const store = this.#given ?? (await this.#open(signal))
     if (store === null) return 'locked'
     if (!(await store.hasWhole(artifact.tree))) return 'gone'
     await store.fetchTree({ ...artifact, patch: null }, { into, signal })
@@ -95,9 +99,10 @@ class LazyTreeStore {
 
   async close(): Promise<void> {
     await this.#store?.close()
+    await this.#lock?.close()
   }
 
-  async #open(): Promise<ReleaseStore | null> {
+  async #open(signal: AbortSignal): Promise<ReleaseStore | null> {
     if (this.#store !== null) return this.#store
     const { clock, random, disk, paths } = this.#publisher
     await recoverRestoredHome(this.#publisher)
@@ -105,6 +110,7 @@ class LazyTreeStore {
     const { ReleaseStore: Opened } = await import('../../feed/release-store.ts')
     const store = new Opened(clock, random, noop, { disk, folder: paths.store })
     try {
+      this.#lock = await requestHomeLock(this.#publisher, 'store', signal)
       await store.ready()
     } catch (error) {
       await store.close()

@@ -16,6 +16,7 @@ import { beaconEveryMs, runBeacon } from '../../../publish/network/beacon-loop.t
 import { waitForInitialSync } from '../../../publish/network/evidence-sync.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
+import { refuseRunningSeeder } from '../../../publish/network/seeder-record.ts'
 
 /** With a longer interval, one missed beacon makes nodes stale. */
 const EVERY_MAX_MS = 30 * MINUTE
@@ -40,6 +41,7 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   const key = await openRoleKey(context, publisher, keyInfo)
   try {
     const network = await readNetworkOptions(context, publisher)
+    await refuseRunningSeeder(publisher)
     await withPeer(context, { publisher, authority, network }, async (peer) => {
       // Sync first to learn of a newer trust or sequence numbers used elsewhere.
       await waitForInitialSync(context, publisher, peer)

@@ -19,9 +19,19 @@ import {
 import { encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
 import { signDraft } from '../../../publish/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { refuseOtherNetwork } from '../../../publish/trust-store.ts'
+import { refuseOtherNetwork, requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
 import { Passphrases, openKey } from '../open-key.ts'
+import {
+  addressesForInvite,
+  advertisedAddress,
+  resolveSettings,
+  saveSettings,
+  settingsPath
+} from '../../../publish/network/settings.ts'
+import { makeInvite, writeInvite } from '../../../publish/drafts/invite.ts'
+import { readAddressFlags } from '../network-options.ts'
+import { reportInvite } from './invite.ts'
 
 const MEMBERS_MAX = 64
 /** Flags that cannot be combined with `--solo`. */
@@ -33,13 +43,14 @@ const EXPIRES_MS = 365 * DAY
  * `init`: drafts the first trust, which all its keys must sign. `--solo` also signs and commits.
  */
 export async function init(context: CommandContext): Promise<CommandResult> {
+  advertisedAddress(readAddressFlags(context))
   return context.flags.has('solo') ? await initSolo(context) : await initMultiSigner(context)
 }
 
 async function initMultiSigner(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const publisher = createPublisherContext(context)
-  for (const name of ['key', 'passphrase-fd', 'sign-with']) {
+  for (const name of ['key', 'passphrase-fd', 'sign-with', 'slots']) {
     if (flags.has(name)) throw new OtaError('USAGE', `--${name} requires --solo`)
   }
   const cards = await readCards(publisher, flags.list('card'))
@@ -58,6 +69,7 @@ async function initMultiSigner(context: CommandContext): Promise<CommandResult> 
   const path = flags.text('output') ?? 't1.req'
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const data = reportTrust(context, draft)
+  await saveAddressFlags(context, publisher)
   context.out.note(
     `${wroteMessage(context, path)}: every listed key must sign: ota-publish sign ${path}`
   )
@@ -74,6 +86,7 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
   const publisher = createPublisherContext(context)
   // Fail before prompting for a passphrase.
   await refuseOtherNetwork(publisher, null)
+  const invite = await plannedInvite(context, publisher)
   out.warn('one key in every role: its holder has full control, and losing it ends all updates')
   const key = await soloKey(context, publisher)
   try {
@@ -92,16 +105,60 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
     if (context.dryRun) return { data: { trust: draft.id } }
     const entry = await signDraft(publisher, draft, { key, trust: null })
     const { commitDraft } = await import('../commit-draft.ts')
-    return await commitDraft(context, publisher, {
+    await saveAddressFlags(context, publisher)
+    const result = await commitDraft(context, publisher, {
       draft,
       entries: [entry],
       requestName: 'the first trust',
       wait: 'alone',
       carryover: { dropped: [], answers: [] }
     })
+    if (invite !== null) await writeFirstInvite(context, publisher, key, invite)
+    return result
   } finally {
     wipeKey(key)
   }
+}
+
+async function saveAddressFlags(
+  context: CommandContext,
+  publisher: PublisherContext
+): Promise<void> {
+  if (context.dryRun || !(await saveSettings(publisher, readAddressFlags(context)))) return
+  context.out.note(`saved the network settings in ${settingsPath(publisher)}`)
+}
+
+interface FirstInvite {
+  readonly slots: number
+  readonly path: string
+}
+
+async function plannedInvite(
+  { flags }: CommandContext,
+  { disk }: PublisherContext
+): Promise<FirstInvite | null> {
+  const slots = flags.count('slots', 1, 65_535)
+  const path = `${flags.required('name')}.invite`
+  if (slots === null) return null
+  if (flags.has('open')) throw new OtaError('USAGE', '--open and --slots are mutually exclusive')
+  if ((await disk.stat(path)) === null) return { slots, path }
+  throw new OtaError('USAGE', `${path} already exists`, {
+    hint: 'move it, or choose another --name'
+  })
+}
+
+async function writeFirstInvite(
+  context: CommandContext,
+  publisher: PublisherContext,
+  key: SigningKey,
+  { slots, path }: FirstInvite
+): Promise<void> {
+  const { trustState } = await requireAuthority(publisher)
+  const addresses = await addressesForInvite(publisher, await resolveSettings(publisher, {}, null))
+  const options = { slots, labels: [], notAfterMs: 0, nowMs: publisher.clock.wallMs(), addresses }
+  await writeInvite(publisher, path, await makeInvite(publisher, trustState, { key, options }))
+  reportInvite(context, path, options)
+  context.out.note(`next: ota-publish release DIR, and on each node: ota-node run --invite ${path}`)
 }
 
 async function soloKey(context: CommandContext, publisher: PublisherContext): Promise<SigningKey> {

@@ -1,15 +1,22 @@
 import { currentTrust } from '../../../publish/drafts/control.ts'
-import { makeInvite, parseLabel, writeInvite } from '../../../publish/drafts/invite.ts'
+import {
+  makeInvite,
+  parseLabel,
+  writeInvite,
+  type InviteOptions
+} from '../../../publish/drafts/invite.ts'
 import { wipeKey } from '../../../publish/keys/key-store.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, wroteMessage } from '../io.ts'
+import { addressesForInvite, resolveSettings } from '../../../publish/network/settings.ts'
+import { readAddressFlags } from '../network-options.ts'
 
 /** `invite`: writes an invite signed by one enrol key. The file is a secret. */
 export async function invite(context: CommandContext): Promise<CommandResult> {
-  const { flags, out } = context
+  const { flags } = context
   const publisher = createPublisherContext(context)
   const { trustState } = await requireAuthority(publisher)
   const slots = flags.count('slots', 1, 65_535) ?? 1
@@ -21,7 +28,11 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
   if (context.dryRun) return { data: { slots, invite: path } }
   const notAfterMs = untilMs === null ? 0 : nowMs + untilMs
   const mayVote = flags.has('vote')
-  const options = { slots, labels, notAfterMs, nowMs, mayVote, weight }
+  const settings = await resolveSettings(publisher, readAddressFlags(context), null)
+  const addresses = flags.has('no-addresses')
+    ? undefined
+    : await addressesForInvite(publisher, settings)
+  const options = { slots, labels, notAfterMs, nowMs, mayVote, weight, addresses }
   const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
   const key = await openRoleKey(context, publisher, keyInfo)
   try {
@@ -30,10 +41,25 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
   } finally {
     wipeKey(key)
   }
+  reportInvite(context, path, options)
+  return { data: { slots, invite: path } }
+}
+
+export function reportInvite(
+  context: CommandContext,
+  path: string,
+  { slots, mayVote = false, weight = 1, addresses }: InviteOptions
+): void {
+  const { out } = context
   const rights = mayVote ? ', each with a vote' : ''
   const weightText = weight === 1 ? '' : `, each of weight ${weight}`
   const summary = `${pluralize(slots, 'slot')}${weightText}${rights}`
   const text = `${wroteMessage(context, path)}  ${summary}; anyone with this file can join`
-  out.result('invite', { slots, invite: path }, text)
-  return { data: { slots, invite: path } }
+  out.result('invite', { slots, invite: path, peers: addresses?.peers }, text)
+  if (addresses === undefined) return
+  const hosts = addresses.peers.map((peer) => peer.replace(/#.*/, ''))
+  if (hosts.length > 0) out.note(`its nodes connect to ${hosts.join(', ')}`)
+  else if (addresses.bootstrap?.length === 0) {
+    out.warn('the invite names no peer and no DHT: pass --peers, or --advertise with --port')
+  }
 }

@@ -1,14 +1,12 @@
-import { equal, type Bytes } from '../../../base/bytes.ts'
+import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { KIB, SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
 import { sleep } from '../../../base/sleep.ts'
-import type { TrustState } from '../../../trust/state/trust-state.ts'
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { formatJoin, parseJoin } from '../../../trust/join-string.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { pluralize } from '../../../base/format-text.ts'
 import { parseSize } from '../../../base/quantities.ts'
 import {
   requireAuthority,
@@ -18,23 +16,13 @@ import {
   writeJoin
 } from '../../../publish/trust-store.ts'
 import { absolute, createPublisherContext } from '../io.ts'
-import {
-  tryBuildTree,
-  buildPatches,
-  buildSourceCore,
-  countCoreCopies,
-  pruneOldCores,
-  isTreeAvailable,
-  servedReleases
-} from '../../../publish/network/release-cores.ts'
-import { withPeer } from '../../../publish/network/with-peer.ts'
-import { MirrorUpdater } from '../../../publish/network/mirror-updater.ts'
 import { readNetworkOptions } from '../network-options.ts'
-import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
 import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
 import { syncHome } from '../../../publish/network/sync.ts'
-import { whileFetchingMissingTrees } from '../../../publish/network/missing-cores.ts'
 import { syncIfConfigured } from '../sync-option.ts'
+import { withSession, type PeerSession } from '../../../publish/network/peer-session.ts'
+import { refuseRunningSeeder } from '../../../publish/network/seeder-record.ts'
+import { startSeeding } from '../../../publish/operations/seed.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
@@ -108,26 +96,16 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
   const network = await readNetworkOptions(context, publisher)
   const wanted = context.args.map((arg) => resolveRelease(authority.trustState, arg))
   const options = { publisher, authority, network, ...readUploadLimit(context) }
-  return await withPeer(context, options, async (peer) => {
-    const cores = await serveCores(context, publisher, peer, { authority, wanted })
-    const folder = context.flags.text('mirror')
-    const mirror =
-      folder === null
-        ? null
-        : new MirrorUpdater(context, {
-            folder: absolute(folder),
-            publisher,
-            peer,
-            authority
-          })
-    await mirror?.update()
-    const address = peer.wire?.address() ?? null
+  const folder = context.flags.text('mirror')
+  const mirror = folder === null ? null : absolute(folder)
+  await refuseRunningSeeder(publisher)
+  return await withSession(context, options, async (session) => {
+    const cores = await startSeeding(context, session, { wanted, mirror })
+    const address = session.peer.wire?.address() ?? null
     const data = { address, cores, network: authority.trustState.network }
     const at = address === null ? '' : ` at ${address}`
     out.result('seed', data, `seeding ${pluralize(cores, 'tree core')}${at}; Ctrl-C stops it`)
-    await whileFetchingMissingTrees(context, { publisher, peer, authority, wanted }, async () => {
-      await watchPeers(context, publisher, { peer, mirror, authority })
-    })
+    await watchPeers(context, session)
     return { data }
   })
 }
@@ -141,62 +119,12 @@ function readUploadLimit({ flags }: CommandContext): { readonly uploadBytesPerSe
   throw new OtaError('USAGE', `--upload must be at least 16KiB per second, got "${text}"`)
 }
 
-async function serveCores(
-  context: CommandContext,
-  publisher: PublisherContext,
-  peer: PublisherPeer,
-  { authority, wanted }: { readonly authority: Authority; readonly wanted: readonly Bytes[] }
-): Promise<number> {
-  const { trustState } = authority
-  let cores = 0
-  for (const { body } of releasesFor(trustState, wanted)) {
-    if (!(await buildSourceCore(publisher, peer, body.source))) {
-      context.out.note(`the source of ${escapeText(body.label)} is not on this machine`)
-    }
-    for (const artifact of body.artifacts) {
-      if (wanted.length === 0 && !(await isTreeAvailable(publisher, peer, artifact))) continue
-      context.out.progress('building cores', artifact.platform)
-      if (!(await tryBuildTree(publisher, peer, artifact))) {
-        context.out.note(
-          `the tree of ${escapeText(body.label)} is not on this machine: asking peers`
-        )
-        continue
-      }
-      if (!(await buildPatches(publisher, peer, artifact))) {
-        context.out.note(`the patches of ${escapeText(body.label)} are not on this machine`)
-      }
-      countCoreCopies(peer, [artifact])
-      cores += 1
-    }
-  }
-  await pruneOldCores(publisher, peer, trustState)
-  return cores
-}
-
-function releasesFor(trustState: TrustState, wanted: readonly Bytes[]): readonly KnownRelease[] {
-  const served = servedReleases(trustState)
-  if (wanted.length === 0) return served
-  const found = served.filter(({ id }) => wanted.some((wantedId) => equal(wantedId, id)))
-  if (found.length === wanted.length) return found
-  throw new OtaError('USAGE', 'only the last ten admitted releases of a channel can be seeded')
-}
-
 async function watchPeers(
   context: CommandContext,
-  publisher: PublisherContext,
-  {
-    peer,
-    mirror,
-    authority
-  }: {
-    readonly peer: PublisherPeer
-    readonly authority: Authority
-    readonly mirror: MirrorUpdater | null
-  }
+  { publisher, peer }: PeerSession
 ): Promise<void> {
   let lastText = ''
   while (!context.signal.aborted) {
-    warnOfExpiry(context, publisher, authority.trustState)
     const peers = peer.wire?.peers().length ?? 0
     const census = peer.census()
     const text = `${pluralize(peers, 'peer')}, ${pluralize(census, 'node')} counted`
@@ -206,7 +134,6 @@ async function watchPeers(
       context.out.note(text)
       await peer.saveCensus()
     }
-    await mirror?.update()
     await sleep(publisher.clock, POLL_MS, context.signal)
   }
 }

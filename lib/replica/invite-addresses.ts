@@ -1,0 +1,15 @@
+/** Applies the network addresses that an invite carries. */
+import type { InviteAddresses } from '../records/signer-exchange.ts'
+
+/** Defaults for the settings that a node's owner has not made. */
+export interface InviteDefaults extends InviteAddresses {
+  readonly host: string | null
+}
+
+/** A network that exists only on loopback keeps its nodes there. */
+export function inviteDefaults({ peers, bootstrap }: InviteAddresses): InviteDefaults {
+  const all = [...peers, ...(bootstrap ?? [])]
+  const isLocal =
+    bootstrap !== null && all.length > 0 && all.every((text) => /^(?:127\.|localhost:)/.test(text))
+  return { peers, bootstrap, host: isLocal ? '127.0.0.1' : null }
+}
