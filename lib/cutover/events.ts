@@ -50,10 +50,16 @@ export type Event =
     }
   | { readonly tag: 'withhold'; readonly release: ReleaseName }
   | { readonly tag: 'healthy'; readonly slot: SlotName }
-  | { readonly tag: 'unhealthy'; readonly slot: SlotName }
-  | { readonly tag: 'start-timeout'; readonly slot: SlotName }
+  /** `fault`, here and below, is the host fault that explains the failure. */
+  | { readonly tag: 'unhealthy'; readonly slot: SlotName; readonly fault?: Reason }
+  | { readonly tag: 'start-timeout'; readonly slot: SlotName; readonly fault?: Reason }
   | { readonly tag: 'start-failed'; readonly slot: SlotName; readonly reason: Reason }
-  | { readonly tag: 'exited'; readonly slot: SlotName; readonly restarting: boolean }
+  | {
+      readonly tag: 'exited'
+      readonly slot: SlotName
+      readonly restarting: boolean
+      readonly fault?: Reason
+    }
   | { readonly tag: 'ended'; readonly slot: SlotName }
   /** The process missed two watchdog heartbeats. */
   | { readonly tag: 'watchdog'; readonly slot: SlotName }
@@ -98,7 +104,7 @@ export type Event =
   | { readonly tag: 'clear'; readonly release: ReleaseName }
   /** Operator approval, which also lifts a `host` quarantine. */
   | { readonly tag: 'apply'; readonly release: ReleaseName }
-  /** The plan allows one retry of a first failure, or (`room`) disk space has been freed. */
+  /** The plan allows one retry of a first failure, or (`room`) the host has been repaired. */
   | { readonly tag: 'retry'; readonly release: ReleaseName; readonly room?: boolean }
   | { readonly tag: 'tick' }
 

@@ -30,6 +30,7 @@ export const emptyState: CutoverState = {
   pending: null,
   slots: { a: null, b: null },
   gap: null,
+  lateFailure: null,
   restartAt: null,
   fault: null
 }
@@ -43,7 +44,10 @@ export function applyLine(state: CutoverState, line: JournalDraft): CutoverState
     case 'edge': {
       const lastOp = Math.max(state.lastOp, line.op)
       const undo = readUndo(line)
-      const after = { ...state, op: readOp(line), lastOp, undo }
+      const isOver =
+        line.state === 'trial' || line.state === 'stuck' || line.edge === rolledBackEdge
+      const lateFailure = isOver ? null : state.lateFailure
+      const after = { ...state, op: readOp(line), lastOp, undo, lateFailure }
       const { level, fromLevel, from, release } = line
       // A control restart leaves the recorded levels unchanged.
       if (release !== null && isControlRestart({ release, from })) return after

@@ -11,6 +11,9 @@ const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
 /** Attempts allowed for a release that fails by its own fault: the first and one retry. */
 const ownTriesMax = 2
 
+/** Host faults whose repair the node can detect. */
+export const repairableFaults: readonly Reason[] = ['disk', 'denied', 'port']
+
 export function isQuarantined(state: CutoverState, release: ReleaseName): boolean {
   return state.quarantine.some((entry) => entry.active && entry.release === release)
 }
@@ -26,7 +29,10 @@ export function quarantineLine(
   // Repeated announcements must not grow the journal (S78).
   if (existing?.active === true) return null
   const tries = (existing?.tries ?? 0) + 1
-  const scheduledMs = cause.why === 'host' ? hostRetriesMs[tries - 1] : undefined
+  // A completion that preceded the failure grants its one retry only after a delay.
+  const isCompleted = state.lastGood === release && cause.why === 'own' && cause.code !== 'operator'
+  const isRetried = cause.why === 'host' || (isCompleted && tries < ownTriesMax)
+  const scheduledMs = isRetried ? hostRetriesMs[tries - 1] : undefined
   // Space and permissions are checked before downloading, so a daily retry is cheap.
   const isCheap = cause.code === 'disk' || cause.code === 'denied'
   const delayMs = scheduledMs ?? (cause.why === 'host' && isCheap ? DAY : undefined)
@@ -34,7 +40,7 @@ export function quarantineLine(
   return { tag: 'quarantine', release, ...cause, tries, next, by: null, active: true }
 }
 
-/** Host quarantines whose next try is due. */
+/** Quarantines whose next try is due. */
 export function retriesDue(state: CutoverState, nowMs: number): readonly UnquarantineLine[] {
   return state.quarantine
     .filter(({ active, nextMs }) => active && nextMs !== null && nextMs <= nowMs)
@@ -74,7 +80,7 @@ function liftedOnce(
 ): readonly UnquarantineLine[] {
   const entry = find(state, release, 'own')
   const mayRetry = entry?.active === true && entry.code !== 'operator' && entry.tries < ownTriesMax
-  return mayRetry ? [{ tag: 'unquarantine', release, why: 'own', by }] : []
+  return mayRetry && entry.nextMs === null ? [{ tag: 'unquarantine', release, why: 'own', by }] : []
 }
 
 /** `quarantine clear` lifts every quarantine of the release. */
@@ -97,14 +103,14 @@ export function liftedByApply(
   return entry?.active === true ? [lifted] : []
 }
 
-/** Freed disk space lifts a `disk` quarantine before its scheduled retry. */
-export function liftedByFreeSpace(
+/** A repair, such as freed disk space, lifts a `host` quarantine before its scheduled retry. */
+export function liftedByRepair(
   state: CutoverState,
   release: ReleaseName
 ): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
   const lifted = { tag: 'unquarantine', release, why: 'host', by: 'retry' } as const
-  return entry?.active === true && entry.code === 'disk' ? [lifted] : []
+  return entry?.active === true && repairableFaults.includes(entry.code) ? [lifted] : []
 }
 
 /** Applies a journal line to the quarantine list. */

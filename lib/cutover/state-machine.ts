@@ -26,7 +26,7 @@ import {
   liftedByCompletion,
   liftedByClear,
   liftedByPlan,
-  liftedByFreeSpace,
+  liftedByRepair,
   liftedByApply,
   previousRetentionMs
 } from './quarantine.ts'
@@ -187,8 +187,8 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'clear':
     case 'apply':
     case 'retry': {
-      const hasFreeSpace = event.tag === 'retry' && event.room === true
-      const lifted = lifts[hasFreeSpace ? 'room' : event.tag](builder.state, event.release)
+      const isRepaired = event.tag === 'retry' && event.room === true
+      const lifted = lifts[isRepaired ? 'room' : event.tag](builder.state, event.release)
       builder.lines(lifted)
       const isUnblocked = event.tag === 'apply' && rehearsal.unblock(builder, event.release)
       return lifted.length > 0 || isUnblocked
@@ -202,7 +202,7 @@ const lifts = {
   clear: liftedByClear,
   apply: liftedByApply,
   retry: liftedByPlan,
-  room: liftedByFreeSpace
+  room: liftedByRepair
 }
 
 function onFlipped(builder: StepBuilder, seq: number): boolean {

@@ -130,6 +130,24 @@ export interface Undo {
   readonly why: 'halted' | 'aborted' | 'operator'
 }
 
+/** A crash loop or bad health of a committed release. */
+export interface LateFailure {
+  /** `crash-loop`, `health`, or the host fault behind either. */
+  readonly reason: Reason
+  readonly isCrashLoop: boolean
+  readonly sinceMs: number
+  /**
+   * `observing`: it may still recover; `testing`: the previous version is starting; `confirming`:
+   * that version is healthy; `shared`: it failed too; `kept`: a rollback is impossible.
+   */
+  readonly phase: 'observing' | 'testing' | 'confirming' | 'shared' | 'kept'
+  readonly phaseMs: number
+  /** How often the previous version has failed too. */
+  readonly sharedFailures: number
+  /** Since when a crash-looping app has been healthy; null while it is not. */
+  readonly healthyMs: number | null
+}
+
 /** The complete, immutable state; `step` returns a new one. */
 export interface CutoverState {
   readonly pointer: Pointer | null
@@ -165,6 +183,8 @@ export interface CutoverState {
   readonly slots: Readonly<Record<SlotName, Slot | null>>
   /** Not journaled, so its deadline is lost when the daemon restarts. */
   readonly gap: ServiceGap | null
+  /** Not journaled: a new daemon detects a lasting failure again. */
+  readonly lateFailure: LateFailure | null
   /** When to restart a process that exited. */
   readonly restartAt: number | null
   /** Set if the journal is unusable: the installed release runs, but no upgrade starts. */

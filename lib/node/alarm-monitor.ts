@@ -44,6 +44,7 @@ export class AlarmMonitor {
     if (beaconCode !== null) active.set(beaconCode, 'no recent beacon was received')
     if (claim?.alarm === true) active.set(claim.code, describeClaim(claim))
     if (isStranded(trustState, installed)) active.set('NOTHING_PERMITTED', strandedText)
+    if (installed.failure) active.set(installed.failure.code, installed.failure.text)
     for (const text of this.#conflicts(trustState, nowMs)) active.set('ATTEST_CONFLICT', text)
     for (const [code, text] of active) {
       if (!this.#active.has(code)) events.publish('alarm', { code, text })
@@ -75,6 +76,8 @@ export class AlarmMonitor {
 interface InstalledReleases {
   readonly running: string | null
   readonly previous: string | null
+  /** Set while the running release fails and cannot be rolled back. */
+  readonly failure?: { readonly code: Code; readonly text: string } | null
 }
 
 const strandedText = 'the running release was aborted and there is no version to roll back to'

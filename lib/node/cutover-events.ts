@@ -91,6 +91,7 @@ function completionEvents(
         entry.why === 'own' &&
         entry.release === release &&
         entry.code !== 'operator' &&
+        entry.nextMs === null &&
         entry.tries < 2
     )
     if (isRunning || mayRetry) events.push({ tag: 'completed', release })

@@ -1,10 +1,9 @@
 import type { Bytes } from '../base/bytes.ts'
 import { isControlRestart, isBefore } from '../cutover/edges/operation.ts'
-import { isCrashLoop } from '../cutover/restart-backoff.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
 import { absentFor } from '../rollout/reporting/absence.ts'
-import type { DecideInput, EraFacts, Health, MetricMeasurements } from '../rollout/decide/input.ts'
+import type { DecideInput, EraFacts, MetricMeasurements } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
@@ -18,6 +17,7 @@ import {
   type IneligibleRelease,
   type OperatorOverrides
 } from './operator/overrides.ts'
+import { appHealth } from './app-health.ts'
 
 /** Thresholds on the responsibility scale of 0 to 100. */
 const [tier1Threshold, tier2Threshold] = [34, 67]
@@ -90,7 +90,7 @@ export function buildDecisionInput(
       treatment: treatment && { ...treatment, release: fromZ32(treatment.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,
-      health: appHealth(state),
+      health: appHealth(state, time.nowMs),
       // Computed lazily: needed only at enrolment and at the end of a bake.
       get metrics() {
         return localMetrics(services.readings, options.channel, current)
@@ -105,18 +105,6 @@ export function buildDecisionInput(
     }
   }
 }
-
-/** The app's health; null during a handover, trial or rollback. */
-function appHealth({ op, pointer, slots, live }: CutoverState): Health | null {
-  const slot = slots[live]
-  const isSwitching = op !== null && switchingStates.includes(op.state)
-  if (isSwitching || slot === null || slot.release !== pointer?.release) return null
-  const loopedMs = isCrashLoop(slot.exits) ? (slot.exits.at(-1) ?? null) : null
-  return { loopedMs, isBad: slot.status === 'bad' }
-}
-
-/** States in which health is reported through the upgrade's result instead. */
-const switchingStates = ['cutover', 'trial', 'committed', 'back', 'stuck']
 
 /** Local measurements of the metrics that the channel's newest release lists. */
 function localMetrics(

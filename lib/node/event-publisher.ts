@@ -24,10 +24,14 @@ export class EventPublisher {
     for (const listener of this.#listeners) listener(event, facts)
   }
 
-  /** Raises an alarm that stays active until the daemon restarts. */
+  /** Raises an alarm that stays active until it is cleared or the daemon restarts. */
   alarm(code: Code, text: string): void {
     this.#alarms.add(code)
     this.publish('alarm', { code, text })
+  }
+
+  clearAlarm(code: Code): void {
+    if (this.#alarms.delete(code)) this.publish('over', { code })
   }
 
   onEvent(listener: Listener): () => void {

@@ -23,6 +23,7 @@ import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import type { OperatorSettings } from './operator/operator-settings.ts'
 import { rolloutNote } from './journal-notes.ts'
+import { lateFailureAlarm } from './app-health.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 20
@@ -161,8 +162,10 @@ export class RolloutController {
     const { pointer } = executor.state
     const installed = {
       running: pointer?.release ?? null,
-      previous: pointer?.prev?.release ?? null
+      previous: pointer?.prev?.release ?? null,
+      failure: lateFailureAlarm(executor.state)
     }
+    if (executor.state.op?.state !== 'stuck') events.clearAlarm('TAKE_BACK_FAILED')
     alarms.update(trustState, nowMs, installed)
     await this.#deps.operator.reconcile(nowMs)
     await this.#deps.eras.reconcile()

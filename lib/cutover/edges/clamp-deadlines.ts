@@ -7,7 +7,7 @@ import type { Op, CutoverState } from '../state.ts'
  * fast clock could leave deadlines years away. Returns null if none needs clamping.
  */
 export function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null {
-  const { op, gap, undo, restartAt, gcAt, quarantine } = state
+  const { op, gap, undo, restartAt, gcAt, quarantine, lateFailure } = state
   let isClamped = false
   const clamp = (ms: number | null, maxMs: number): number | null => {
     if (ms === null || ms <= nowMs + maxMs) return ms
@@ -19,6 +19,12 @@ export function clampDeadlines(state: CutoverState, nowMs: number): CutoverState
     op: op === null ? null : { ...op, deadline: clamp(op.deadline, maxWaitMs(op)) },
     gap: gap === null ? null : { endMs: clamp(gap.endMs, op?.maxPauseMs ?? 0) },
     undo: undo === null ? null : { ...undo, atMs: clamp(undo.atMs, DAY) },
+    lateFailure: lateFailure && {
+      ...lateFailure,
+      sinceMs: clamp(lateFailure.sinceMs, 0) ?? nowMs,
+      phaseMs: clamp(lateFailure.phaseMs, 0) ?? nowMs,
+      healthyMs: clamp(lateFailure.healthyMs, 0)
+    },
     restartAt: clamp(restartAt, MINUTE),
     gcAt: clamp(gcAt, previousRetentionMs),
     quarantine: quarantine.map((entry) => ({ ...entry, nextMs: clamp(entry.nextMs, DAY) }))

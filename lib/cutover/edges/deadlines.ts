@@ -8,6 +8,8 @@ import { clampDeadlines } from './clamp-deadlines.ts'
 import { undoNow } from './rollback-requests.ts'
 import type { Op, CutoverState } from '../state.ts'
 import { nextSeq, type StepBuilder } from '../step-builder.ts'
+import { lateFailureDeadlineMs, onLateFailureDeadline, stopTest } from './late-failure.ts'
+import { onOutageDeadline } from './rollback.ts'
 
 /** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */
 export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null): number | null {
@@ -15,7 +17,7 @@ export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null)
   const { op, undo, restartAt, gcAt, pending, fault } = state
   const times = [restartAt]
   if (fault === null) {
-    times.push(op?.deadline ?? null, gapEndMs(state))
+    times.push(op?.deadline ?? null, gapEndMs(state), lateFailureDeadlineMs(state))
     // An undo waits for a handover to finish; cleanup waits for any op.
     if (isUndoable(op)) times.push(undo?.atMs ?? null)
     if (op === null && pending === null) times.push(gcAt)
@@ -45,6 +47,10 @@ export function tick(step: StepBuilder): boolean {
     if (isUndoable(op)) return undoNow(step, undo) || dropUndo(step)
   }
   if (op !== null && op.deadline !== null && op.deadline <= nowMs) return onOpDeadline(step)
+  if ((lateFailureDeadlineMs(step.state) ?? Infinity) <= nowMs) {
+    onLateFailureDeadline(step)
+    return true
+  }
   const retries = retriesDue(step.state, nowMs)
   if (retries.length > 0) {
     step.lines(retries)
@@ -69,6 +75,7 @@ function onOpDeadline(step: StepBuilder): boolean {
   if (op.state === 'trial') onTrialDeadline(step)
   else if (op.state === 'waiting' || op.state === 'snapshot') onRehearsalDeadline(step, op)
   else if (op.state === 'cutover' && op.next === null) releaseOldProcess(step)
+  else if (op.state === 'stuck') onOutageDeadline(step, op)
   else retryCommand(step, op)
   return true
 }
@@ -97,6 +104,7 @@ function dropUndo(step: StepBuilder): boolean {
 /** Gives up the previous version, after its retention period or at the operator's request. */
 export function dropPrevious(step: StepBuilder): boolean {
   const { pointer } = step.state
+  stopTest(step)
   step.line({ tag: 'gc', release: pointer?.prev?.release ?? null })
   if (pointer === null || pointer.prev === null) return true
   const next = { ...pointer, seq: nextSeq(step.state), prev: null }

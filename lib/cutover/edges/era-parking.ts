@@ -3,6 +3,7 @@ import { cancelRestart } from './control-restart.ts'
 import { ensureServing } from './handover.ts'
 import { commit, endWarmPeriod } from './trial.ts'
 import { isUp, type StepBuilder } from '../step-builder.ts'
+import { stopTest } from './late-failure.ts'
 
 /**
  * Sets the releases that an active era forbids. If the installed release is among them, its app is
@@ -24,6 +25,7 @@ export function park(step: StepBuilder, releases: readonly ReleaseName[]): boole
   const status = slots[live]?.status
   const isSame = releases.join() === parked.join()
   if (isSame && !(isForbidden && isUp(status))) return op !== before
+  stopTest(step)
   step.set({ parked: releases })
   if (!isForbidden) {
     const wasParked = pointer !== null && parked.includes(pointer.release)

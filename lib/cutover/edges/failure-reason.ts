@@ -4,6 +4,7 @@ import type { Reason } from '../failure-reasons.ts'
 
 /** Maps an event of the new process to a failure reason; null if it is not a failure. */
 export function failureReason(event: SlotEvent): Reason | null {
+  if ('fault' in event) return event.fault
   switch (event.tag) {
     case 'exited':
     case 'ended':

@@ -6,9 +6,10 @@ import type { Op, Undo } from '../state.ts'
 import { cancelRestart } from './control-restart.ts'
 import { beginRollback, finishRollback, findRollbackTarget } from './rollback.ts'
 import { onHalted } from './staging.ts'
-import { opDefaults } from './operation.ts'
+import { isBefore, opDefaults } from './operation.ts'
 import { commit } from './trial.ts'
 import type { StepBuilder } from '../step-builder.ts'
+import type { Reason } from '../failure-reasons.ts'
 
 /** Edge 32: schedules the rollback of a halted or aborted release. */
 export function scheduleUndo(step: StepBuilder, event: Extract<Event, { tag: 'undo' }>): boolean {
@@ -62,6 +63,22 @@ export function undoNow(step: StepBuilder, due: Undo, loss = false): boolean {
   const current = step.state.op
   step.set({ op: { ...(current ?? committedOp(step, due.release, pointer.gen)), loss } })
   beginRollback(step, current?.state === 'stuck' ? 35 : 32, due.why)
+  return true
+}
+
+/**
+ * Edge 31 for a committed release that has failed. Drops an upgrade that has not begun its
+ * handover. Returns false if there is no rollback target or a handover is in progress.
+ */
+export function rollBackCommitted(step: StepBuilder, reason: Reason): boolean {
+  const { pointer, op, pending, fault } = step.state
+  const isBusy = pending !== null || (op !== null && !isBefore(op.state, 'cutover'))
+  if (pointer === null || isBusy || fault !== null) return false
+  if (findRollbackTarget(step, reason) === null) return false
+  step.drop(24, 'superseded')
+  // A failing process cannot be relied on to restore its old parameters.
+  step.set({ op: { ...committedOp(step, pointer.release, pointer.gen), restarts: true } })
+  beginRollback(step, 31, reason)
   return true
 }
 

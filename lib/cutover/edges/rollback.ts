@@ -7,6 +7,16 @@ import type { Op, Slot, SlotName } from '../state.ts'
 import { restartPointer } from './handover.ts'
 import { isControlRestart } from './operation.ts'
 import { isUp, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+
+/**
+ * While both versions fail, the release is not blamed for this long. After that it is, because it
+ * may have damaged something that both need.
+ */
+export const sharedOutageMs = 10 * MINUTE
+
+/** A previous version that takes longer to become healthy may have waited for an outage to end. */
+const promptRecoveryMs = 20 * SECOND
 
 /** The release and generation to roll back to, and how the app's state is handled. */
 export interface RollbackTarget {
@@ -189,16 +199,33 @@ function onOldVersionFailed(step: StepBuilder): void {
     step.set({ restartAt: step.nowMs })
     return
   }
-  markStuck(step, 34, op)
+  const mayBeOutage = op.reason === 'health' || op.reason === 'crash-loop'
   step.set({ live: otherSlot(slot) })
+  markStuck(step, 34, op, mayBeOutage ? step.nowMs + sharedOutageMs : null)
   step.end(slot, false)
+}
+
+/** Reports the failure that was deferred while both versions were failing. */
+export function onOutageDeadline(step: StepBuilder, op: Op): void {
+  step.edge(38, { ...op, deadline: null })
+  step.report(op, 'failed', op.reason)
+}
+
+/** Whether the old version's recovery suggests an outage that affected both versions. */
+function wasOutage({ state, nowMs }: StepBuilder, op: Op): boolean {
+  if (op.state === 'stuck') return op.deadline !== null
+  const { lateFailure, quarantine } = state
+  if (op.reason !== 'health' || lateFailure?.phase !== 'observing') return false
+  // An app that always starts slowly gets the benefit of the doubt only once.
+  const isRepeat = quarantine.some(({ release }) => release === op.release)
+  return !isRepeat && nowMs - lateFailure.phaseMs > promptRecoveryMs
 }
 
 /** Edge 33: the old version is serving; quarantines the release that was rolled back. */
 export function finishRollback(step: StepBuilder, slot: SlotName): void {
   const { op } = step.state
   assert(op !== null, 'finishing a rollback requires an op')
-  const reason = op.reason ?? 'operator'
+  const reason = wasOutage(step, op) ? 'baseline-bad' : (op.reason ?? 'operator')
   const outgoing = step.state.slots[otherSlot(slot)]
   step.set({ live: slot, ...(isControlRestart(op) ? {} : { undo: null }) })
   step.route(slot)
@@ -206,17 +233,27 @@ export function finishRollback(step: StepBuilder, slot: SlotName): void {
   step.command({ tag: 'keep', slot, restart: true })
   step.end(otherSlot(slot), outgoing?.status === 'healthy')
   if (!isControlRestart(op)) step.quarantine(op.release, reason)
+  // A failure that was reported when the op got stuck must not count twice.
+  if (op.state === 'stuck' && op.deadline === null && !isUndo(reason)) return
   step.report(op, isUndo(reason) ? 'undone' : 'failed', reason)
 }
 
-/** Gives up the rollback, keeps the app running if possible, and alerts the operator. */
-function markStuck(step: StepBuilder, edge: 31 | 32 | 34 | 35, op: Op): void {
+/**
+ * Gives up the rollback, keeps the app running if possible, and alerts the operator. A `deadline`
+ * defers the report of the failure.
+ */
+function markStuck(
+  step: StepBuilder,
+  edge: 31 | 32 | 34 | 35,
+  op: Op,
+  deadline: number | null = null
+): void {
   const { dead, barred, pointer } = step.state
-  step.edge(edge, { ...op, state: 'stuck', next: null, deadline: null })
+  step.edge(edge, { ...op, state: 'stuck', next: null, deadline })
   const prev = pointer?.prev?.release ?? ''
   const isClosed = dead.includes(prev) || barred.includes(prev)
   step.command({ tag: 'alarm', what: isClosed ? 'kept' : 'stuck', release: op.release })
-  step.report(op, 'failed', op.reason)
+  if (deadline === null) step.report(op, 'failed', op.reason)
   const { slots, live } = step.state
   const status = slots[live]?.status
   if (pointer !== null && (status === 'down' || status === undefined)) {

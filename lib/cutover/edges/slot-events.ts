@@ -7,6 +7,7 @@ import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from
 import { onParamsRollbackEvent } from './params-update.ts'
 import { onNewSlotInTrial, onOldSlotInTrial } from './trial.ts'
 import type { StepBuilder } from '../step-builder.ts'
+import { onPreviousVersionEvent, trackLateFailure } from './late-failure.ts'
 
 /** Updates a slot from a process event and dispatches the event by the state of the current op. */
 export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent): boolean {
@@ -17,6 +18,7 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
   if (before.status === 'ending' && !hasExited) return true
   step.slot(name, updatedSlot(before, event, step.nowMs))
   const { op, live } = step.state
+  if (name === live && op?.state !== 'back') trackLateFailure(step, event)
   if (op?.state === 'cutover' || op?.state === 'trial') {
     const isNew = before.release === op.release && newSlot(step, op) === name
     if (op.state === 'cutover') (isNew ? onNewSlotInHandover : onOldSlotInHandover)(step, op, event)
@@ -24,6 +26,7 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
   } else if (op?.state === 'back' && !op.restarts) onParamsRollbackEvent(step, event)
   else if (op?.state === 'back') onRollbackSlotEvent(step, before, name, event)
   else if (name !== live) {
+    onPreviousVersionEvent(step, event)
     if (step.state.slots[name]?.status === 'down') step.slot(name, null)
     // The live process can now reacquire its lock.
     if (step.state.slots[name] === null && isLiveReleased(step)) ensureServing(step)

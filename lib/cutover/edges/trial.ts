@@ -9,6 +9,7 @@ import { failureReason } from './failure-reason.ts'
 import { newSlot, abortHandover } from './handover.ts'
 import { isControlRestart } from './operation.ts'
 import { isUp, versionsInUse, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
+import type { Reason } from '../failure-reasons.ts'
 
 /** Maximum number of starts during a trial, including the first. */
 const bootsMax = 3
@@ -58,7 +59,7 @@ export function onNewSlotInTrial(step: StepBuilder, op: Op, event: SlotEvent): v
   const failure = failureReason(event)
   // Host memory may have recovered, so the `exited` event that follows restarts the process.
   if (event.tag === 'starved' && !shouldFailFast(step, op)) return
-  if (event.tag === 'exited') onExit(step)
+  if (event.tag === 'exited') onExit(step, event.fault)
   else if (failure !== null) beginRollback(step, 31, failure)
   else if (event.tag === 'primary') onPrimary(step, op)
   else if (event.tag === 'healthy') onServing(step)
@@ -130,13 +131,14 @@ export function scheduleFlipRetry(step: StepBuilder): void {
   if (op !== null) step.set({ op: { ...op, deadline: step.nowMs + MINUTE } })
 }
 
-function onExit(step: StepBuilder): void {
+function onExit(step: StepBuilder, fault?: Reason): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const exits = step.state.slots[newSlot(step, op)]?.exits ?? []
   // Retrying gains nothing while the old version is readily available (S70).
-  if (shouldFailFast(step, op)) beginRollback(step, 31, 'exit')
-  else if (isCrashLoop(exits)) beginRollback(step, 31, 'crash-loop')
+  if (shouldFailFast(step, op)) beginRollback(step, 31, fault ?? 'exit')
+  else if (isCrashLoop(exits)) beginRollback(step, 31, fault ?? 'crash-loop')
+  else if (fault !== undefined && op.boots >= bootsMax) beginRollback(step, 31, fault)
   else step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length)) })
 }
 

@@ -66,6 +66,18 @@ export function toStageReport(evidence: Evidence, id: Bytes): StageReport | null
 
 const noMetrics: readonly Metric[] = []
 
+/**
+ * The outcome of a node whose host cannot run the release. Older nodes reject `unable` outside the
+ * shadow phase, and read this as a node that is still upgrading.
+ */
+export const withdrawal = { seq: 1, result: 'ok', cause: 'hand-over', tries: 0 } as const
+
+/** A withdrawn node counts neither for nor against the release until it reports again. */
+export function isWithdrawn({ live }: Reporter): boolean {
+  const { seq, result, cause, tries } = withdrawal
+  return live.cause === cause && live.seq === seq && live.result === result && live.tries === tries
+}
+
 /** Adds a verified report. Returns whether it should be relayed. */
 export function recordReport(reporter: Reporter, report: StageReport): boolean {
   if (reporter.reports.some((existing) => existing.idHex === report.idHex)) return false

@@ -3,7 +3,7 @@ import type { Arm } from '../stage-bands.ts'
 import type { U64 } from '../draws.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { OVERHEAD_BYTES } from '../evidence-budget.ts'
-import { advertisedReports, type Reporter } from './reporter.ts'
+import { advertisedReports, isWithdrawn, type Reporter } from './reporter.ts'
 
 /** The identity and size limits of a stage set. */
 export interface StageSetOptions {
@@ -160,7 +160,7 @@ export class StageSet {
     let done = 0
     let failed = 0
     for (const reporter of this.counted()) {
-      if (exclusions.nodes.has(reporter.hex)) continue
+      if (exclusions.nodes.has(reporter.hex) || isWithdrawn(reporter)) continue
       enrolled++
       const { live } = reporter
       const fails = live.result === 'fail' && !exclusions.failures.has(reporter)

@@ -8,7 +8,7 @@ import { minPlanDurationMs } from '../plan/validate-policy.ts'
 
 export interface CompletionInput {
   readonly trustState: TrustState
-  readonly pool: Pick<PoolView, 'verdicts' | 'isOpen'>
+  readonly pool: Pick<PoolView, 'verdicts' | 'isOpen' | 'fold'>
   readonly nowMs: number
 }
 
@@ -17,10 +17,9 @@ export interface CompletionInput {
  * an older release is behind; one waiting for its turn in a rollout is not.
  */
 export function newestCompleted(input: CompletionInput, channel: string): CompletedRelease | null {
-  const { trustState, pool, nowMs } = input
+  const { trustState, pool } = input
   const isCompleted = (known: KnownRelease): boolean =>
-    pool.verdicts(toHex(known.id)).tag === 'completed' ||
-    (pool.isOpen && isPresumedCompleted(known, nowMs))
+    pool.verdicts(toHex(known.id)).tag === 'completed' || isPresumedCompleted(input, known)
   const found = admittedReleases(trustState, channel).find(isCompleted)
   return found === undefined
     ? null
@@ -33,7 +32,16 @@ export interface CompletedRelease {
   readonly seq: number
 }
 
-/** Open networks have no verdicts: assume completion a week after the earliest end (S46). */
-export function isPresumedCompleted({ body }: KnownRelease, nowMs: number): boolean {
-  return nowMs >= body.head.issuedMs + minPlanDurationMs(body.policy) + 7 * DAY
+/**
+ * Open networks have no verdicts: assume completion a week after the earliest end (S46), unless the
+ * only known results are failures.
+ */
+export function isPresumedCompleted(
+  { pool, nowMs }: CompletionInput,
+  { id, body }: KnownRelease
+): boolean {
+  if (!pool.isOpen || nowMs < body.head.issuedMs + minPlanDurationMs(body.policy) + 7 * DAY)
+    return false
+  const { done, failed } = pool.fold(toHex(id))
+  return failed === 0 || done > failed
 }

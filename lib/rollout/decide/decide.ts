@@ -23,6 +23,7 @@ import type { Decision } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 import { buildRolloutView } from './rollout-view.ts'
+import { yieldsTo } from '../stages/blocked-rollout.ts'
 
 /**
  * Decides what this node should do and publish now. The function is pure, so `why` can show the
@@ -38,9 +39,7 @@ export function decide(input: DecideInput): Decision {
   // run, or a treated node would forget to report (S91).
   builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
   builder.recordAborts(releases)
-  const live = findLiveRelease(builder.input, releases)
-  const context = live === null ? null : { input: builder.input, facts: live, wakeup }
-  if (context !== null) stepLive(context, builder)
+  const live = stepChannel(builder, releases, wakeup)
   recordCompletions(builder, releases)
   const open = live !== null && rolloutStatus(builder.input, live) === 'open' ? live : null
   // Publish nothing with a skewed clock: peers would reject it and its ages are wrong (S47).
@@ -94,8 +93,24 @@ function lastWithRun(
   return releases.findLast(({ hex }) => builder.getRun(hex) !== null) ?? null
 }
 
+/** Advances the live rollout, or the next one if it gives way. Returns the release that is live. */
+function stepChannel(
+  builder: DecisionBuilder,
+  releases: readonly ReleaseFacts[],
+  wakeup: NextWakeup
+): ReleaseFacts | null {
+  const live = findLiveRelease(builder.input, releases)
+  if (live === null) return null
+  const context = { input: builder.input, facts: live, wakeup }
+  const run = stepLive(context, builder)
+  const queued = queuedBehind(builder.input, releases, live).filter(({ equals }) => equals === 0)
+  if (yieldsTo(context, run, queued)) builder.setRun(live.hex, { ...run, phase: 'ended' })
+  else if (queued.length === 0 || (run.phase !== 'halted' && run.phase !== 'completed')) return live
+  return stepChannel(builder, releases, wakeup) ?? live
+}
+
 /** Advances the live rollout as far as currently possible. */
-function stepLive(context: RolloutContext, builder: DecisionBuilder): void {
+function stepLive(context: RolloutContext, builder: DecisionBuilder): Run {
   const { facts, input } = context
   const { resume } = facts.rollout
   const stored = builder.getRun(facts.hex)
@@ -110,6 +125,7 @@ function stepLive(context: RolloutContext, builder: DecisionBuilder): void {
     run = { ...run, learnedMs: input.nowMs, haltStage }
   }
   builder.setRun(facts.hex, run)
+  return run
 }
 
 /**

@@ -96,6 +96,8 @@ export interface RolloutView {
   readonly e: number
   readonly reading: MajorityVerdict
   readonly reasons: readonly string[]
+  /** Names the nodes that the rollout is waiting for, if any. */
+  readonly awaited?: string | null
   /** Releases queued behind this one. */
   readonly queued: readonly Bytes[]
 }

@@ -118,6 +118,10 @@ export interface Health {
   readonly loopedMs: number | null
   /** The app has been unhealthy for longer than its release allows. */
   readonly isBad: boolean
+  /** The app is failing, and it is not yet known whether the previous version would work. */
+  readonly isUndecided?: boolean
+  /** The app is failing because of the host, which says nothing about the release. */
+  readonly isHostFault?: boolean
 }
 
 /** The result of a shadow run that was not part of an upgrade. */
@@ -164,6 +168,8 @@ export interface Treatment {
 
 export interface NetworkFacts {
   readonly peers: number
+  /** A node's name, if known. Used only for display. */
+  readonly nameOf?: (nodeKey: Bytes) => string | null
   /** Whether anti-entropy rounds with two different peers finished since `sinceMs` (unix ms). */
   readonly settledSince: (sinceMs: number) => boolean
   /** Share of the reports listed by peers that this node has, in ppm. */

@@ -12,6 +12,7 @@ import { actionForRelease, type DecisionState, type ChosenAction } from './relea
 import type { DecisionBuilder } from './decision-builder.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { OwnEnrolment, Run } from './memory.ts'
+import { hasHostFault } from '../reporting/fault-attribution.ts'
 
 /** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
 export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
@@ -30,7 +31,10 @@ export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): Cho
     return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
   }
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
-  if (chosen.act.tag === 'upgrade') {
+  // In a small plan a node with a host fault enrols in order to withdraw, so that nobody waits.
+  const mustWithdraw =
+    facts.rollout.bands.small && run.phase === 'filling' && turn.counted && hasHostFault(context)
+  if (chosen.act.tag === 'upgrade' || mustWithdraw) {
     const stage = position.stage ?? run.stage
     const counted = turn.counted && !isTreated(run) && !isExcludedFromArms(context)
     const enrolled = counted

@@ -9,15 +9,15 @@ import type { RolloutMemory, Run } from './memory.ts'
 export function describeQueueWait(
   { id, body }: KnownRelease,
   { runs }: RolloutMemory,
-  nowMs: number
-) {
+  nowMs: number,
+  awaited: string | null = null
+): string {
   const name = body.label || toShortZ32(id)
   const run = runs[toHex(id)]
   if (run === undefined) return `queued behind ${name}`
-  if (run.phase === 'stalled')
-    return `queued behind ${name}, which has stalled until the signers act`
   const leftMs = minRemainingMs(body.policy, run, nowMs)
-  return `queued behind ${name}${leftMs > 0 ? ` for at least ${formatTimeSpan(leftMs)}` : ''}`
+  const wait = leftMs > 0 ? ` for at least ${formatTimeSpan(leftMs)}` : ''
+  return `queued behind ${name}${wait}${awaited === null ? '' : `; ${awaited}`}`
 }
 
 /** The minimum remaining time of a rollout: its bake times, excluding the time to fill stages. */

@@ -27,7 +27,7 @@ export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutS
   const verdict = input.pool.verdicts(facts.hex)
   if (verdict.tag === 'completed') return 'completed'
   if (verdict.tag === 'halted') return 'halted'
-  return input.pool.isOpen && isPresumedCompleted(facts.known, input.nowMs) ? 'completed' : 'new'
+  return isPresumedCompleted(input, facts.known) ? 'completed' : 'new'
 }
 
 function statusOfRun(run: Run, resume: number): RolloutStatus {

@@ -3,7 +3,9 @@ import { toE } from '../../evidence/fixed-point.ts'
 import { evaluateGate } from '../gate/evaluate.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { NextWakeup } from '../stages/context.ts'
-import { hasSucceeded, smallPlanProgress, smallReasons } from '../stages/small-plan.ts'
+import { describeAwaited } from '../stages/blocked-rollout.ts'
+import { smallReasons } from '../stages/small-plan.ts'
+import { hasSucceeded, smallPlanProgress } from '../stages/small-plan-progress.ts'
 import { reasonsToHold, reasonsToWait } from '../stages/hold-reasons.ts'
 import type { RolloutView } from './decision.ts'
 import type { DecideInput } from './input.ts'
@@ -48,6 +50,7 @@ export function buildRolloutView(
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
     reasons: blockingReasons(input, live, { run, wakeup }),
+    awaited: describeAwaited({ input, facts: live, wakeup }, run),
     queued: queued.map(({ id }) => id)
   }
 }

@@ -1,6 +1,5 @@
 /** Builds the evidence this node publishes about a rollout: enrolments and outcomes. */
 import { toHex } from '../../base/bytes.ts'
-import { PPM } from '../../base/units.ts'
 import { armOf, populationOf, type Arm } from '../../evidence/stage-bands.ts'
 import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
@@ -12,6 +11,8 @@ import { checkpointMs, type RolloutContext, type RolloutPosition } from '../stag
 import { runsNewerRelease } from '../decide/release-queue.ts'
 import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
+import { withdrawal } from '../../evidence/reports/reporter.ts'
+import { allowsRetry, hasHostFault, isOutcomeDeferred } from './fault-attribution.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
 export interface EvidenceUpdate {
@@ -198,7 +199,11 @@ function treatedOutcome(
 ): OutcomeUpdate | null {
   const { treatment } = context.input.node
   const { facts } = context
-  if (treatment === null || toHex(treatment.release) !== facts.hex) return null
+  if (treatment === null || toHex(treatment.release) !== facts.hex) {
+    if (enrolled.seq > 0 || !enrolled.speaks || !hasHostFault(context)) return null
+    const evidence = [draftOutcome(context, enrolled, withdrawal)]
+    return { mine: { ...enrolled, seq: withdrawal.seq }, evidence }
+  }
   const isOwn = treatment.resume === run.resume
   if (treatment.state === 'failed') {
     return isOwn ? failedUpgradeOutcome(context, run, { mine: enrolled, treatment }) : null
@@ -246,15 +251,6 @@ function failedUpgradeOutcome(
   }
 }
 
-/** Whether a treated node retries its first failure before it counts. */
-function allowsRetry({ facts }: RolloutContext): boolean {
-  const { bands, policy } = facts.rollout
-  if (bands.small) return true
-  const first = bands.list[0]
-  if (first === undefined || policy.gate.failFast === 'off') return false
-  return Math.min(first.kT * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
-}
-
 function controlOutcome(context: RolloutContext, enrolled: OwnEnrolment): OutcomeUpdate | null {
   const { running } = context.input.node
   const hasSwitched = running !== null && toHex(running) === context.facts.hex
@@ -291,6 +287,7 @@ function checkpointOutcome(
   { sinceMs, tries }: { readonly sinceMs: number; readonly tries: number }
 ): OutcomeUpdate | null {
   const { input, facts, wakeup } = context
+  if (isOutcomeDeferred(context, enrolled)) return null
   const { loopedMs = null, isBad = false } = input.node.health ?? {}
   const seq = checkpointsPassed(context, input.nowMs - sinceMs)
   if (loopedMs !== null && loopedMs > sinceMs) {

@@ -20,6 +20,7 @@ import { exposedPpm, channelReleases, type ReleaseFacts } from '../decide/releas
 import { rolloutStatus } from '../decide/release-queue.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
+import { defaultPolicy } from '../plan/defaults.ts'
 
 /** The earliest of the times a decision depends on, so that a node can sleep until then. */
 export class NextWakeup {
@@ -285,12 +286,14 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
 }
 
 /**
- * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort (S64, S102).
+ * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort (S64, S102). In
+ * a small plan one canary can exceed the default limit, so only a lowered limit applies.
  */
 export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
   const { policy, bands } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false
   if (bands.small) {
+    if (policy.halt.undoUpToPpm === defaultPolicy.halt.undoUpToPpm) return true
     const treated = input.pool.reporters(facts.hex).length
     return treated * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
   }

@@ -4,6 +4,7 @@ import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
 import type { Run } from '../decide/memory.ts'
 import { soloStallReason } from './solo-canary.ts'
 import { armsAt, bandAt, suspensionReason, type RolloutContext } from './context.ts'
+import { isWithdrawn } from '../../evidence/reports/reporter.ts'
 
 /** Soft reasons, which block the next stage while the current one keeps filling. */
 export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
@@ -20,9 +21,12 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   }
   const reasons: string[] = []
   const isHoldExpired = isOpenHoldOver(context, run)
-  const done = aggregate.stages[run.stage]?.treatedDone ?? 0
-  // Require 90 % of the nodes that were enrolled when the bake began.
-  const need = Math.ceil((run.enrolledAtBake * 9) / 10)
+  const { treatedDone: done = 0, treated = run.enrolledAtBake } = aggregate.stages[run.stage] ?? {}
+  // Require 90 % of the nodes that were enrolled when the bake began and have not withdrawn.
+  const withdrawn = treated < run.enrolledAtBake ? countWithdrawn(context, run) : 0
+  const need = Math.ceil(((run.enrolledAtBake - withdrawn) * 9) / 10)
+  if (next === undefined && aggregate.done === aggregate.failed)
+    reasons.push('no node has reported success')
   if (done < need && !isHoldExpired)
     reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
   const stepPpm = nextStepPpm(context, run)
@@ -39,6 +43,12 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
     reasons.push(`the fleet has shrunk from ${census.before} to ${census.nodes} nodes`)
   }
   return reasons
+}
+
+function countWithdrawn({ input, facts }: RolloutContext, { stage }: Run): number {
+  return input.pool
+    .reporters(facts.hex)
+    .filter((reporter) => reporter.stage === stage && isWithdrawn(reporter)).length
 }
 
 /** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */

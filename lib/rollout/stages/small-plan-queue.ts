@@ -34,6 +34,13 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
   return same ? run : { ...run, nextMs, front: others, late }
 }
 
+/** Whether a waiting node has let its turn pass. */
+export function hasMissedTurn(context: RolloutContext, run: Run, hex: string): boolean {
+  if (run.late.includes(hex)) return true
+  const sinceMs = hex === toHex(context.input.self.nodeKey) ? run.nextMs : (run.front[hex] ?? null)
+  return sinceMs !== null && context.wakeup.reached(sinceMs + turnTimeoutMs(context, false))
+}
+
 /**
  * How long a node has to take its turn. It gives up two settle periods before its peers skip it, so
  * that they learn of a last-moment start in time.

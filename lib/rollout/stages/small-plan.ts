@@ -2,12 +2,14 @@
 import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
-import type { CensusMember } from '../../evidence/census/census-set.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
-import { smallWidth } from '../plan/validate-policy.ts'
+import { nodeNames } from './node-names.ts'
 import { updateQueue } from './small-plan-queue.ts'
 import { applySuspension } from './suspension.ts'
-import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
+import {
+  finalReportsAwaited,
+  smallPlanProgress,
+  type SmallPlanProgress
+} from './small-plan-progress.ts'
 import {
   checkpointMs,
   isCovered,
@@ -16,70 +18,6 @@ import {
   type RolloutContext
 } from './context.ts'
 import type { Run } from '../decide/memory.ts'
-
-/** The progress of a small plan, recomputed at each step. */
-export interface SmallPlanProgress {
-  /** Members without an enrolment, next first. */
-  readonly waiting: readonly CensusMember[]
-  readonly good: number
-  readonly inFlight: number
-  /** Failed attempts across the whole rollout. */
-  readonly tries: number
-  /** Nodes that missed their report deadline. One is skipped; two hold the rollout. */
-  readonly silent: number
-  readonly retrying: boolean
-  /** How many waiting nodes may start now. */
-  readonly free: number
-  readonly members: number
-}
-
-/** Computes the progress from the members and their reports. */
-export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanProgress {
-  const { input, facts } = context
-  const { rollout } = facts
-  const prefix = facts.hex.slice(0, 16)
-  const reporters = new Map(
-    input.pool.reporters(facts.hex).map((reporter) => [reporter.hex, reporter])
-  )
-  const order = upgradeOrder(context, input.pool.members(input.nowMs))
-  const newer = newerReleasePrefixes(context)
-  const waiting = order.filter(
-    (member) =>
-      !reporters.has(member.hex) &&
-      member.running !== prefix &&
-      !newer.has(member.running) &&
-      !isFirstInstallMember(member, prefix) &&
-      !rollout.excluded.has(member.hex) &&
-      input.pool.seatOf(member.key) !== null
-  )
-  let good = 0
-  let inFlight = 0
-  let tries = 0
-  let silent = 0
-  let retrying = false
-  for (const reporter of reporters.values()) {
-    tries += reporter.live.tries
-    if (reporter.conflict || reporter.live.result === 'fail') continue
-    if (hasSucceeded(reporter)) {
-      good++
-      continue
-    }
-    if (context.wakeup.reached(deadlineMs(context, run, reporter))) {
-      silent++
-      continue
-    }
-    inFlight++
-    if (reporter.live.tries > 0) retrying = true
-  }
-  const width = run.doubled ? 1 : smallWidth(good, rollout.policy.plan.members)
-  const free = retrying ? 0 : Math.max(0, width - inFlight)
-  const last = waiting
-    .filter(({ hex }) => run.late.includes(hex))
-    .toSorted((a, b) => run.late.indexOf(a.hex) - run.late.indexOf(b.hex))
-  const ordered = [...waiting.filter(({ hex }) => !run.late.includes(hex)), ...last]
-  const members = order.length
-  return { waiting: ordered, good, inFlight, tries, silent, retrying, free, members }
-}
 
 /** One pure transition. The caller repeats it until the run stops changing. */
 export function stepSmall(context: RolloutContext, run: Run): Run {
@@ -114,9 +52,12 @@ export function smallReasons(
 ): readonly string[] {
   const suspension = suspensionReason(context)
   const reasons = suspension === null ? [] : [suspension]
-  if (progress.silent > 1)
-    reasons.push(`${progress.silent} nodes switched and did not report in time`)
-  if (progress.retrying) reasons.push('a failed node is waiting to retry')
+  const { silent, retrying, failed } = progress
+  const names = (nodes: typeof failed): string => nodeNames(context.input, nodes)
+  if (silent.length > 1)
+    reasons.push(`${silent.length} nodes switched and did not report in time: ${names(silent)}`)
+  if (retrying.length > 0) reasons.push(`a failed node is waiting to retry: ${names(retrying)}`)
+  if (failed.length > 0) reasons.push(`it failed on ${names(failed)}`)
   return reasons
 }
 
@@ -147,17 +88,20 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const { nowMs } = input
   const progress = smallPlanProgress(context, run)
   if (mustHalt(context, progress)) return beginHalt(context, run)
-  if (isCompleted(context, progress)) return { ...run, phase: 'completed' }
+  // A failure that gets no retry stops the next node, unless the signers widened the rollout.
+  const hasFailed = progress.failed.length > 0 && context.facts.widenTo === 0
+  if (!hasFailed && isCompleted(context, progress)) return { ...run, phase: 'completed' }
   if (!run.stood && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
-  const isSilent = progress.silent > (run.doubled ? progress.members : 1)
-  if (run.stood || isSilent || progress.tries >= 2) {
+  if (hasFailed && !input.pool.isOpen) return { ...run, phase: 'stalled', nextMs: null }
+  const isSilent = progress.silent.length > (run.doubled ? progress.members : 1)
+  if (run.stood || isSilent || hasFailed || progress.tries >= 2) {
     // Suspended time does not count towards the hold.
     const since = run.stood ? null : (run.heldSinceMs ?? nowMs)
     const onHold: Run =
       run.phase === 'hold' && run.heldSinceMs === since && run.nextMs === null
         ? run
         : { ...run, phase: 'hold', heldSinceMs: since, nextMs: null }
-    if (since === null || progress.silent < 2) return onHold
+    if (since === null || progress.silent.length < 2) return onHold
     if (!wakeup.reached(since + 4 * checkpointMs(context, 1))) return onHold
     // Without failures, continue one node at a time with doubled deadlines. Otherwise stall.
     return progress.tries === 0
@@ -165,14 +109,6 @@ function stepActive(context: RolloutContext, run: Run): Run {
       : { ...onHold, phase: 'stalled' }
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run
-  if (
-    progress.waiting.length === 0 &&
-    progress.inFlight === 0 &&
-    progress.tries > 0 &&
-    hasFailed(context)
-  ) {
-    return { ...open, phase: 'stalled', nextMs: null }
-  }
   return updateQueue(context, open, progress)
 }
 
@@ -210,33 +146,21 @@ function proceedIndependently({ input }: RolloutContext, run: Run): Run {
   return { ...run, phase: 'filling', heldSinceMs: null, nextMs: run.nextMs ?? input.nowMs }
 }
 
-/** Complete when all live members succeeded and the last one has reached checkpoint 2. */
+/** Complete when all required members succeeded and the last one has reached checkpoint 2. */
 function isCompleted(context: RolloutContext, progress: SmallPlanProgress): boolean {
-  const { input, facts, wakeup } = context
-  if (progress.good === 0 || progress.inFlight > 0 || progress.retrying) return false
-  // Nodes held by their operators must not block the channel forever.
-  if (progress.waiting.some((member) => !member.heldBack)) return false
-  // A live node that never reports blocks the channel only until the last checkpoint.
-  const reporters = input.pool.reporters(facts.hex).filter((reporter) => {
-    const hasResult = hasSucceeded(reporter) || reporter.live.result === 'fail'
-    return (
-      !reporter.conflict &&
-      (hasResult || !wakeup.reached(reporter.receivedMs + checkpointMs(context, 4)))
-    )
-  })
+  const { input, wakeup } = context
+  const { good, inFlight, retrying, required, silent } = progress
+  if (good.length === 0 || inFlight.length + retrying.length + required.length > 0) return false
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
   // A node that has just returned counts as waiting, even before its own census appears.
   if (input.self.member && !live.has(toHex(input.self.nodeKey))) return false
-  if (reporters.some((reporter) => live.has(reporter.hex) && !hasSucceeded(reporter))) return false
-  const last = reporters.reduce((latest, reporter) => Math.max(latest, reporter.receivedMs), 0)
-  if (!reporters.every((reporter) => reporter.receivedMs < last || reporter.live.seq >= 3))
-    return false
+  // A live node that never reports is awaited only until the last checkpoint.
+  const isReportAwaited = silent.some(
+    ({ hex, receivedMs }) => live.has(hex) && !wakeup.reached(receivedMs + checkpointMs(context, 4))
+  )
+  if (isReportAwaited || finalReportsAwaited(context, progress).length > 0) return false
   // A node that has just started knows only itself, so require synced evidence.
-  return isSettled(context, last)
-}
-
-function hasFailed({ input, facts }: RolloutContext): boolean {
-  return input.pool.reporters(facts.hex).some(({ live }) => live.result === 'fail')
+  return isSettled(context, Math.max(...good.map(({ receivedMs }) => receivedMs)))
 }
 
 function confirmHalt(context: RolloutContext, run: Run): Run {
@@ -252,16 +176,4 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
   }
   const timeoutMs = Math.max(checkpointMs(context, 1), 4 * settleMs)
   return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
-}
-
-/** Success is an `ok` at checkpoint 1 or later. Checkpoint 0 only announces a retry. */
-export function hasSucceeded({ live, conflict }: Reporter): boolean {
-  return !conflict && live.result === 'ok' && live.seq >= 2
-}
-
-function deadlineMs(context: RolloutContext, run: Run, { receivedMs, live }: Reporter): number {
-  const { time } = context.facts.rollout.policy
-  const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
-  const retryMs = live.tries > 0 ? checkpointMs(context, 0) + checkpointMs(context, 1) + graceMs : 0
-  return receivedMs + (checkpointMs(context, 1) + graceMs) * (run.doubled ? 2 : 1) + retryMs
 }

@@ -1,6 +1,6 @@
 /** If no shadow passed, a single node upgrades before the first stage opens (S115). */
 import type { U64 } from '../../evidence/draws.ts'
-import type { Reporter } from '../../evidence/reports/reporter.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 
@@ -23,7 +23,7 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
   let isUnderWay = false
   let nextMs = run.startMs
   for (const reporter of input.pool.reporters(facts.hex)) {
-    if (reporter.arm !== 'treated') continue
+    if (reporter.arm !== 'treated' || isWithdrawn(reporter)) continue
     const hasFailed = reporter.live.result === 'fail'
     const untilMs = reporter.receivedMs + bakeMs + (hasFailed ? 0 : graceMs)
     if (hasFailed || wakeup.reached(untilMs)) lost++

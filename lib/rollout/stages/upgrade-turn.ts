@@ -17,10 +17,13 @@ import {
   effectiveStartMs
 } from './returning-node.ts'
 import { armText } from './control-restart.ts'
-import { isSmallPlanTurn, smallPlanProgress } from './small-plan.ts'
+import { describeAwaited } from './blocked-rollout.ts'
+import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
+import { smallPlanProgress } from './small-plan-progress.ts'
 import { evidenceToHold } from './hold-reasons.ts'
 import { turnMs } from './staged-plan.ts'
 import type { Run } from '../decide/memory.ts'
+import { withdrawal } from '../../evidence/reports/reporter.ts'
 
 /** It is the node's turn when `place`, `shadow` and `jitter` are all true. */
 export interface Turn {
@@ -59,25 +62,39 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
       text: () => 'waiting to retry'
     }
   }
-  if (enrolment !== undefined)
+  // A node that withdrew because of its host queues again.
+  const hasWithdrawn = enrolment?.speaks === true && enrolment.seq === withdrawal.seq
+  if (enrolment !== undefined && !hasWithdrawn)
     return { ...base, place: run.phase === 'filling', text: () => "it is this node's turn" }
   if (run.phase === 'waiting')
     return { ...base, place: false, text: () => 'syncing with the fleet' }
   const progress = smallPlanProgress(context, run)
   const ownKey = toHex(context.input.self.nodeKey)
   const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
-  const text = () =>
-    index < 0
-      ? 'this node is not in the census yet'
-      : index < progress.free
-        ? 'next in order, confirming with peers'
-        : `${index} ahead in the queue, ${progress.inFlight} upgrading, ${progress.good} succeeded`
+  const text = (): string => {
+    const { free, failed, inFlight, retrying, good } = progress
+    if (run.phase !== 'filling' && failed.length > 0)
+      return smallReasons(context, progress).join('; ')
+    if (index < 0) return 'this node is not in the census yet'
+    if (index < free && (run.phase !== 'hold' || run.stood))
+      return 'next in order, confirming with peers'
+    const counts = `${inFlight.length + retrying.length} upgrading, ${good.length} succeeded`
+    return withAwaited(context, run, `${index} ahead in the queue, ${counts}`)
+  }
   return { ...base, place: isSmallPlanTurn(context, run), text }
+}
+
+function withAwaited(context: RolloutContext, run: Run, text: string): string {
+  const awaited = describeAwaited(context, run)
+  return awaited === null ? text : `${text}; ${awaited}`
 }
 
 function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { stage, u } = position
-  const text = () => placeText(context, run, position)
+  const text = () =>
+    run.phase === 'hold'
+      ? withAwaited(context, run, placeText(context, run, position))
+      : placeText(context, run, position)
   const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
   const place = isOpen && stage !== null && stage <= run.stage
   // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.

@@ -1,0 +1,33 @@
+/** Decides which local failures say nothing, or nothing yet, about a release. */
+import { equal } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import type { OwnEnrolment } from '../decide/memory.ts'
+import type { RolloutContext } from '../stages/context.ts'
+
+/** Whether the release is quarantined here because of this host. */
+export function hasHostFault({ input, facts }: RolloutContext): boolean {
+  return input.node.quarantine.some(
+    ({ release, why, retryAtMs }) =>
+      why === 'host' && equal(release, facts.id) && (retryAtMs === null || retryAtMs > input.nowMs)
+  )
+}
+
+/**
+ * Whether to report neither success nor failure for now. Where two failures halt, a treated node
+ * first rules out a shared outage. Elsewhere the controls do that, so both arms report at once.
+ */
+export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment): boolean {
+  const { isHostFault, isUndecided, isBad, loopedMs = null } = context.input.node.health ?? {}
+  if (isHostFault === true) return true
+  if (isUndecided !== true) return false
+  return (arm === 'treated' && allowsRetry(context)) || (isBad !== true && loopedMs === null)
+}
+
+/** Whether a treated node retries its first failure before it counts. */
+export function allowsRetry({ facts }: RolloutContext): boolean {
+  const { bands, policy } = facts.rollout
+  if (bands.small) return true
+  const first = bands.list[0]
+  if (first === undefined || policy.gate.failFast === 'off') return false
+  return Math.min(first.kT * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
+}

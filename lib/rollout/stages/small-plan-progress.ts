@@ -1,0 +1,120 @@
+/** Sorts the members of a small plan by what they have reported. */
+import { equal } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
+import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import type { Run } from '../decide/memory.ts'
+import { smallWidth } from '../plan/validate-policy.ts'
+import { checkpointMs, type RolloutContext } from './context.ts'
+import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
+
+type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn'
+
+/** The progress of a small plan, recomputed at each step. Each reporter is in one list. */
+export interface SmallPlanProgress extends Readonly<Record<ReporterState, readonly Reporter[]>> {
+  /** Members that have yet to upgrade, next first. */
+  readonly waiting: readonly CensusMember[]
+  /** Those of `waiting` that completion waits for: online, able to upgrade and not held. */
+  readonly required: readonly CensusMember[]
+  /** Failed attempts across the whole rollout. */
+  readonly tries: number
+  /** How many waiting nodes may start now. */
+  readonly free: number
+  readonly members: number
+}
+
+/** A running node joins the census of a new rollout within one settle period. */
+const censusSettles = 5
+
+export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanProgress {
+  const { input, facts } = context
+  const reporters = input.pool.reporters(facts.hex)
+  const lists: Record<ReporterState, Reporter[]> = {
+    good: [],
+    inFlight: [],
+    retrying: [],
+    failed: [],
+    silent: [],
+    withdrawn: []
+  }
+  let tries = 0
+  for (const reporter of reporters) {
+    tries += reporter.live.tries
+    if (!reporter.conflict) lists[stateOf(context, run, reporter)].push(reporter)
+  }
+  const { good, inFlight, retrying } = lists
+  const width = run.doubled ? 1 : smallWidth(good.length, facts.rollout.policy.plan.members)
+  const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
+  return { ...lists, ...queueOf(context, run, reporters), tries, free }
+}
+
+function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
+  if (reporter.live.result === 'fail') return 'failed'
+  if (hasSucceeded(reporter)) return 'good'
+  // A retry has no deadline: a node that could not roll back never starts it.
+  if (reporter.live.tries > 0) return 'retrying'
+  if (isWithdrawn(reporter)) return 'withdrawn'
+  const allowedMs = reportDueMs(context, 1) * (run.doubled ? 2 : 1)
+  return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : 'inFlight'
+}
+
+function queueOf(
+  context: RolloutContext,
+  run: Run,
+  reporters: readonly Reporter[]
+): Pick<SmallPlanProgress, 'waiting' | 'required' | 'members'> {
+  const { input, facts } = context
+  const prefix = facts.hex.slice(0, 16)
+  const enrolled = new Set(reporters.map(({ hex }) => hex))
+  const withdrawn = new Set(reporters.filter(isWithdrawn).map(({ hex }) => hex))
+  const order = upgradeOrder(context, input.pool.members(input.nowMs))
+  const newer = newerReleasePrefixes(context)
+  const pending = order.filter(
+    (member) =>
+      (withdrawn.has(member.hex) || (!enrolled.has(member.hex) && member.running !== prefix)) &&
+      !newer.has(member.running) &&
+      !isFirstInstallMember(member, prefix) &&
+      !facts.rollout.excluded.has(member.hex) &&
+      input.pool.seatOf(member.key) !== null &&
+      !isOffline(context, run, member)
+  )
+  const rank = ({ hex }: CensusMember): number =>
+    run.late.includes(hex) ? 2 + run.late.indexOf(hex) : Number(withdrawn.has(hex))
+  const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
+  const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
+  return { waiting, required, members: order.length }
+}
+
+/** A census entry outlives its node by hours, so one that predates the rollout is not awaited. */
+function isOffline(context: RolloutContext, run: Run, member: CensusMember): boolean {
+  const { input, facts, wakeup } = context
+  // Entries are dated in whole seconds.
+  const isCurrent = facts.hex.startsWith(member.about) || member.signedMs + SECOND > run.seenMs
+  if (isCurrent || equal(member.key, input.self.nodeKey)) return false
+  return wakeup.reached(run.startMs + censusSettles * facts.rollout.policy.gate.settleMs)
+}
+
+/**
+ * The nodes whose report at checkpoint 2 is awaited: the last to succeed, or any other once that
+ * one is overdue.
+ */
+export function finalReportsAwaited(
+  context: RolloutContext,
+  { good }: SmallPlanProgress
+): readonly Reporter[] {
+  const lastMs = Math.max(...good.map(({ receivedMs }) => receivedMs))
+  const awaited = good.filter(({ receivedMs, live }) => receivedMs === lastMs && live.seq < 3)
+  if (awaited.length === 0 || good.every(({ live }) => live.seq < 3)) return awaited
+  return context.wakeup.reached(lastMs + reportDueMs(context, 2)) ? [] : awaited
+}
+
+/** Time from a node's enrolment until its report for a checkpoint is overdue. */
+export function reportDueMs(context: RolloutContext, checkpoint: number): number {
+  const { reportMs, migrateMs, startMs, shadowMs } = context.facts.rollout.policy.time
+  return checkpointMs(context, checkpoint) + reportMs + migrateMs + startMs + shadowMs
+}
+
+/** Success is an `ok` at checkpoint 1 or later. Checkpoint 0 announces a retry or a withdrawal. */
+export function hasSucceeded({ live, conflict }: Reporter): boolean {
+  return !conflict && live.result === 'ok' && live.seq >= 2
+}
