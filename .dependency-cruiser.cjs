@@ -18,7 +18,7 @@ const layers = [
   ['node', 'subscribe'],
   ['sim', 'offline', 'updater'],
   ['publish'],
-  ['daemon'],
+  ['daemon', 'dashboard'],
   ['cli/shared'],
   ['cli/node', 'cli/publish']
 ]
@@ -86,6 +86,7 @@ module.exports = {
       },
       { path: '^node_modules/', pathNot: '^node_modules/koffi/', reachable: true }
     ),
+    forbid('page-runs-in-a-browser', { path: inModules('dashboard/page') }, { pathNot: [inModules('dashboard/page'), '^node_modules/(preact|uplot)/'] }),
     forbid('bin-imports-only-cli', { path: '^dist/bin/' }, { pathNot: inModules('cli') })
   ],
   options: {

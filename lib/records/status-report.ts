@@ -12,8 +12,9 @@ const labelsMax = 32
 export interface VersionRates {
   readonly requests: number
   readonly errors: number
-  /** Median latency in microseconds. */
-  readonly latencyUs: number | null
+  /** Latency quantiles in microseconds. */
+  readonly p50Us: number | null
+  readonly p95Us: number | null
 }
 
 /** Why a node waits or failed. */
@@ -26,17 +27,8 @@ export interface StatusReason {
   readonly signal: string | null
 }
 
-export type NodeState =
-  | 'running'
-  | 'waiting'
-  | 'downloading'
-  | 'upgrading'
-  | 'trial'
-  | 'rolling-back'
-  | 'held'
-  | 'failed'
-  | 'unhealthy'
-  | 'down'
+export const nodeStates = ['running','waiting','downloading','upgrading','trial','rolling-back','held','failed','unhealthy','down'] as const
+export type NodeState = (typeof nodeStates)[number]
 
 export interface StatusReport {
   /** Empty if the node is anonymous. */
@@ -50,6 +42,7 @@ export interface StatusReport {
   /** The release that `state` and `reason` refer to. */
   readonly target: Bytes | null
   readonly reason: StatusReason | null
+  readonly rollout: { readonly release: Bytes; readonly phase: string } | null
   /** The node's last comparison of `release` with its predecessor. */
   readonly rates: {
     readonly release: Bytes
@@ -72,7 +65,7 @@ function clipped(bytesMax: number): Codec<string> {
   }
 }
 
-const rates = struct<VersionRates>({ requests: uint, errors: uint, latencyUs: opt(uint) })
+const rates = struct<VersionRates>({ requests: uint, errors: uint, p50Us: opt(uint), p95Us: opt(uint) })
 const report = struct<StatusReport & { readonly ext: readonly Ext[] }>({
   name: clipped(64),
   labels: inOrder(labelsMax, struct<Label>({ name: clipped(32), value: clipped(64) })),
@@ -89,6 +82,7 @@ const report = struct<StatusReport & { readonly ext: readonly Ext[] }>({
       signal: opt(clipped(16))
     })
   ),
+  rollout: opt(struct<NonNullable<StatusReport['rollout']>>({ release: id, phase: clipped(16) })),
   rates: opt(struct<NonNullable<StatusReport['rates']>>({ release: id, old: rates, new: rates })),
   ext
 })

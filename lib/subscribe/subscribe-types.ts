@@ -274,6 +274,12 @@ export interface SubscribeOptions {
   readonly invite?: string
   /** The invite slot, from 0. Default: random. Programs that share a slot are not counted. */
   readonly slot?: number
+  /** Shown by `ota-publish nodes`, and readable by every peer. Default: anonymous. */
+  readonly name?: string
+  /** Shown next to the name. They do not affect rollouts. */
+  readonly labels?: Readonly<Record<string, string>>
+  /** False stops this program from gossiping its status. */
+  readonly shareStatus?: boolean
   /** Names of the eras that this program supports. */
   readonly eras?: readonly string[]
   /** An existing corestore. Default: a new one in `folder`. */

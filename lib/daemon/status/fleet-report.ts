@@ -3,6 +3,7 @@ import { describeFailureReason } from '../../cutover/failure-descriptions.ts'
 import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
 import type { StatusView, WhyView } from '../../node/status/views.ts'
 import type { StatusReason, StatusReport } from '../../records/status-report.ts'
+import { reportedRates } from '../../replica/reported-rates.ts'
 import { plainReason, waitingState, type ReportedState } from '../../replica/wait-reason.ts'
 import { fromZ32 } from '../../trust/z32.ts'
 
@@ -18,7 +19,8 @@ const upgradeStates = new Set(['snapshot', 'migrated', 'shadow', 'checked', 'cut
 
 export function buildFleetReport(input: FleetReportInput): StatusReport {
   const { status, why } = input
-  const target = why.release ?? status.rollout?.release ?? null
+  const { rollout, analysis = null } = status
+  const target = why.release ?? rollout?.release ?? null
   const labels = input.name === null ? [] : Object.entries(status.labels)
   return {
     name: input.name ?? '',
@@ -28,7 +30,8 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     running: status.running && fromZ32(status.running.release),
     target: target === null ? null : fromZ32(target),
     ...(activeState(status) ?? faultState(input, target) ?? idleState(input, target)),
-    rates: null
+    rollout: rollout && { release: fromZ32(rollout.release), phase: rollout.phase },
+    rates: reportedRates(analysis, target)
   }
 }
 

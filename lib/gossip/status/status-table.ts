@@ -68,6 +68,15 @@ export class StatusTable {
     return worst !== null && this.#ageOf(worst) < staleMs
   }
 
+  /** The fleet size. For a sample it is estimated from the range of ids that fill the table. */
+  get estimatedNodes(): number {
+    const worst = this.#nextEvicted()
+    if (worst === null || !this.isSample) return this.size
+    const sampled = [...this.#entries.values()].filter(({ isMember }) => isMember === worst.isMember)
+    const range = (Number.parseInt(worst.id, 16) + 1) / 2 ** 64
+    return Math.round(this.size - sampled.length + sampled.length / range)
+  }
+
   idOf(key: Bytes): string {
     return toHex(hash([this.#network, key]).subarray(0, 8))
   }

@@ -11,15 +11,34 @@ import type { ApprovalsView } from '../../node/status/views.ts'
 import type { PublisherContext } from '../context.ts'
 import { ROLE } from '../../records/authority/roles.ts'
 import { decide } from '../../rollout/decide/decide.ts'
-import type { RolloutView } from '../../rollout/decide/decision.ts'
+import type { Decision, RolloutView } from '../../rollout/decide/decision.ts'
 import type { DecideInput } from '../../rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../../rollout/decide/memory.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
-import { admittedReleases } from '../../trust/state/release-order.ts'
+import { SECOND } from '../../base/units.ts'
+import { channelReleases, type ReleaseFacts } from '../../rollout/decide/release-facts.ts'
+import { buildRolloutView } from '../../rollout/decide/rollout-view.ts'
+import { NextWakeup } from '../../rollout/stages/context.ts'
+import { toShortZ32, toZ32 } from '../../trust/z32.ts'
+import { followFleet } from '../fleet/follow-fleet.ts'
+import { NodePoller } from '../fleet/node-poller.ts'
+import { combineRates } from '../fleet/node-rows.ts'
+import { adoption, countedNodes, failedNodes, rolloutState, summarizeRollout, type ObservedRollout, type RolloutState } from '../fleet/rollout-state.ts'
+import { stageProgress } from '../fleet/stage-progress.ts'
+import type { NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import { thisPlatform } from '../platform.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
+
+/** The highest rate of anti-entropy rounds that peers answer. */
+const syncIntervalMs = 10 * SECOND
+
+interface EvaluatedRollout {
+  readonly facts: ReleaseFacts
+  readonly view: RolloutView
+  readonly elapsedMs: number
+}
 
 /** Beacon freshness and any statements beacons report that are missing locally. */
 export interface BeaconStatus {
@@ -32,7 +51,12 @@ export interface ChannelStatus {
   /** The release of the rollout, or the newest one. */
   readonly release: KnownRelease
   readonly view: RolloutView
-  /** Nodes counted by the census, and those of them on this release. */
+  readonly state: RolloutState
+  /** The verdict in a sentence. Escape it for a terminal. */
+  readonly summary: string
+  readonly progress: RolloutSummary
+  readonly nodeRows: readonly NodeRow[]
+  /** The channel's nodes, and those of them on this release. */
   readonly nodes: number
   readonly running: number
   readonly halted: boolean
@@ -52,12 +76,15 @@ export class RolloutObserver {
   readonly #publisher: PublisherContext
   readonly #authority: Authority
   readonly #peer: PublisherPeer
-  readonly #memories = new Map<string, RolloutMemory>()
+  readonly #decisions = new Map<string, Decision>()
+  #syncedMs = -Infinity
+  readonly nodes: NodePoller
 
   constructor(publisher: PublisherContext, authority: Authority, peer: PublisherPeer) {
     this.#publisher = publisher
     this.#authority = authority
     this.#peer = peer
+    this.nodes = new NodePoller(publisher.clock, authority, peer)
   }
 
   freshness(): BeaconStatus {
@@ -66,43 +93,100 @@ export class RolloutObserver {
     return { freshness: pool.freshness(nowMs), claim: pool.claim(nowMs) }
   }
 
-  poll(): readonly ChannelStatus[] {
+  poll(list: NodeList = this.nodes.read()): readonly ChannelStatus[] {
     const { releases } = this.#authority.trustState
     const channels = [...new Set(releases.map(({ body }) => body.channel))]
-    return channels.flatMap((channel) => this.#pollChannel(channel))
+    const rows = channels.flatMap((channel) => this.#pollChannel(channel, list))
+    const steadyMs = this.#publisher.clock.steadyMs()
+    const isOpen = rows.some(({ release }) => this.outcomeOf(release) === null)
+    if (isOpen && list.peers > 0 && steadyMs >= this.#syncedMs + syncIntervalMs) {
+      this.#syncedMs = steadyMs
+      this.#peer.wire?.walk()
+    }
+    return rows
   }
 
-  #pollChannel(channel: string): readonly ChannelStatus[] {
-    const { trustState } = this.#authority
-    const nowMs = this.#publisher.clock.wallMs()
-    const memory = this.#memories.get(channel) ?? emptyMemory
-    const decision = decide(this.#input(channel, memory, nowMs))
-    this.#memories.set(channel, decision.memory)
-    const { view, halted, completed } = decision
-    const admitted = admittedReleases(trustState, channel)
-    const live = admitted.find(({ id }) => view.release !== null && equal(id, view.release))
-    const release = live ?? admitted[0]
-    if (release === undefined) return []
-    const { id } = release
+  /** How a release's rollout ended, as of the last poll. */
+  outcomeOf({ id, body }: KnownRelease): ObservedRollout['outcome'] {
+    if (refusals(this.#authority.trustState, id).aborted.length > 0) return 'aborted'
+    const { tag } = this.#peer.pool.verdicts(toHex(id))
+    if (tag === 'halted' || tag === 'completed') return tag
+    const decision = this.#decisions.get(body.channel)
+    if (decision?.halted.some((other) => equal(other, id))) return 'halted'
+    return decision?.completed.some((other) => equal(other, id)) ? 'completed' : null
+  }
+
+  /** Evaluates the channel's open rollout, or else its newest release. */
+  #evaluate(channel: string, nowMs: number): EvaluatedRollout | null {
     const { pool } = this.#peer
-    const idPrefix = toHex(id.subarray(0, 8))
-    const hex = toHex(id)
-    const { artifacts, policy } = release.body
-    const running = pool.members(nowMs).filter((member) => member.running === idPrefix).length
+    const releases = channelReleases(this.#authority.trustState, channel)
+    const before = this.#decisions.get(channel)?.memory ?? emptyMemory
+    const input = this.#input(channel, followFleet(before, releases, pool, nowMs), nowMs)
+    const decision = decide(input)
+    this.#decisions.set(channel, decision)
+    const { view, memory } = decision
+    const viewed = releases.find(({ id }) => view.release !== null && equal(id, view.release))
+    const facts = viewed && this.outcomeOf(viewed.known) === null ? viewed : releases.at(-1)
+    if (facts === undefined) return null
+    if (facts !== viewed) {
+const empty = buildRolloutView(input, null, { wakeup: new NextWakeup(nowMs), queued: [] })
+return { facts, view: empty, elapsedMs: 0 }
+}
+    const treated = pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
+    // A node that failed and awaits its retry has no final result, but counts towards a halt.
+    const failed = treated.filter(({ live }) => live.result === 'fail' || (live.tries > 0 && live.seq < 2))
+    const sinceMs = view.small
+      ? Math.max(0, ...treated.map(({ receivedMs }) => receivedMs))
+      : memory.runs[facts.hex]?.bakeMs
+    return {
+      facts,
+      view: { ...view, failures: Math.max(view.failures, failed.length) },
+      elapsedMs: sinceMs ? Math.max(0, nowMs - sinceMs) : 0
+    }
+  }
+
+  #pollChannel(channel: string, list: NodeList): readonly ChannelStatus[] {
+    const { atMs: nowMs } = list
+    const evaluated = this.#evaluate(channel, nowMs)
+    if (evaluated === null) return []
+    const { trustState } = this.#authority
+    const { pool } = this.#peer
+    const { facts, view } = evaluated
+    const { id, hex, known: release } = facts
+    const { artifacts, policy, label } = release.body
+    const assent = approvalsView({ pool, trustState, nowMs }, id)
+    const nodeRows = list.nodes.filter((node) => (node.channel ?? channel) === channel)
+    const observed: ObservedRollout = {
+      release: toZ32(id),
+      label: label || toShortZ32(id),
+      isFirst: facts.first,
+      peers: list.peers,
+      outcome: this.outcomeOf(release),
+      view,
+      shadows: assent.shadows,
+      nodes: countedNodes(nodeRows),
+      scale: list.sample ? list.total / list.nodes.length : 1
+    }
+    const state = rolloutState(observed)
+    const progress = describeProgress(observed, evaluated, state)
     return [
       {
         channel,
         release,
         view,
-        nodes: this.#peer.census(),
-        running,
-        halted: halted.some((other) => equal(other, id)),
-        completed: completed.some((other) => equal(other, id)),
-        aborted: refusals(trustState, id).aborted.length > 0,
+        state,
+        summary: progress.summary,
+        progress,
+        nodeRows,
+        nodes: progress.nodes,
+        running: progress.running,
+        halted: state === 'halted' || state === 'aborted',
+        completed: state === 'completed',
+        aborted: state === 'aborted',
         brakes: pool.brakes(hex, nowMs),
         attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
         attestNeed: Math.max(attestNeeded(trustState), policy.others.attest),
-        assent: approvalsView({ pool, trustState, nowMs }, id)
+        assent
       }
     ]
   }
@@ -142,6 +226,28 @@ export class RolloutObserver {
       },
       memory
     }
+  }
+}
+
+function describeProgress(
+  observed: ObservedRollout,
+  { facts, view, elapsedMs }: EvaluatedRollout,
+  state: RolloutState
+): RolloutSummary {
+  const { release, label } = observed
+  const { nodes, running } = adoption(observed)
+  const { rollout, first, known } = facts
+  return {
+    channel: known.body.channel,
+    release,
+    label,
+    state,
+    summary: summarizeRollout(observed, state),
+    ...(first ? { stages: [], leftMs: null } : stageProgress({ rollout, view, state, nodes, elapsedMs })),
+    nodes,
+    running,
+    failures: Math.max(view.failures, failedNodes(observed).length),
+    rates: combineRates(observed.nodes, release)
   }
 }
 

@@ -1,3 +1,4 @@
+import { counter, formatPrometheus, gauge, sample, type Labels, type Metric } from '../../../base/prometheus.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import {
   latencyBoundMs,
@@ -7,30 +8,10 @@ import {
   type RequestCounts
 } from '../../../records/measurement.ts'
 
-type Labels = Readonly<Record<string, string>>
-
-interface Metric {
-  readonly name: string
-  readonly help: string
-  readonly type: 'gauge' | 'counter' | 'histogram' | 'summary'
-  readonly values: readonly {
-    readonly labels: Labels
-    readonly value: number
-    readonly suffix?: string
-  }[]
-}
-
 /** Formats a status as Prometheus text (0.0.4). Metric names and labels are a stable API. */
 export function formatMetrics(status: NodeStatus): string {
   const metrics = [...collectMetrics(status), ...measuredMetrics(status.measurements)]
-  const lines = metrics.flatMap(({ name, help, type, values }) => [
-    `# HELP upswell_${name} ${help}`,
-    `# TYPE upswell_${name} ${type}`,
-    ...values.map(
-      ({ labels, value, suffix = '' }) => `upswell_${name}${suffix}${formatLabels(labels)} ${value}`
-    )
-  ])
-  return `${lines.join('\n')}\n`
+  return formatPrometheus(metrics)
 }
 
 function collectMetrics(status: NodeStatus): readonly Metric[] {
@@ -167,26 +148,3 @@ function sumAndCount(totals: { sum: number; count: number }, labels: Labels): Me
   ]
 }
 
-function counter(name: string, help: string, values: Metric['values']): Metric {
-  return { name, help, type: 'counter', values }
-}
-
-function sample(value: number, labels: Labels = {}): Metric['values'] {
-  return [{ labels, value }]
-}
-
-function gauge(name: string, help: string, values: Metric['values']): Metric {
-  return { name, help, type: 'gauge', values }
-}
-
-/** Escapes label values, which may come from a release. */
-function formatLabels(labels: Labels): string {
-  const parts = Object.entries(labels).map(([name, value]) => {
-    const safe = value
-      .replaceAll('\\', '\\\\')
-      .replaceAll('"', '\\"')
-      .replaceAll(/\p{Cc}/gu, ' ')
-    return `${name}="${safe}"`
-  })
-  return parts.length === 0 ? '' : `{${parts.join(',')}}`
-}

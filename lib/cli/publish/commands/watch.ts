@@ -16,17 +16,20 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../base/format-text.ts'
 import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
-import { withPeer } from '../../../publish/network/with-peer.ts'
-import { waitForInitialSync } from '../../../publish/network/evidence-sync.ts'
+import { releaseState } from '../../../publish/fleet/snapshot.ts'
+import type { NodeList } from '../../../publish/fleet/types.ts'
+import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { coverageLine } from '../output/nodes.ts'
 import { readNetworkOptions } from '../network-options.ts'
-import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
+import type { RolloutObserver, ChannelStatus } from '../../../publish/network/rollout-observer.ts'
 import {
   abortCommand,
   rolloutData,
   haltReason,
   rolloutLines,
   freshnessData,
-  freshnessLine
+  freshnessLine,
+  type HaltedRollout
 } from '../output/rollout.ts'
 
 const POLL_MS = SECOND
@@ -44,14 +47,21 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
   const printer = new StatusPrinter(context, publisher, authority)
   const prompted = new Set<string>()
   const network = await readNetworkOptions(context, publisher)
-  return await withPeer(context, { publisher, authority, network }, async (peer) => {
-    const observer = new RolloutObserver(publisher, authority, peer)
-    await waitForInitialSync(context, publisher, peer)
+  return await withObserver(context, { publisher, authority, network }, async ({ observer, sync }) => {
+    await sync('rollouts')
     do {
-      const rows = observer
-        .poll()
-        .filter(({ release }) => releaseId === null || equal(releaseId, release.id))
-      const data = printer.print(rows, observer)
+      const list = observer.nodes.read()
+      const all = observer.poll(list)
+      const rows = all.filter(({ release }) => releaseId === null || equal(releaseId, release.id))
+      if (rows.length === 0) {
+        const known = authority.trustState.releases.find(({ id }) => releaseId && equal(id, releaseId))
+        printer.noteOnce(
+          known === undefined
+            ? 'no release is admitted yet'
+            : `${escapeText(known.body.label)} is not the current release: ${releaseState(observer, all, known)}`
+        )
+      }
+      const data = printer.print(rows, observer, list)
       if (flags.has('once')) return { data }
       for (const row of rows) {
         if (!isOpenHalt(row) || prompted.has(toHex(row.release.id))) continue
@@ -69,7 +79,8 @@ class StatusPrinter {
   readonly #context: CommandContext
   readonly #publisher: PublisherContext
   readonly #authority: Authority
-  #rows = ''
+  #rows: string | null = null
+  #note = ''
   #freshness = ''
 
   constructor(context: CommandContext, publisher: PublisherContext, authority: Authority) {
@@ -78,17 +89,25 @@ class StatusPrinter {
     this.#authority = authority
   }
 
-  print(rows: readonly ChannelStatus[], observer: RolloutObserver) {
-    const { out, flags } = this.#context
+  noteOnce(text: string): void {
+    if (text !== this.#note) this.#context.out.note(text)
+    this.#note = text
+  }
+
+  print(rows: readonly ChannelStatus[], observer: RolloutObserver, list: NodeList) {
+    const { nodes: _, ...coverage } = list
+    const { out } = this.#context
     const beacons = observer.freshness()
     const trust = this.#authority.trustState.trust?.body ?? null
     const lines = rows.map((row) => rolloutLines(this.#context, row))
-    if (lines.flat().join('\n') !== this.#rows) {
-      this.#rows = lines.flat().join('\n')
+    const text = [list.peers > 0, ...lines.flat()].join('\n')
+    if (text !== this.#rows) {
+      this.#rows = text
       for (const [index, row] of rows.entries()) {
         out.result('rollout', rolloutData(row), lines[index] ?? null)
         if (isOpenHalt(row) && !this.#canPrompt()) out.note(`next: ${abortCommand(row)}`)
       }
+      out.result('coverage', coverage, coverageLine(coverage))
     }
     const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
     if (summary !== this.#freshness) {
@@ -96,8 +115,7 @@ class StatusPrinter {
       const line = freshnessLine(beacons, trust, this.#publisher.clock.wallMs())
       out.result('freshness', freshnessData(beacons), line)
     }
-    if (flags.has('once') && rows.length === 0) out.note('no release is admitted yet')
-    return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons) }
+    return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons), coverage }
   }
 
   #canPrompt(): boolean {
@@ -121,14 +139,14 @@ export async function offerAbort(
   context: CommandContext,
   publisher: PublisherContext,
   authority: Authority,
-  row: ChannelStatus
+  row: HaltedRollout
 ): Promise<void> {
   if (!hasTerminal(context)) return
   const { out } = context
   const { trustState } = authority
   const { release, view } = row
   const subject = `release ${out.id(release.id)} "${escapeText(release.body.label)}"`
-  const reasons = view.reasons.length === 0 ? '' : ` (${view.reasons.join('; ')})`
+  const reasons = view.reasons.length === 0 ? '' : ` (${escapeText(view.reasons.join('; '))})`
   out.note(`${subject} of ${release.body.channel} is ${haltReason(row)}${reasons}`)
   if (!(await context.confirm('draft an abort and sign it?'))) {
     out.note(`later: ${abortCommand(row)}`)

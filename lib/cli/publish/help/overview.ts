@@ -19,6 +19,7 @@ Release
   commit REQ SIG...        publish a request that has its quorum
   seed                     serve releases until nodes have them
   watch                    show rollout progress
+  nodes, dashboard         show every node, as a table or a live web page
 
 Rollout control
   brake RELEASE            hold a rollout for up to a day, with one key

@@ -1,8 +1,10 @@
+import { fleetPages } from './fleet-pages.ts'
 import { signingPages, network, secret } from './signing-pages.ts'
 
 /** Help pages by command name. */
 export const pages: Readonly<Record<string, string>> = {
   ...signingPages,
+  ...fleetPages,
   join: `Usage: ota-publish join [JOIN]
 
 Joins a network: saves the join string and syncs with peers, waiting 10 s or --timeout.
@@ -134,7 +136,7 @@ Example:
 
 Shows each channel's rollout as a read-only peer: stage, evidence, brakes, disputes and freshness.
 After a halt, offers to draft and sign an abort on a terminal, and otherwise prints the command.
-Exits 0 regardless of the rollout state; use --json to read the state.
+Without peers the state is unknown. Exits 0 regardless of the state; use --json to read it.
   --once                     print once, after syncing with peers
   --key LABEL                the key to sign an abort with${secret}${network}
 

@@ -8,6 +8,7 @@ import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatShare } from '../../../base/quantities.ts'
 import type { ChannelStatus, BeaconStatus } from '../../../publish/network/rollout-observer.ts'
+import { haltEvidence } from '../../../publish/fleet/rollout-state.ts'
 import { planSummary } from './plan.ts'
 
 /** A rollout for `--json`. */
@@ -21,7 +22,9 @@ export function rolloutData(row: ChannelStatus) {
     label: body.label,
     nodes,
     running,
-    state: stateOf(row),
+    state: row.state,
+    summary: row.summary,
+    leftMs: row.progress.leftMs,
     phase,
     stage,
     stages,
@@ -77,37 +80,26 @@ function disputesOf({ attested }: ChannelStatus) {
   return attested.flatMap(({ conflicts }) => conflicts)
 }
 
-export function abortCommand(row: ChannelStatus): string {
+export type HaltedRollout = Pick<ChannelStatus, 'release' | 'view' | 'assent'>
+
+export function abortCommand(row: HaltedRollout): string {
   return `ota-publish abort ${toShortZ32(row.release.id)} --reason "${haltReason(row)}"`
 }
 
 /** Describes a halt, for use as an abort reason. */
-export function haltReason({ view }: ChannelStatus): string {
-  const control = view.small ? '' : ` against ${view.controls} controls`
-  const figures = `${pluralize(view.failures, 'failure')} in ${view.treated} treated${control}`
-  return `halted: ${figures}`
+export function haltReason({ view, assent }: HaltedRollout): string {
+  return `halted: ${haltEvidence(view, assent.shadows)}`
 }
 
-function stateOf({ view, halted, aborted, completed }: ChannelStatus): string {
-  if (aborted) return 'aborted'
-  if (halted) return 'halted'
-  if (completed) return 'completed'
-  return view.phase === 'none' ? 'no rollout' : view.phase
-}
-
-/** Formats a rollout as one line, plus lines for votes, brakes and disputes. */
+/** Formats a rollout as one line, plus lines for its verdict, votes, brakes and disputes. */
 export function rolloutLines(context: CommandContext, row: ChannelStatus): readonly string[] {
   const { out } = context
   const { channel, release, view, nodes, running } = row
-  const state = stateOf(row)
-  const parts = [
-    channel,
-    out.id(release.id),
-    `"${escapeText(release.body.label)}"`,
-    pluralize(nodes, 'node'),
-    `${running} running it`,
-    state
-  ]
+  const { state } = row
+  const title = `${channel}  ${out.id(release.id)}  "${escapeText(release.body.label)}"`
+  const details = [`  ${escapeText(row.summary)}`, ...approvalLines(row), ...blockerLines(context, row)]
+  if (state === 'unknown') return [`${title}  unknown`, ...details]
+  const parts = [title, pluralize(nodes, 'node'), `${running} running it`, state]
   if (view.phase === 'none') parts.push(planSummary(release.body.policy))
   else {
     const width = formatShare(view.widthPpm)
@@ -125,8 +117,8 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
   if (row.attestNeed > 0) {
     parts.push(`${organisationsOf(row).length} of ${row.attestNeed} organisations attest`)
   }
-  const reasons = view.reasons.length === 0 ? '' : `  (${view.reasons.join('; ')})`
-  return [parts.join('  ') + reasons, ...approvalLines(row), ...blockerLines(context, row)]
+  const reasons = view.reasons.length === 0 ? '' : `  (${escapeText(view.reasons.join('; '))})`
+  return [parts.join('  ') + reasons, ...details]
 }
 
 /** Shows any shadow results, votes and endorsement. */

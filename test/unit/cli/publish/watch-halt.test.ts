@@ -5,7 +5,7 @@ import { runProgram, type CommandContext } from '../../../../lib/cli/shared/prog
 import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
 import { createPublisherContext } from '../../../../lib/cli/publish/io.ts'
 import { watchFlags } from '../../../../lib/cli/publish/flags.ts'
-import type { ChannelStatus } from '../../../../lib/publish/network/rollout-observer.ts'
+import type { HaltedRollout } from '../../../../lib/cli/publish/output/rollout.ts'
 import { offerAbort } from '../../../../lib/cli/publish/commands/watch.ts'
 import { requireRelease } from '../../../../lib/publish/drafts/release.ts'
 import { fromZ32 } from '../../../../lib/trust/z32.ts'
@@ -75,9 +75,8 @@ async function promptAbort(signers: InProcessSigners, release: string, input: re
   }
 }
 
-function haltedRow(release: ChannelStatus['release']): ChannelStatus {
+function haltedRow(release: HaltedRollout['release']): HaltedRollout {
   return {
-    channel: 'stable',
     release,
     view: {
       release: release.id,
@@ -98,14 +97,6 @@ function haltedRow(release: ChannelStatus['release']): ChannelStatus {
       reasons: ['worse than tolerated'],
       queued: []
     },
-    nodes: 900,
-    running: 40,
-    halted: true,
-    completed: false,
-    aborted: false,
-    brakes: { live: [], acts: false, untilMs: null, lastEndMs: null },
-    attested: [],
-    attestNeed: 0,
     assent: { shadows: null, votes: null, endorsement: null }
   }
 }

@@ -1,0 +1,73 @@
+import { OtaError } from '../../../base/errors.ts'
+import { sleep } from '../../../base/sleep.ts'
+import { SECOND } from '../../../base/units.ts'
+import { recordAdoption } from '../../../dashboard/adoption.ts'
+import { currentEvents } from '../../../dashboard/events.ts'
+import { serveDashboard, type ServerOptions } from '../../../dashboard/server.ts'
+import { Webhook } from '../../../dashboard/webhook.ts'
+import { takeSnapshot } from '../../../publish/fleet/snapshot.ts'
+import type { DashboardData } from '../../../publish/fleet/types.ts'
+import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { createPublisherContext } from '../io.ts'
+import { readNetworkOptions } from '../network-options.ts'
+
+/** Events wait this long after startup, so that they do not describe an outdated home. */
+const syncMs = 8 * SECOND
+
+/** `dashboard`: serves the fleet's page and metrics, and calls the webhook, until it is stopped. */
+export async function dashboard(context: CommandContext): Promise<CommandResult> {
+  const { out, signal } = context
+  const listen = readListenOptions(context)
+  const webhookUrl = readWebhookUrl(context)
+  const publisher = createPublisherContext(context)
+  const { clock } = publisher
+  const authority = await requireAuthority(publisher)
+  const network = await readNetworkOptions(context, publisher)
+  if (context.dryRun) return {}
+  const warn = (text: string): void => out.warn(text)
+  const webhook = webhookUrl && (await Webhook.open({ ...publisher, warn }, webhookUrl))
+  return await withObserver(context, { publisher, authority, network }, async ({ observer }) => {
+    let data: DashboardData = { ...takeSnapshot(observer, authority.trustState), adoption: {} }
+    const server = await serveDashboard({ ...listen, read: () => data })
+    const { url } = server
+    const syncedMs = clock.steadyMs() + syncMs
+    try {
+      if (!server.isLoopback) warn('the dashboard has no login: anyone who can reach it can read it')
+      out.result('dashboard', { url }, `dashboard at ${url} (Ctrl-C stops it)`)
+      while (!signal.aborted) {
+        const fleet = takeSnapshot(observer, authority.trustState)
+        if (clock.steadyMs() >= syncedMs) {
+          for (const event of currentEvents(fleet, data)) webhook?.send(event)
+        }
+        data = { ...fleet, adoption: recordAdoption(data.adoption, fleet) }
+        await sleep(clock, SECOND, signal)
+      }
+      return { data: { url } }
+    } finally {
+      await Promise.all([server.close(), webhook?.close()])
+    }
+  })
+}
+
+function readListenOptions({ flags }: CommandContext): Omit<ServerOptions, 'read'> {
+  const text = flags.text('listen') ?? '7480'
+  const [, ipv6, name, digits] = /^(?:(?:\[([\da-f:.]+)\]|([\w.-]+)):)?(\d{1,5})$/i.exec(text) ?? []
+  if (digits === undefined || Number(digits) > 65_535) {
+    throw new OtaError('USAGE', `--listen must be PORT or HOST:PORT, got "${text}"`)
+  }
+  const allowedHosts = flags.list('allow-host').flatMap((list) => list.split(','))
+  const invalid = allowedHosts.find((host) => !/^[\w.-]+$/.test(host))
+  if (invalid !== undefined) {
+    throw new OtaError('USAGE', `--allow-host must be a host name without a port, got "${invalid}"`)
+  }
+  return { host: ipv6 ?? name ?? '127.0.0.1', port: Number(digits), allowedHosts }
+}
+
+function readWebhookUrl({ flags, terminal }: CommandContext): URL | null {
+  const text = flags.text('webhook') ?? (terminal.env['OTA_WEBHOOK_URL'] || null)
+  if (text === null) return null
+  if (/^https?:\/\//i.test(text) && URL.canParse(text)) return new URL(text)
+  throw new OtaError('USAGE', 'the webhook must be an http:// or https:// URL')
+}

@@ -1,0 +1,47 @@
+import { OtaError } from '../../../base/errors.ts'
+import type { NodeRow } from '../../../publish/fleet/types.ts'
+import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { nodeStates } from '../../../records/status-report.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { createPublisherContext } from '../io.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import { countLine, coverageLine, nodeTable } from '../output/nodes.ts'
+
+/** `nodes`: asks every node for its status. Fails with `NO_PEERS` if there is nobody to ask. */
+export async function nodes(context: CommandContext): Promise<CommandResult> {
+  const { out } = context
+  const matches = readFilter(context)
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const network = await readNetworkOptions(context, publisher)
+  const list = await withObserver(context, { publisher, authority, network }, async (view) => {
+    await view.sync('nodes')
+    return view.observer.nodes.read()
+  })
+  context.signal.throwIfAborted()
+  if (list.peers === 0) {
+    throw new OtaError('NO_PEERS', 'the state of the nodes is unknown: no peer answered', {
+      hint: 'check --peers and --bootstrap, or wait longer with --timeout'
+    })
+  }
+  const shown = list.nodes.filter(matches)
+  const data = { ...list, nodes: shown }
+  const table = nodeTable(shown, out.options.long)
+  out.result('nodes', data, [...table, countLine(list, shown), coverageLine(list)])
+  return { data }
+}
+
+function readFilter({ flags }: CommandContext): (node: NodeRow) => boolean {
+  const state = flags.choice('state', [...nodeStates, 'offline', 'unknown'])
+  const channel = flags.text('channel')
+  const labels = flags.list('label').map((text) => {
+    const [, name, value] = /^([^=]+)=(.*)$/.exec(text) ?? []
+    if (name === undefined) throw new OtaError('USAGE', `--label must be NAME=VALUE, got "${text}"`)
+    return { name, value }
+  })
+  return (node) =>
+    (state === null || node.state === state) &&
+    (channel === null || node.channel === channel) &&
+    labels.every(({ name, value }) => node.labels[name] === value)
+}

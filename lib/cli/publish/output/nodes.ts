@@ -1,0 +1,47 @@
+/** Formats node lists, and the line that says how current a view is. */
+import { escapeText, formatTable, pluralize } from '../../../base/format-text.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import { SECOND } from '../../../base/units.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import type { Coverage, NodeList, NodeRow } from '../../../publish/fleet/types.ts'
+
+function formatAge(ageMs: number): string {
+  return `${formatDuration(Math.max(1, Math.round(ageMs / SECOND)) * SECOND)} ago`
+}
+
+export function coverageLine({ atMs, peers, ageMs }: Coverage): string {
+  const source = peers === 0 ? 'no peer answered' : pluralize(peers, 'peer')
+  const age = ageMs === null ? 'no node report' : `newest node report ${formatAge(ageMs)}`
+  return `as of ${formatTime(atMs)}: ${source}, ${age}`
+}
+
+export function nodeTable(nodes: readonly NodeRow[], isLong: boolean): readonly string[] {
+  if (nodes.length === 0) return []
+  const hasChannels = new Set(nodes.map(({ channel }) => channel)).size > 1
+  const header = ['NAME', 'KEY', 'CHANNEL', 'LABELS', 'VERSION', 'STATE', 'LAST SEEN', 'REASON']
+  const rows = nodes.map((node) => [
+    node.member ? node.name : `${node.name} (no invite)`,
+    isLong ? node.key : node.key.slice(0, 8),
+    node.channel ?? '-',
+    Object.entries(node.labels).map(([name, value]) => `${name}=${value}`).join(',') || '-',
+    node.version ?? '-',
+    node.state,
+    formatAge(node.ageMs),
+    node.detail
+  ])
+  const cells = [header, ...rows].map((row) =>
+    row.filter((_, index) => hasChannels || header[index] !== 'CHANNEL').map(escapeText)
+  )
+  return formatTable(cells).map((line) => line.trimEnd())
+}
+
+export function countLine({ nodes, sample, total }: NodeList, shown: readonly NodeRow[]): string {
+  const all = sample
+    ? `a random sample of ${nodes.length} of about ${total} nodes`
+    : pluralize(nodes.length, 'node')
+  const counts = [...new Set(shown.map(({ state }) => state))].map(
+    (state) => `${shown.filter((node) => node.state === state).length} ${escapeText(state)}`
+  )
+  const subject = shown.length === nodes.length ? all : `${shown.length} of ${all}`
+  return counts.length === 0 ? subject : `${subject}: ${counts.join(', ')}`
+}

@@ -1,0 +1,116 @@
+/**
+ * The JSON of `ota-publish nodes` and the dashboard. Ids are z32 strings. The browser code shares
+ * this file, so it has no imports.
+ */
+
+export type Rates = {
+  readonly requests: number
+  readonly errors: number
+  readonly p50Ms: number | null
+  readonly p95Ms: number | null
+}
+
+export type Comparison = { readonly old: Rates; readonly new: Rates }
+
+export type NodeRow = {
+  readonly key: string
+  /** The start of the key if the node is anonymous. */
+  readonly name: string
+  /** Labels of the invite replace the node's own. */
+  readonly labels: Readonly<Record<string, string>>
+  readonly kind: 'daemon' | 'library' | null
+  /** Whether its evidence counts in rollouts. */
+  readonly member: boolean
+  readonly channel: string | null
+  /** The running release and its label. */
+  readonly release: string | null
+  readonly version: string | null
+  /** The release that `state` and `reason` refer to. */
+  readonly target: string | null
+  /** As reported, `offline` if it does not answer, or `unknown`. */
+  readonly state: string
+  /** Time since the node was last heard from. */
+  readonly ageMs: number
+  readonly reason: {
+    readonly code: string
+    readonly text: string
+    readonly exitCode: number | null
+    readonly signal: string | null
+  } | null
+  readonly rates: (Comparison & { readonly release: string }) | null
+  /** The rollout's phase as this node sees it. */
+  readonly rollout: { readonly release: string; readonly phase: string } | null
+  /** Reason and rates in one line. */
+  readonly detail: string
+}
+
+/** What a view is based on. */
+export type Coverage = {
+  readonly atMs: number
+  readonly peers: number
+  /** Age of the newest report of any node; null without one. */
+  readonly ageMs: number | null
+  /** Whether the nodes are a random sample. `total` is then an estimate. */
+  readonly sample: boolean
+  readonly total: number
+}
+
+export type NodeList = Coverage & { readonly nodes: readonly NodeRow[] }
+
+export type Stage = {
+  /** How much of the fleet is upgraded by its end. */
+  readonly reach: string
+  readonly durationMs: number
+  readonly state: 'done' | 'current' | 'pending'
+}
+
+export type RolloutSummary = {
+  readonly channel: string
+  readonly release: string
+  readonly label: string
+  readonly state: string
+  readonly summary: string
+  readonly stages: readonly Stage[]
+  /** Estimated time to completion; null unless the rollout is advancing. */
+  readonly leftMs: number | null
+  readonly nodes: number
+  readonly running: number
+  readonly failures: number
+  readonly rates: Comparison | null
+}
+
+export type ReleaseRow = {
+  readonly release: string
+  readonly label: string
+  readonly channel: string
+  readonly issuedMs: number
+  readonly signers: readonly string[]
+  /** How often the rollout was resumed. */
+  readonly resume: number
+  readonly state: string
+}
+
+export type TrustSummary = {
+  readonly version: number
+  readonly expiresMs: number
+  /** Set once the trust is due for renewal. */
+  readonly warning: string | null
+  readonly threshold: number
+  readonly signers: readonly string[]
+}
+
+export type FleetSnapshot = NodeList & {
+  readonly network: string
+  readonly name: string | null
+  readonly trust: TrustSummary | null
+  readonly rollouts: readonly RolloutSummary[]
+  /** Newest first. */
+  readonly releases: readonly ReleaseRow[]
+}
+
+export type AdoptionPoint = readonly [atMs: number, running: number, nodes: number]
+
+export type DashboardData = FleetSnapshot & {
+  /** By release. */
+  readonly adoption: Readonly<Record<string, readonly AdoptionPoint[]>>
+}

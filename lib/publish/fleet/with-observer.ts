@@ -1,0 +1,62 @@
+import type { Authority } from '../../authority/authority.ts'
+import { pluralize } from '../../base/format-text.ts'
+import { sleep } from '../../base/sleep.ts'
+import { SECOND } from '../../base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
+import { RolloutObserver } from '../network/rollout-observer.ts'
+import { withPeer } from '../network/with-peer.ts'
+import type { OperationOptions } from '../operation.ts'
+
+/** By default, allowed once for finding a peer and once more for the sync. */
+const timeoutMs = 10 * SECOND
+const quietMs = 2 * SECOND
+
+interface ObserverOptions {
+  readonly publisher: PublisherContext
+  readonly authority: Authority
+  readonly network: PublisherNetworkOptions
+}
+
+export interface Observation {
+  readonly observer: RolloutObserver
+  /** Waits until the view is current. A timeout is not an error. */
+  readonly sync: (needs: 'nodes' | 'rollouts') => Promise<void>
+}
+
+/** Runs `work` with a read-only peer, which leaves the store to a `seed` in the same home. */
+export async function withObserver<T>(
+  context: OperationOptions,
+  options: ObserverOptions,
+  work: (observation: Observation) => Promise<T>
+): Promise<T> {
+  const { publisher, authority } = options
+  return await withPeer(context, { ...options, feeds: false }, async (peer) => {
+    const observer = new RolloutObserver(publisher, authority, peer)
+    const sync: Observation['sync'] = (needs) =>
+      syncView(context, publisher, { peer, observer }, needs === 'rollouts')
+    return await work({ observer, sync })
+  })
+}
+
+async function syncView(
+  context: OperationOptions,
+  { clock }: PublisherContext,
+  { peer, observer }: { readonly peer: PublisherPeer; readonly observer: RolloutObserver },
+  needsEvidence: boolean
+): Promise<void> {
+  const startMs = clock.steadyMs()
+  let [count, changedMs] = [0, startMs]
+  for (let tick = 0; !context.signal.aborted; tick++) {
+    const { peers, nodes } = observer.nodes.read()
+    const nowMs = clock.steadyMs()
+    if (nowMs - startMs >= (context.timeoutMs ?? (peers === 0 ? 1 : 2) * timeoutMs)) return
+    if (peers === 0 || nodes.length !== count) [count, changedMs] = [nodes.length, nowMs]
+    const hasEvidence = !needsEvidence || peer.wire?.settled(startMs) === true
+    if (nowMs - changedMs >= quietMs && observer.nodes.isComplete && hasEvidence) return
+    // Evidence is accepted only after its memberships, which takes a second round.
+    if (tick % 4 === 0 && observer.nodes.connectedForMs < 3 * SECOND) peer.wire?.walk()
+    context.out.progress('syncing with peers', pluralize(peers, 'peer'))
+    await sleep(clock, SECOND / 4, context.signal)
+  }
+}
