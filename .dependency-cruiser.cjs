@@ -86,7 +86,11 @@ module.exports = {
       },
       { path: '^node_modules/', pathNot: '^node_modules/koffi/', reachable: true }
     ),
-    forbid('page-runs-in-a-browser', { path: inModules('dashboard/page') }, { pathNot: [inModules('dashboard/page'), '^node_modules/(preact|uplot)/'] }),
+    forbid(
+      'page-runs-in-a-browser',
+      { path: inModules('dashboard/page') },
+      { pathNot: [inModules('dashboard/page'), '^node_modules/(preact|uplot)/'] }
+    ),
     forbid('bin-imports-only-cli', { path: '^dist/bin/' }, { pathNot: inModules('cli') })
   ],
   options: {

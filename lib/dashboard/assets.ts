@@ -9,7 +9,11 @@ export interface Asset {
 }
 
 /** Import specifiers of the page, and the ES modules that they stand for. */
-const libraries = { preact: 'preact', 'preact/hooks': 'preact/hooks', uplot: 'uplot/dist/uPlot.esm.js' }
+const libraries = {
+  preact: 'preact',
+  'preact/hooks': 'preact/hooks',
+  uplot: 'uplot/dist/uPlot.esm.js'
+}
 const importMap = JSON.stringify({
   imports: Object.fromEntries(Object.keys(libraries).map((name) => [name, `./vendor/${name}.js`]))
 })

@@ -47,8 +47,13 @@ export async function serveDashboard(options: ServerOptions): Promise<DashboardS
   server.on('request', (request, response) => {
     const name = hostName(request)
     // DNS rebinding needs a name, so a public listener accepts any address, for example behind NAT.
-    const isAllowed = names.some((allowed) => allowed.toLowerCase() === name) || (!isLoopback && isIP(name) !== 0)
-    const { status = 200, type, body } = isAllowed
+    const isAllowed =
+      names.some((allowed) => allowed.toLowerCase() === name) || (!isLoopback && isIP(name) !== 0)
+    const {
+      status = 200,
+      type,
+      body
+    } = isAllowed
       ? respond(request, assets, options.read)
       : refusal(403, 'unknown host name; allow it with --allow-host NAME')
     response.writeHead(status, { ...headers, 'content-type': `${type}; charset=utf-8` }).end(body)
@@ -75,7 +80,8 @@ function respond(
   if (method !== 'GET' && method !== 'HEAD') return refusal(405, 'the dashboard is read-only')
   const [path = ''] = url.split('?')
   if (path === '/api/fleet') return { type: 'application/json', body: JSON.stringify(read()) }
-  if (path === '/metrics') return { type: 'text/plain; version=0.0.4', body: formatFleetMetrics(read()) }
+  if (path === '/metrics')
+    return { type: 'text/plain; version=0.0.4', body: formatFleetMetrics(read()) }
   return assets.get(path) ?? refusal(404, 'not found')
 }
 

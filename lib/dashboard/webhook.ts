@@ -67,7 +67,9 @@ export class Webhook {
       const failure = await post(this.#url, event).then(() => null, errorMessage)
       if (failure === null) break
       // The path of a webhook URL is usually its secret.
-      warn(`webhook to ${this.#url.host} failed: ${failure}; retrying in ${formatDuration(delayMs)}`)
+      warn(
+        `webhook to ${this.#url.host} failed: ${failure}; retrying in ${formatDuration(delayMs)}`
+      )
       await sleep(clock, delayMs, signal)
       if (signal.aborted) return
     }
@@ -82,7 +84,9 @@ async function post(url: URL, event: FleetEvent): Promise<void> {
     headers: { 'content-type': 'application/json' },
     signal: AbortSignal.timeout(requestTimeoutMs)
   })
-  const [response] = (await once(request.end(JSON.stringify(event)), 'response')) as [IncomingMessage]
+  const [response] = (await once(request.end(JSON.stringify(event)), 'response')) as [
+    IncomingMessage
+  ]
   request.on('error', noop).destroy()
   const { statusCode = 0 } = response
   if (statusCode < 200 || statusCode > 299) throw new Error(`HTTP status ${statusCode}`)

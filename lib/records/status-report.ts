@@ -27,7 +27,18 @@ export interface StatusReason {
   readonly signal: string | null
 }
 
-export const nodeStates = ['running','waiting','downloading','upgrading','trial','rolling-back','held','failed','unhealthy','down'] as const
+export const nodeStates = [
+  'running',
+  'waiting',
+  'downloading',
+  'upgrading',
+  'trial',
+  'rolling-back',
+  'held',
+  'failed',
+  'unhealthy',
+  'down'
+] as const
 export type NodeState = (typeof nodeStates)[number]
 
 export interface StatusReport {
@@ -65,7 +76,12 @@ function clipped(bytesMax: number): Codec<string> {
   }
 }
 
-const rates = struct<VersionRates>({ requests: uint, errors: uint, p50Us: opt(uint), p95Us: opt(uint) })
+const rates = struct<VersionRates>({
+  requests: uint,
+  errors: uint,
+  p50Us: opt(uint),
+  p95Us: opt(uint)
+})
 const report = struct<StatusReport & { readonly ext: readonly Ext[] }>({
   name: clipped(64),
   labels: inOrder(labelsMax, struct<Label>({ name: clipped(32), value: clipped(64) })),

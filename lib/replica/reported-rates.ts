@@ -3,9 +3,16 @@ import type { AnalysisView } from '../rollout/analysis/types.ts'
 import { fromZ32 } from '../trust/z32.ts'
 
 /** The rates that a node publishes for `target`, or null if it served no requests with it. */
-export function reportedRates(analysis: AnalysisView | null, target: string | null): StatusReport['rates'] {
+export function reportedRates(
+  analysis: AnalysisView | null,
+  target: string | null
+): StatusReport['rates'] {
   if (analysis === null || analysis.release !== target || analysis.new.requests === 0) return null
-  return { release: fromZ32(analysis.release), old: toCounts(analysis.old), new: toCounts(analysis.new) }
+  return {
+    release: fromZ32(analysis.release),
+    old: toCounts(analysis.old),
+    new: toCounts(analysis.new)
+  }
 }
 
 function toCounts({ requests, errorRate, p50Ms, p95Ms }: AnalysisView['old']): VersionRates {

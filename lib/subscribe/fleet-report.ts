@@ -29,11 +29,20 @@ export class SubscriptionStatus {
     const isFirst = this.#latest === null
     const first = (this.#latest = { input, decision })
     if (!isFirst) return wire.status.refresh()
-    wire.status.report({ pair, read: () => ({ ...identity, ...buildReport(this.#latest ?? first) }) })
+    wire.status.report({
+      pair,
+      read: () => ({ ...identity, ...buildReport(this.#latest ?? first) })
+    })
   }
 }
 
-function buildReport({ input, decision }: { input: DecideInput; decision: Decision }): Omit<StatusReport, 'name' | 'labels'> {
+function buildReport({
+  input,
+  decision
+}: {
+  input: DecideInput
+  decision: Decision
+}): Omit<StatusReport, 'name' | 'labels'> {
   const { release, phase } = decision.view
   return {
     kind: 'library',
@@ -46,7 +55,10 @@ function buildReport({ input, decision }: { input: DecideInput; decision: Decisi
   }
 }
 
-function reportedState({ running, quarantine, treatment }: DecideInput['node'], decision: Decision): ReportedState {
+function reportedState(
+  { running, quarantine, treatment }: DecideInput['node'],
+  decision: Decision
+): ReportedState {
   const { about, act } = decision
   if (act.tag === 'undo') {
     return { state: 'rolling-back', reason: plainReason(act.why, `the release was ${act.why}`) }
@@ -57,5 +69,8 @@ function reportedState({ running, quarantine, treatment }: DecideInput['node'], 
     return waitingState(decision.conditions)
   }
   const cause = treatment !== null && equal(treatment.release, about) ? `: ${treatment.cause}` : ''
-  return { state: 'failed', reason: plainReason('QUARANTINED', `the program reported a failure${cause}`) }
+  return {
+    state: 'failed',
+    reason: plainReason('QUARANTINED', `the program reported a failure${cause}`)
+  }
 }

@@ -41,8 +41,18 @@ import {
 
 const keyFlags: FlagTable = { label: { type: 'text' }, output: { type: 'text', short: 'o' } }
 const showFlags: FlagTable = { output: { type: 'text', short: 'o' } }
-const nodesFlags: FlagTable = { state: { type: 'text' }, channel: { type: 'text' }, label: { type: 'list' }, ...networkFlags }
-const dashboardFlags: FlagTable = { listen: { type: 'text' }, 'allow-host': { type: 'list' }, webhook: { type: 'text' }, ...networkFlags }
+const nodesFlags: FlagTable = {
+  state: { type: 'text' },
+  channel: { type: 'text' },
+  label: { type: 'list' },
+  ...networkFlags
+}
+const dashboardFlags: FlagTable = {
+  listen: { type: 'text' },
+  'allow-host': { type: 'list' },
+  webhook: { type: 'text' },
+  ...networkFlags
+}
 const newFlags: FlagTable = {
   ...keyFlags,
   ...signerFlags,
@@ -159,8 +169,12 @@ const commands: readonly Command[] = [
   command('watch', watchFlags, { min: 0, max: 1, what: 'one release' }, async (context) =>
     (await import('./commands/watch.ts')).watch(context)
   ),
-  command('nodes', nodesFlags, none, async (context) => (await import('./commands/nodes.ts')).nodes(context)),
-  command('dashboard', dashboardFlags, none, async (context) => (await import('./commands/dashboard.ts')).dashboard(context)),
+  command('nodes', nodesFlags, none, async (context) =>
+    (await import('./commands/nodes.ts')).nodes(context)
+  ),
+  command('dashboard', dashboardFlags, none, async (context) =>
+    (await import('./commands/dashboard.ts')).dashboard(context)
+  ),
   command('pause', pauseFlags, release, async (context) =>
     (await import('./commands/control.ts')).pauseRelease(context)
   ),

@@ -13,7 +13,11 @@ export function adoptionCard(fleet: DashboardData, rollout: RolloutSummary): Com
   const recorded = fleet.adoption[release] ?? []
   const [first, last] = [recorded[0], recorded.at(-1)]
   if (first === undefined || last === undefined) {
-    return card('Adoption', null, placeholder('No data yet', 'The chart starts with the first node report.'))
+    return card(
+      'Adoption',
+      null,
+      placeholder('No data yet', 'The chart starts with the first node report.')
+    )
   }
   const [lastMs, running, nodes] = last
   // A finished rollout would otherwise shrink to the left edge over time.
@@ -21,10 +25,20 @@ export function adoptionCard(fleet: DashboardData, rollout: RolloutSummary): Com
   const endMs = Math.max(lastMs + 1_000, Math.min(fleet.atMs, lastMs + tailMs))
   const points: readonly AdoptionPoint[] = [...recorded, [endMs, running, nodes]]
   const legend = [el('span', 'key old', 'other versions'), el('span', 'key new', label)]
-  return card('Adoption', legend, h(Chart, { points, label: `${running} of ${nodes} nodes run ${label}` }))
+  return card(
+    'Adoption',
+    legend,
+    h(Chart, { points, label: `${running} of ${nodes} nodes run ${label}` })
+  )
 }
 
-function Chart({ points, label }: { readonly points: readonly AdoptionPoint[]; readonly label: string }): ComponentChild {
+function Chart({
+  points,
+  label
+}: {
+  readonly points: readonly AdoptionPoint[]
+  readonly label: string
+}): ComponentChild {
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot | null>(null)
   useLayoutEffect(() => {
@@ -52,7 +66,11 @@ function chartOptions(element: HTMLElement): UPlot.Options {
   const color = (name: string) => () => getComputedStyle(element).getPropertyValue(`--${name}`)
   const paths = UPlot.paths.stepped?.({ align: 1 })
   const line = { width: 2, points: { show: false }, ...(paths && { paths }) }
-  const axis = { stroke: color('muted'), ticks: { show: false }, font: '12px system-ui, sans-serif' }
+  const axis = {
+    stroke: color('muted'),
+    ticks: { show: false },
+    font: '12px system-ui, sans-serif'
+  }
   const wholeSteps = [1, 10, 100, 1_000, 10_000, 100_000].flatMap((n) => [n, 2 * n, 5 * n])
   return {
     width: element.clientWidth,
@@ -64,7 +82,11 @@ function chartOptions(element: HTMLElement): UPlot.Options {
       { ...axis, size: 28, space: 110, grid: { show: false }, values: timeLabels },
       { ...axis, size: 44, incrs: wholeSteps, grid: { stroke: color('line'), width: 1 } }
     ],
-    series: [{}, { ...line, stroke: color('old') }, { ...line, stroke: color('busy'), fill: color('area') }]
+    series: [
+      {},
+      { ...line, stroke: color('old') },
+      { ...line, stroke: color('busy'), fill: color('area') }
+    ]
   }
 }
 

@@ -15,20 +15,31 @@ export function comparisonCard({ rates, label }: RolloutSummary): ComponentChild
   return card(
     title,
     [el('span', 'key old', 'previous'), el('span', 'key new', label)],
-    barPair('Error rate', '%', rates, ({ errors, requests }) => (requests === 0 ? null : (100 * errors) / requests)),
+    barPair('Error rate', '%', rates, ({ errors, requests }) =>
+      requests === 0 ? null : (100 * errors) / requests
+    ),
     barPair('Median latency', 'ms', rates, ({ p50Ms }) => p50Ms),
     barPair('p95 latency', 'ms', rates, ({ p95Ms }) => p95Ms),
     el('p', 'muted', counts)
   )
 }
 
-function barPair(name: string, unit: string, rates: Comparison, read: (rates: Rates) => number | null): ComponentChild {
+function barPair(
+  name: string,
+  unit: string,
+  rates: Comparison,
+  read: (rates: Rates) => number | null
+): ComponentChild {
   const max = Math.max(1, read(rates.old) ?? 0, read(rates.new) ?? 0)
   const bars = (['old', 'new'] as const).map((version) => {
     const value = read(rates[version])
     const style = { width: `${(100 * (value ?? 0)) / max}%` }
     return [
-      h('div', { class: `bar ${version}`, role: 'img', 'aria-label': version }, h('div', { style })),
+      h(
+        'div',
+        { class: `bar ${version}`, role: 'img', 'aria-label': version },
+        h('div', { style })
+      ),
       el('span', 'value', value === null ? '–' : `${Number(value.toPrecision(3))} ${unit}`)
     ]
   })

@@ -32,7 +32,11 @@ export function badge(state: string): ComponentChild {
   return el('span', `badge ${toneOf(state)}`, stateNames.get(state) ?? state)
 }
 
-export function card(title: string, aside: ComponentChild, ...body: ComponentChild[]): ComponentChild {
+export function card(
+  title: string,
+  aside: ComponentChild,
+  ...body: ComponentChild[]
+): ComponentChild {
   const header = el('header', '', el('h2', '', title), el('div', 'muted', aside))
   return h('section', { class: 'card', 'aria-label': title }, header, ...body)
 }

@@ -1,4 +1,8 @@
-const units = [[86_400, 'days'], [3_600, 'h'], [60, 'min']] as const
+const units = [
+  [86_400, 'days'],
+  [3_600, 'h'],
+  [60, 'min']
+] as const
 const dateTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' })
 
 export function formatSpan(ms: number): string {

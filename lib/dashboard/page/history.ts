@@ -5,7 +5,11 @@ import { formatDate, formatSpan } from './format.ts'
 
 export function releasesCard({ releases }: FleetSnapshot): ComponentChild {
   if (releases.length === 0) {
-    return card('Releases', null, placeholder('No history', 'Releases are listed here with their signers.'))
+    return card(
+      'Releases',
+      null,
+      placeholder('No history', 'Releases are listed here with their signers.')
+    )
   }
   const rows = releases.map(({ release, label, channel, state, signers, issuedMs }) =>
     el(
@@ -27,7 +31,11 @@ export function trustCard({ trust, atMs }: FleetSnapshot): ComponentChild {
   const { version, expiresMs, warning, threshold, signers } = trust
   const left =
     expiresMs > atMs
-      ? el('span', `badge ${warning === null ? 'good' : 'warn'}`, `${formatSpan(expiresMs - atMs)} left`)
+      ? el(
+          'span',
+          `badge ${warning === null ? 'good' : 'warn'}`,
+          `${formatSpan(expiresMs - atMs)} left`
+        )
       : el('span', 'badge bad', 'expired')
   const facts = [
     ['Expires', [formatDate(expiresMs), ' ', left]],

@@ -19,7 +19,14 @@ function App(): ComponentChild {
   }, [title])
   const logo = h('img', { src: 'icon.svg', alt: '', width: 26, height: 26 })
   return [
-    el('header', 'top', logo, el('strong', '', 'Upswell'), el('h1', '', fleet?.name), connection(state)),
+    el(
+      'header',
+      'top',
+      logo,
+      el('strong', '', 'Upswell'),
+      el('h1', '', fleet?.name),
+      connection(state)
+    ),
     el(
       'main',
       lostForMs === null ? '' : 'stale',
@@ -38,13 +45,18 @@ function connection({ fleet, lostForMs }: FleetState): ComponentChild {
   if (fleet === null) return el('span', 'badge idle', 'Loading')
   if (fleet.peers === 0) return el('span', 'badge warn', 'No peers')
   const age = fleet.ageMs === null ? '' : ` · last report ${formatAge(fleet.ageMs)}`
-  return [el('span', 'muted', formatCount(fleet.peers, 'peer'), age), el('span', 'badge good', 'Live')]
+  return [
+    el('span', 'muted', formatCount(fleet.peers, 'peer'), age),
+    el('span', 'badge good', 'Live')
+  ]
 }
 
 function warnings({ fleet, lostForMs }: FleetState): string[] {
   const texts = fleet?.trust?.warning ? [`The signers' ${fleet.trust.warning}`] : []
   if (lostForMs !== null) {
-    texts.unshift(`The dashboard server is not answering. This page is ${formatSpan(lostForMs)} old and will reconnect by itself.`)
+    texts.unshift(
+      `The dashboard server is not answering. This page is ${formatSpan(lostForMs)} old and will reconnect by itself.`
+    )
   } else if (fleet?.peers === 0) {
     const age = fleet.ageMs === null ? '' : ` The last report arrived ${formatAge(fleet.ageMs)}.`
     texts.unshift(`No peer is connected, so the state of the fleet is unknown.${age}`)
@@ -55,13 +67,24 @@ function warnings({ fleet, lostForMs }: FleetState): string[] {
 function Channels({ fleet }: { readonly fleet: DashboardData }): ComponentChild {
   const [chosen, choose] = useState<string | null>(null)
   const { rollouts, releases } = fleet
-  const rollout = rollouts.find(({ channel }) => channel === (chosen ?? releases[0]?.channel)) ?? rollouts[0]
+  const rollout =
+    rollouts.find(({ channel }) => channel === (chosen ?? releases[0]?.channel)) ?? rollouts[0]
   if (rollout === undefined) {
     const command = el('code', '', 'ota-publish release DIR')
-    return el('section', 'card', placeholder('No release yet', 'Publish the first one with ', command))
+    return el(
+      'section',
+      'card',
+      placeholder('No release yet', 'Publish the first one with ', command)
+    )
   }
   const tabs = rollouts.map(({ channel, state }) =>
-    h('button', { 'aria-pressed': channel === rollout.channel, onClick: () => choose(channel) }, channel, ' ', badge(state))
+    h(
+      'button',
+      { 'aria-pressed': channel === rollout.channel, onClick: () => choose(channel) },
+      channel,
+      ' ',
+      badge(state)
+    )
   )
   return [
     tabs.length > 1 && h('nav', { class: 'buttons', 'aria-label': 'Channels' }, tabs),

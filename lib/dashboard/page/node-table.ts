@@ -26,28 +26,38 @@ export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
   const words = filter.query.toLowerCase().split(/\s+/)
   const found = hasState(filter.state).filter((node) => matches(node, words))
   const page = Math.max(0, Math.min(filter.page, Math.ceil(found.length / pageSize) - 1))
-  const rows = found.slice(page * pageSize, (page + 1) * pageSize).map((node) => row(node, extraAgeMs))
+  const rows = found
+    .slice(page * pageSize, (page + 1) * pageSize)
+    .map((node) => row(node, extraAgeMs))
   const search = h('input', {
     type: 'search',
     placeholder: 'Search name, label, version or reason',
     'aria-label': 'Search nodes',
     value: filter.query,
-    onInput: ({ target }: Event) => setFilter({ ...filter, query: (target as HTMLInputElement).value, page: 0 })
+    onInput: ({ target }: Event) =>
+      setFilter({ ...filter, query: (target as HTMLInputElement).value, page: 0 })
   })
-  const buttons = [...new Set(['', ...sorted.map(({ state }) => state), filter.state])].map((state) =>
-    h(
-      'button',
-      { key: state, 'aria-pressed': state === filter.state, onClick: () => setFilter({ ...filter, state, page: 0 }) },
-      `${state || 'all'} `,
-      el('span', 'muted', hasState(state).length.toLocaleString())
-    )
+  const buttons = [...new Set(['', ...sorted.map(({ state }) => state), filter.state])].map(
+    (state) =>
+      h(
+        'button',
+        {
+          key: state,
+          'aria-pressed': state === filter.state,
+          onClick: () => setFilter({ ...filter, state, page: 0 })
+        },
+        `${state || 'all'} `,
+        el('span', 'muted', hasState(state).length.toLocaleString())
+      )
   )
   const size = formatCount(total, 'node')
   return card(
     'Nodes',
     sample ? `A random sample of ${nodes.length.toLocaleString()} of about ${size}` : size,
     el('div', 'toolbar', search, el('div', 'buttons', buttons)),
-    rows.length === 0 ? placeholder('No node matches', 'Change the search or the state filter.') : el('div', 'nodes', table(columns, rows)),
+    rows.length === 0
+      ? placeholder('No node matches', 'Change the search or the state filter.')
+      : el('div', 'nodes', table(columns, rows)),
     found.length > pageSize && pager(page, found.length, (to) => setFilter({ ...filter, page: to }))
   )
 }
@@ -76,7 +86,11 @@ function row(node: NodeRow, extraAgeMs: number): ComponentChild {
     'tr',
     { key: node.key },
     h('td', { title: node.key }, el('strong', '', node.name)),
-    el('td', '', labelsOf(node).map((label) => el('span', 'label', label))),
+    el(
+      'td',
+      '',
+      labelsOf(node).map((label) => el('span', 'label', label))
+    ),
     el('td', '', node.version ?? '–'),
     el('td', '', badge(node.state)),
     el('td', 'muted nowrap', formatAge(node.ageMs + extraAgeMs)),

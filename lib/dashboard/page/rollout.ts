@@ -19,7 +19,8 @@ export function rolloutCard(rollout: RolloutSummary): ComponentChild {
     { class: `card rollout ${toneOf(state)}`, 'aria-label': 'Rollout' },
     el('header', '', heading, isKnown && figures(rollout)),
     h('p', { class: 'verdict', role: 'status' }, summary),
-    (state === 'halted' || state === 'stalled') && el('p', 'muted', 'Publish a fix, or end this rollout with ', abort),
+    (state === 'halted' || state === 'stalled') &&
+      el('p', 'muted', 'Publish a fix, or end this rollout with ', abort),
     isKnown && stages.length > 0 && el('ol', 'stages', stages.map(stageItem))
   )
 }

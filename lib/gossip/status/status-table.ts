@@ -72,7 +72,9 @@ export class StatusTable {
   get estimatedNodes(): number {
     const worst = this.#nextEvicted()
     if (worst === null || !this.isSample) return this.size
-    const sampled = [...this.#entries.values()].filter(({ isMember }) => isMember === worst.isMember)
+    const sampled = [...this.#entries.values()].filter(
+      ({ isMember }) => isMember === worst.isMember
+    )
     const range = (Number.parseInt(worst.id, 16) + 1) / 2 ** 64
     return Math.round(this.size - sampled.length + sampled.length / range)
   }

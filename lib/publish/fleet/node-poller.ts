@@ -43,7 +43,8 @@ export class NodePoller {
     const intervalMs = (table?.size ?? 0) > 200 ? 30 * SECOND : 10 * SECOND
     if (peers === 0 || wire !== this.#wire) this.#connectedMs = null
     this.#wire = wire
-    const isDue = this.#connectedMs === null || this.#clock.steadyMs() >= this.#polledMs + intervalMs
+    const isDue =
+      this.#connectedMs === null || this.#clock.steadyMs() >= this.#polledMs + intervalMs
     if (peers > 0 && isDue) {
       this.#polledMs = this.#clock.steadyMs()
       this.#connectedMs ??= this.#polledMs
@@ -73,6 +74,8 @@ export class NodePoller {
   /** A node is offline if it missed the first poll, or the last two. */
   #ageMaxMs(intervalMs: number): number {
     const { connectedForMs } = this
-    return connectedForMs < answerMs ? Infinity : Math.min(connectedForMs, 2 * intervalMs + answerMs)
+    return connectedForMs < answerMs
+      ? Infinity
+      : Math.min(connectedForMs, 2 * intervalMs + answerMs)
   }
 }

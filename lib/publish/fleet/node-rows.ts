@@ -98,7 +98,12 @@ function toRates({ requests, errors, p50Us, p95Us }: VersionRates): Rates {
   return { requests, errors, p50Ms: p50Us && p50Us / 1_000, p95Ms: p95Us && p95Us / 1_000 }
 }
 
-export function describeReason({ code, text, exitCode, signal }: NonNullable<NodeRow['reason']>): string {
+export function describeReason({
+  code,
+  text,
+  exitCode,
+  signal
+}: NonNullable<NodeRow['reason']>): string {
   // Condition ids are lower case and add nothing to their text.
   const facts = code === code.toUpperCase() ? [code] : []
   if (exitCode !== null) facts.push(`exit status ${exitCode}`)
@@ -124,7 +129,8 @@ export function combineRates(nodes: readonly NodeRow[], release: string): Compar
 }
 
 function sumRates(all: readonly Rates[]): Rates {
-  const sum = (value: (rates: Rates) => number) => all.reduce((total, rates) => total + value(rates), 0)
+  const sum = (value: (rates: Rates) => number) =>
+    all.reduce((total, rates) => total + value(rates), 0)
   const mean = (field: 'p50Ms' | 'p95Ms'): number | null => {
     const weight = sum((rates) => (rates[field] === null ? 0 : rates.requests))
     return weight === 0 ? null : sum((rates) => (rates[field] ?? 0) * rates.requests) / weight

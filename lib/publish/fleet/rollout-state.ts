@@ -88,7 +88,8 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   }
   if (state === 'aborted') return `${label} was aborted by its signers${remaining}.`
   if (state === 'halted') {
-    const cause = failure === null ? `(${haltEvidence(view, rollout.shadows)})` : `after it ${failure}`
+    const cause =
+      failure === null ? `(${haltEvidence(view, rollout.shadows)})` : `after it ${failure}`
     return `${label} was halted ${cause}${remaining}.`
   }
   if (state === 'completed') return `${label} is complete and runs on ${share}.`

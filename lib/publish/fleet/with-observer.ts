@@ -3,6 +3,7 @@ import { pluralize } from '../../base/format-text.ts'
 import { sleep } from '../../base/sleep.ts'
 import { SECOND } from '../../base/units.ts'
 import type { PublisherContext } from '../context.ts'
+import { tryHomeLock } from '../home-locks.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { RolloutObserver } from '../network/rollout-observer.ts'
 import { withPeer } from '../network/with-peer.ts'
@@ -16,6 +17,8 @@ interface ObserverOptions {
   readonly publisher: PublisherContext
   readonly authority: Authority
   readonly network: PublisherNetworkOptions
+  /** Lets a short command restore a lost evidence file from the feeds, if the store is free. */
+  readonly mayOpenStore?: boolean
 }
 
 export interface Observation {
@@ -30,13 +33,21 @@ export async function withObserver<T>(
   options: ObserverOptions,
   work: (observation: Observation) => Promise<T>
 ): Promise<T> {
-  const { publisher, authority } = options
-  return await withPeer(context, { ...options, feeds: false }, async (peer) => {
+  const { publisher, authority, network } = options
+  const feeds = options.mayOpenStore === true && (await canRestoreEvidence(publisher))
+  return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
     const observer = new RolloutObserver(publisher, authority, peer)
     const sync: Observation['sync'] = (needs) =>
       syncView(context, publisher, { peer, observer }, needs === 'rollouts')
     return await work({ observer, sync })
   })
+}
+
+async function canRestoreEvidence(publisher: PublisherContext): Promise<boolean> {
+  if ((await publisher.disk.stat(`${publisher.paths.home}/evidence`)) !== null) return false
+  const lock = await tryHomeLock(publisher, 'store')
+  await lock?.close()
+  return lock !== null
 }
 
 async function syncView(

@@ -24,7 +24,15 @@ import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { followFleet } from '../fleet/follow-fleet.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import { combineRates } from '../fleet/node-rows.ts'
-import { adoption, countedNodes, failedNodes, rolloutState, summarizeRollout, type ObservedRollout, type RolloutState } from '../fleet/rollout-state.ts'
+import {
+  adoption,
+  countedNodes,
+  failedNodes,
+  rolloutState,
+  summarizeRollout,
+  type ObservedRollout,
+  type RolloutState
+} from '../fleet/rollout-state.ts'
 import { stageProgress } from '../fleet/stage-progress.ts'
 import type { NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
@@ -129,12 +137,14 @@ export class RolloutObserver {
     const facts = viewed && this.outcomeOf(viewed.known) === null ? viewed : releases.at(-1)
     if (facts === undefined) return null
     if (facts !== viewed) {
-const empty = buildRolloutView(input, null, { wakeup: new NextWakeup(nowMs), queued: [] })
-return { facts, view: empty, elapsedMs: 0 }
-}
+      const empty = buildRolloutView(input, null, { wakeup: new NextWakeup(nowMs), queued: [] })
+      return { facts, view: empty, elapsedMs: 0 }
+    }
     const treated = pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
     // A node that failed and awaits its retry has no final result, but counts towards a halt.
-    const failed = treated.filter(({ live }) => live.result === 'fail' || (live.tries > 0 && live.seq < 2))
+    const failed = treated.filter(
+      ({ live }) => live.result === 'fail' || (live.tries > 0 && live.seq < 2)
+    )
     const sinceMs = view.small
       ? Math.max(0, ...treated.map(({ receivedMs }) => receivedMs))
       : memory.runs[facts.hex]?.bakeMs
@@ -219,6 +229,7 @@ return { facts, view: empty, elapsedMs: 0 }
       },
       network: {
         peers: wire?.peers().length ?? 0,
+        nameOf: (key) => wire?.status.table.nameOf(key) ?? null,
         settledSince: () => wire?.settled(0) ?? false,
         coverage: (release, resume) => wire?.coverage(release, resume) ?? 0,
         clockSkewMs: wire?.clockSkewMs() ?? null,
@@ -243,7 +254,9 @@ function describeProgress(
     label,
     state,
     summary: summarizeRollout(observed, state),
-    ...(first ? { stages: [], leftMs: null } : stageProgress({ rollout, view, state, nodes, elapsedMs })),
+    ...(first
+      ? { stages: [], leftMs: null }
+      : stageProgress({ rollout, view, state, nodes, elapsedMs })),
     nodes,
     running,
     failures: Math.max(view.failures, failedNodes(observed).length),

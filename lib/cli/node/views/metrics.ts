@@ -1,4 +1,11 @@
-import { counter, formatPrometheus, gauge, sample, type Labels, type Metric } from '../../../base/prometheus.ts'
+import {
+  counter,
+  formatPrometheus,
+  gauge,
+  sample,
+  type Labels,
+  type Metric
+} from '../../../base/prometheus.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import {
   latencyBoundMs,
@@ -147,4 +154,3 @@ function sumAndCount(totals: { sum: number; count: number }, labels: Labels): Me
     { suffix: '_count', labels, value: totals.count }
   ]
 }
-

@@ -34,7 +34,8 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
     const { url } = server
     const syncedMs = clock.steadyMs() + syncMs
     try {
-      if (!server.isLoopback) warn('the dashboard has no login: anyone who can reach it can read it')
+      if (!server.isLoopback)
+        warn('the dashboard has no login: anyone who can reach it can read it')
       out.result('dashboard', { url }, `dashboard at ${url} (Ctrl-C stops it)`)
       while (!signal.aborted) {
         const fleet = takeSnapshot(observer, authority.trustState)

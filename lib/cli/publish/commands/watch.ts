@@ -47,14 +47,17 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
   const printer = new StatusPrinter(context, publisher, authority)
   const prompted = new Set<string>()
   const network = await readNetworkOptions(context, publisher)
-  return await withObserver(context, { publisher, authority, network }, async ({ observer, sync }) => {
+  const options = { publisher, authority, network, mayOpenStore: flags.has('once') }
+  return await withObserver(context, options, async ({ observer, sync }) => {
     await sync('rollouts')
     do {
       const list = observer.nodes.read()
       const all = observer.poll(list)
       const rows = all.filter(({ release }) => releaseId === null || equal(releaseId, release.id))
       if (rows.length === 0) {
-        const known = authority.trustState.releases.find(({ id }) => releaseId && equal(id, releaseId))
+        const known = authority.trustState.releases.find(
+          ({ id }) => releaseId && equal(id, releaseId)
+        )
         printer.noteOnce(
           known === undefined
             ? 'no release is admitted yet'

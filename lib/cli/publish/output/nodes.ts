@@ -23,7 +23,9 @@ export function nodeTable(nodes: readonly NodeRow[], isLong: boolean): readonly 
     node.member ? node.name : `${node.name} (no invite)`,
     isLong ? node.key : node.key.slice(0, 8),
     node.channel ?? '-',
-    Object.entries(node.labels).map(([name, value]) => `${name}=${value}`).join(',') || '-',
+    Object.entries(node.labels)
+      .map(([name, value]) => `${name}=${value}`)
+      .join(',') || '-',
     node.version ?? '-',
     node.state,
     formatAge(node.ageMs),

@@ -97,7 +97,11 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
   const { channel, release, view, nodes, running } = row
   const { state } = row
   const title = `${channel}  ${out.id(release.id)}  "${escapeText(release.body.label)}"`
-  const details = [`  ${escapeText(row.summary)}`, ...approvalLines(row), ...blockerLines(context, row)]
+  const details = [
+    `  ${escapeText(row.summary)}`,
+    ...approvalLines(row),
+    ...blockerLines(context, row)
+  ]
   if (state === 'unknown') return [`${title}  unknown`, ...details]
   const parts = [title, pluralize(nodes, 'node'), `${running} running it`, state]
   if (view.phase === 'none') parts.push(planSummary(release.body.policy))
