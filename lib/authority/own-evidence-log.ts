@@ -1,4 +1,4 @@
-import { concat, type Bytes } from '../base/bytes.ts'
+import { concat, equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { decodeEvidence } from '../records/evidence/envelope.ts'
@@ -90,7 +90,8 @@ export class OwnEvidenceLog {
       const evidence =
         end <= bytes.byteLength ? this.#decode(bytes.subarray(offset + 2, end)) : null
       if (evidence === null) break
-      this.#byKey.set(draftKey(evidence), evidence)
+      // Records of an earlier key must not stand in for those of the current one.
+      if (equal(evidence.signer, this.#pair.key)) this.#byKey.set(draftKey(evidence), evidence)
       offset = end
     }
     if (offset < bytes.byteLength) await this.#disk.truncate(this.#path, offset)

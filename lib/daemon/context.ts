@@ -1,8 +1,8 @@
 /** Opens the state of a home, and creates the store and network that depend on it. */
 import { join } from 'node:path'
 import type { Clock, Random, Disk, Log } from '../base/ports.ts'
-import { Resource } from '../base/resource.ts'
-import { Authority } from '../authority/authority.ts'
+import { inBackground, Resource } from '../base/resource.ts'
+import type { Authority } from '../authority/authority.ts'
 import { Pool } from '../evidence/pool.ts'
 import { MirrorSet } from '../feed/mirror/mirror-set.ts'
 import { ReleaseStore } from '../feed/release-store.ts'
@@ -15,13 +15,18 @@ import { compileLess } from '../host/system/v8-flags.ts'
 import { threadedTreeWork } from '../host/workers/tree-worker.ts'
 import { windowBits } from '../host/workers/decoder-window.ts'
 import type { Running } from '../records/frames/hello.ts'
-import { openIdentity, openKeyPair, type Identity } from '../replica/identity.ts'
+import { openKeyPair, type Identity } from '../replica/identity.ts'
 import { createNetwork } from '../replica/network.ts'
 import type { Join } from '../trust/join-string.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { openPeerCache } from './peer-cache.ts'
 import { resolveNetwork } from './resolve-network.ts'
 import { BoundedClock } from '../replica/bounded-clock.ts'
+import { alloc } from '../base/bytes.ts'
+import { keyPairFromSeed } from '../trust/keys.ts'
+import { saveKeyBackup } from './identity/key-backup.ts'
+import { openHomeIdentity, repairIdentity } from './identity/open-identity.ts'
+import { openHomeAuthority } from './open-authority.ts'
 
 /** The configuration, identity and trust state that a daemon or seeder starts from. */
 export interface DaemonContext {
@@ -39,11 +44,15 @@ export interface DaemonContext {
   readonly mirrors: MirrorSet
 }
 
-/** Reads a home's keys and statements. Throws the errors of `resolveNetwork`. */
+/**
+ * Reads a home's keys and statements. Throws the errors of `resolveNetwork`. An `anonymous` context
+ * has a temporary key, so that preparing a machine image creates no identity.
+ */
 export async function openDaemonContext(
   home: string,
   config: NodeConfig,
-  log: Log
+  log: Log,
+  { anonymous = false } = {}
 ): Promise<DaemonContext> {
   compileLess()
   const clock = new BoundedClock(realClock())
@@ -51,16 +60,14 @@ export async function openDaemonContext(
   const disk = realDisk()
   await disk.makeFolder(home, 0o711)
   const nowMs = clock.wallMs()
+  await repairIdentity(disk, log, home, config)
   const { join: networkJoin, invite } = await resolveNetwork(disk, home, { config, nowMs })
   await disk.makeFolder(join(home, 'daemon'), 0o700)
-  const keys = join(home, 'daemon', 'keys')
   const enrolment = { invite, slot: config.slot }
-  const identity = await openIdentity({ disk, random, nowMs }, keys, enrolment)
-  const authority = await Authority.open(disk, log, {
-    folder: home,
-    join: networkJoin,
-    nowMs: () => clock.wallMs()
-  })
+  const identity = anonymous
+    ? { pair: keyPairFromSeed(random.fill(alloc(32))), membership: null }
+    : await openHomeIdentity({ disk, random, nowMs }, home, enrolment)
+  const authority = await openHomeAuthority({ clock, disk, log }, home, networkJoin)
   clock.follow(authority)
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
   const { urls } = config.mirrors
@@ -91,6 +98,7 @@ export function createNodeStore(context: DaemonContext): ReleaseStore {
     disk,
     folder: join(home, 'daemon'),
     cache: true,
+    movable: true,
     mirrors,
     work: threadedTreeWork(disk),
     lgwinMax: windowBits(),
@@ -112,8 +120,10 @@ export async function createNodeNetwork(
   const path = join(home, 'daemon', 'keys', 'swarm')
   const passive = await openPeerCache(disk, log, join(home, 'daemon', 'peers'))
   const state = { authority, pool, identity, channel }
+  const keyPair = needsStableKey ? await openKeyPair(disk, random, path) : null
+  await saveKeyBackup(disk, home).catch(inBackground)
   return createNetwork(context, state, {
-    keyPair: needsStableKey ? await openKeyPair(disk, random, path) : null,
+    keyPair,
     port: swarm.port === 0 ? null : swarm.port,
     host: swarm.host,
     dataPort: swarm.dataPort,

@@ -4,10 +4,11 @@ import { fromText } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { readOtaJson } from '../deploy/app/runspec.ts'
-import type { Deployer, DeployerOptions } from '../deploy/deployer.ts'
+import type { Deployer } from '../deploy/deployer.ts'
 import type { EraPorts } from '../node/eras/ports.ts'
 import { parkedAtStart } from '../node/eras/startup-check.ts'
 import type { DaemonContext } from './context.ts'
+import type { DeployerOptions } from '../deploy/deployer-options.ts'
 
 /** Maps the states in the `eras` file to control stream messages. */
 const messageNames: Readonly<Record<string, string>> = {

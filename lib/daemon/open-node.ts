@@ -6,7 +6,7 @@ import type { ControlApi } from '../control/api.ts'
 import { ControlServer } from '../control/server.ts'
 import type { LocalApp } from '../deploy/app/runspec.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
-import { Deployer, type DeployerOptions } from '../deploy/deployer.ts'
+import { Deployer } from '../deploy/deployer.ts'
 import type { ReleaseFacts } from '../deploy/file-executor.ts'
 import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import { describeRunningRelease } from '../gossip/versions/running-release.ts'
@@ -30,6 +30,12 @@ import type { SelfUpdateView } from './self-update/status.ts'
 import { publishStatus } from './status/publish-status.ts'
 import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
+import type { Code } from '../base/error-codes.ts'
+import type { DeployerOptions } from '../deploy/deployer-options.ts'
+import type { TreeSource } from '../deploy/repair/tree-repair.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import type { Artifact } from '../records/authority/release.ts'
+import { RepairSource } from './repair-source.ts'
 
 export interface OpenNodeOptions {
   readonly own: <T extends { close(): unknown }>(resource: T) => T
@@ -47,14 +53,15 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const { clock, disk, log, home, authority, pool, identity, config, mirrors } = context
   const { user = null } = options.machine
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
-  const deployer = createDeployer(context, options, readings)
+  const store = createNodeStore(context)
+  const repairSource = new RepairSource(context, store, (name) => releaseFacts(context, name))
+  const deployer = createDeployer(context, options, readings, repairSource.fetch)
   own(deployer)
   await deployer.ready()
   const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
     network: context.join.network,
     pair: identity.pair
   })
-  const store = createNodeStore(context)
   const running = () => describeRunningRelease(authority.trustState, node.runs())
   const wire = await createNodeNetwork(context, { running })
   const node: Node = new Node(
@@ -67,6 +74,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ownEvidence,
       readings,
       ...deployerDeps(deployer),
+      alarms: () => hostAlarms(deployer, wire),
       store,
       wire,
       ...(await localSources(config, disk)),
@@ -79,7 +87,8 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   await node.ready()
   const storage = createHomeStorage(context, store, (bytes) => wire.publish(bytes))
   const onImported = async (names: readonly string[]) => await node.onImported(names)
-  const bundles = new BundleService(storage, { channel: config.channel, onImported })
+  const onImport = (done: Promise<unknown>) => deployer.repair.trees?.pauseUntil(done)
+  const bundles = new BundleService(storage, { channel: config.channel, onImport, onImported })
   const readDeployment = createDeploymentReader(disk, deployer, user)
   const params: ControlDeps['params'] = async (release, current) =>
     await previewParamsChange(disk, deployer.home, { release, running: current })
@@ -100,6 +109,9 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   own(mirrors)
   await mirrors.ready()
   mirrors.follow(createMirrorReceiver(context, wire))
+  // Owned again, so that its downloads end before the store closes.
+  own(deployer.repair)
+  repairSource.open()
   log('ready', { address: wire.address() ?? '', release: node.runs() })
   return node
 }
@@ -107,13 +119,15 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
 function createDeployer(
   context: DaemonContext,
   options: OpenNodeOptions,
-  readings: MetricHistory
+  readings: MetricHistory,
+  source: TreeSource
 ): Deployer {
   const { clock, disk, log, home } = context
   const { local, onFatal } = options
   return new Deployer(clock, disk, log, {
     ...options.machine,
     home,
+    source,
     local: () => local,
     facts: hostFacts,
     release: (name) => releaseFacts(context, name),
@@ -133,6 +147,11 @@ function createDeploymentReader(
   const configFault = () => deployer.configFault
   const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
   return async (names: DeploymentReleases) => await readDeploymentView({ ...deps, failures }, names)
+}
+
+function hostAlarms({ repair }: Deployer, { status }: GossipNetwork): readonly Code[] {
+  const codes: Code[] = repair.trees?.isPending === true ? ['BAD_TREE'] : []
+  return status.hasClone ? [...codes, 'SLOT_CLASH'] : codes
 }
 
 /** Imported on demand, because only `[policy] build` needs it. */
@@ -188,7 +207,10 @@ function nodeOptions({ config, identity, join: networkJoin }: DaemonContext): No
   }
 }
 
-function releaseFacts({ authority }: DaemonContext, name: string): ReleaseFacts | null {
+function releaseFacts(
+  { authority }: DaemonContext,
+  name: string
+): (ReleaseFacts & Artifact) | null {
   const known = findHeldRelease(authority.trustState, fromZ32(name))
   const found = known?.body.artifacts.find(
     (artifact) => artifact.platform === platform && artifact.component === ''

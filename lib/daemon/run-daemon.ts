@@ -5,6 +5,7 @@ import { localApp } from '../config/app-settings.ts'
 import { ResourceGroup, openDaemonContext } from './context.ts'
 import { SelfUpdater } from './self-update/self-updater.ts'
 import { openNode } from './open-node.ts'
+import { monitorMembership } from './identity/membership-monitor.ts'
 
 /**
  * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
@@ -24,24 +25,31 @@ export async function runDaemon(
   const { log, signal, rest } = options
   const context = await openDaemonContext(home, config, log)
   const fatal = new AbortController()
+  // The launcher starts the daemon again, and the app keeps running.
+  const restart = new AbortController()
   const onFatal = (error: unknown): void => fatal.abort(error)
   const local = localApp(config, rest, options.origins)
   const selfUpdate = new SelfUpdater(home, config, log)
   const user = await launchedUser(home, config.app.user)
   const resources = new ResourceGroup(async (own) => {
-    await openNode(context, {
+    const node = await openNode(context, {
       own,
       local,
       onFatal,
       machine: { user },
       self: async () => await selfUpdate.view()
     })
+    const isClockConfirmed = async (): Promise<boolean> => {
+      const { peers, alarms } = await node.status()
+      return peers > 0 && !alarms.includes('CLOCK_SKEW')
+    }
+    own(monitorMembership(context, isClockConfirmed, () => restart.abort()))
     own(selfUpdate)
     await selfUpdate.open()
   })
   try {
     await resources.ready()
-    await Promise.race([waitForAbort(fatal.signal), waitForAbort(signal)])
+    await Promise.race([fatal.signal, restart.signal, signal].map(waitForAbort))
     fatal.signal.throwIfAborted()
   } finally {
     await resources.close()

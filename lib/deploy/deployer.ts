@@ -24,44 +24,16 @@ import { takeLock } from './home/lock.ts'
 import { restorePointer } from './home/restore-pointer.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
 import { Outbox } from './outbox.ts'
-import { FileExecutor, type ReleaseFacts } from './file-executor.ts'
+import { FileExecutor } from './file-executor.ts'
 import { lacksMemory, residentBytes } from './app/memory-check.ts'
-import { ProcessExecutor, type MetricListener } from './app/process-executor.ts'
+import { ProcessExecutor } from './app/process-executor.ts'
 import { recoveredSlot } from './app/app-process.ts'
-import type { HostFacts, LocalApp } from './app/runspec.ts'
-import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import { shadowCapabilities } from './shadow/capabilities.ts'
 import { Rehearsal } from './shadow/rehearsal.ts'
 import type { Freezer } from './snapshot/take-snapshot.ts'
 import { Migrator } from './state/migrator.ts'
-import type { RehearsalOptions } from './shadow/options.ts'
-
-export interface DeployerOptions {
-  /** Absolute path. */
-  readonly home: string
-  /** Read at each `prepare`, so that config changes apply. */
-  readonly local: () => LocalApp
-  readonly facts: HostFacts
-  /** The artifact of a release for this platform, null if there is none or it is unknown. */
-  readonly release: (name: string) => ReleaseFacts | null
-  /** Additional tree validation; rejects with `BAD_TREE`. */
-  readonly check?: (tree: string) => Promise<void>
-  /** For tests: crash after journaling these edges. */
-  readonly crashAfter?: string | undefined
-  /** Defaults to the daemon's user. */
-  readonly user?: AppUser | null
-  /** Overrides the detected sandbox capabilities. */
-  readonly means?: Pick<RehearsalOptions, 'jail' | 'watches'>
-  /** Receives every metric that the app reports. */
-  readonly onMetric?: MetricListener
-  /** Returns those of `releases` that an era forbids, according to the journal notes. */
-  readonly parked?: (
-    notes: ReadonlyMap<string, string>,
-    releases: readonly string[]
-  ) => Promise<readonly string[]>
-  /** Called when the launcher is gone. */
-  readonly onLost: () => void
-}
+import type { DeployerOptions } from './deployer-options.ts'
+import { HomeRepair } from './repair/home-repair.ts'
 
 /**
  * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
@@ -71,7 +43,10 @@ export interface DeployerOptions {
 export class Deployer extends Resource {
   readonly home: Home
   readonly failures: FailureStore
+  /** The time that recovery assumed: never before the journal's last line. */
+  recoveredMs = 0
   readonly traffic: AppMeasurements
+  readonly repair: HomeRepair
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -105,6 +80,13 @@ export class Deployer extends Resource {
     this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
     const sources = { home: this.home, launcher: () => this.#launcher() }
     this.traffic = new AppMeasurements(clock, disk, log, { ...options, ...sources })
+    const parts = { ...options, clock, disk, log, home: this.home, files: this.#files }
+    this.repair = new HomeRepair({
+      ...parts,
+      state: () => this.#state ?? this.recovered.state,
+      enqueue: (task) => this.#enqueue(task),
+      emit: (event) => this.#emit(event)
+    })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -148,12 +130,14 @@ export class Deployer extends Resource {
     await journal.append(lines, notes)
     this.#state = state
     this.#crash.passed(lines)
+    await this.repair.journal.save(state, journal.notes)
     if (journal.isLong && state.op === null) await journal.compact(compactLines(state))
   }
 
   /** Durably stores a note in the journal. */
   async note(key: string, text: string): Promise<void> {
     await this.#requireJournal().note(key, text)
+    await this.repair.journal.save(this.#state ?? this.recovered.state, this.notes)
   }
 
   /**
@@ -163,7 +147,7 @@ export class Deployer extends Resource {
   perform(command: Command): boolean {
     const work = this.#taskFor(command)
     if (work === null) return false
-    this.#enqueue(work)
+    this.#enqueue(async () => await (this.repair.guard?.run(command, work) ?? work()))
     return true
   }
 
@@ -215,6 +199,7 @@ export class Deployer extends Resource {
     await this.home.prepare()
     this.own(await takeLock(join(this.home.path, 'lock')))
     await this.own(this.failures).load()
+    await this.own(this.repair).open()
     const nowMs = (): number => this.#clock.wallMs()
     const journal = await JournalFile.open(this.#disk, this.home.path, nowMs)
     this.#journal = journal
@@ -236,7 +221,8 @@ export class Deployer extends Resource {
       client,
       failures: this.failures,
       emit: (event) => this.#emit(event),
-      verify: async (release) => await this.#files.verifyInstalled(release),
+      verify: async (release) =>
+        this.repair.guard?.verified === release ? null : await this.#files.verifyInstalled(release),
       reapplyConfig: async (release) => {
         this.#configFault = await this.#files.reapplyConfig(release)
       },
@@ -250,6 +236,7 @@ export class Deployer extends Resource {
     const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
     const found = restored.pointer
     const releases = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
+    this.recoveredMs = Math.max(nowMs(), journal.lastMs)
     this.#recovered = recover(
       {
         lines: journal.lines,
@@ -259,7 +246,7 @@ export class Deployer extends Resource {
         alive: view.daemonStarts > 1,
         parked: (await this.#options.parked?.(journal.notes, releases)) ?? []
       },
-      nowMs()
+      this.recoveredMs
     )
     await this.home.sweep(this.#recovered.state.op?.op ?? null)
     // A rehearsal does not survive its daemon.
@@ -375,6 +362,7 @@ export class Deployer extends Resource {
   }
 
   #emit(event: Event): void {
+    if (this.#recovered !== null) this.repair.guard?.onEvent(event)
     this.#events.emit(event)
   }
 

@@ -249,10 +249,14 @@ export class FileExecutor {
 
   /** The running version's state rules. The generation name gives the schema as a fallback. */
   async #stateOf(from: Pair): Promise<StateBefore> {
-    const exists = (await this.#disk.stat(this.#home.tree(from.release))) !== null
-    if (!exists) return { schema: Number(from.gen.split('-')[0]), rules: null }
-    const { state } = await readOtaJson(this.#disk, this.#home.tree(from.release))
-    return { schema: state.schema, rules: state }
+    try {
+      const { state } = await readOtaJson(this.#disk, this.#home.tree(from.release))
+      return { schema: state.schema, rules: state }
+    } catch (error) {
+      // Damage to the old tree is not the new release's fault.
+      if (journalReasonOf(error) !== 'tree-rule') throw error
+      return { schema: Number(from.gen.split('-')[0]), rules: null }
+    }
   }
 
   /** Throws if the operator's command is missing for the new tree, so the old version stays. */

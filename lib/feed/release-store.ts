@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import { OtaError } from '../base/errors.ts'
+import { errorMessage, OtaError } from '../base/errors.ts'
 import { MIB, SECOND } from '../base/units.ts'
 import type { Bytes } from '../base/bytes.ts'
 import type { Clock, Random, Log } from '../base/ports.ts'
@@ -16,6 +16,7 @@ import type { FeedAlarm } from './signer-feeds/feed-reader.ts'
 import { redirectHypercoreLogs } from './hypercore-log-redirect.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
+import { isStoreCorrupt } from './store-corruption.ts'
 
 const diskCheckIntervalMs = 30 * SECOND
 /** Below this much free space a write may have failed, after which the storage rejects all. */
@@ -42,7 +43,7 @@ function unwrapNoise(stream: object): object {
 }
 
 interface ClosingStream {
-  once(event: 'close', fn: () => void): unknown
+  once(event: 'close' | 'error', fn: (error?: unknown) => void): unknown
 }
 
 /**
@@ -62,6 +63,8 @@ export class ReleaseStore extends Resource {
   #feedKeys: readonly Bytes[] = []
   /** A write failed, or may have failed, because the disk was full. */
   #wasFull = false
+  /** The session whose files were found damaged. */
+  #corrupt: StoreSession | null = null
   #reopening: Promise<void> | null = null
   #cancelDiskCheck: () => void = () => undefined
 
@@ -139,9 +142,15 @@ export class ReleaseStore extends Resource {
   async #reopen(): Promise<void> {
     if (this.closing !== null) return
     const previous = this.#requireSession()
-    await previous.trees.stop(new OtaError('NO_SPACE', 'the disk was full; reopening the store'))
+    const isCorrupt = previous === this.#corrupt
+    await previous.trees.stop(
+      isCorrupt
+        ? new OtaError('INCOMPLETE', 'the store was damaged; recreating it')
+        : new OtaError('NO_SPACE', 'the disk was full; reopening the store')
+    )
     // Closing may fail to flush. The lost data can be fetched from peers.
     await previous.close().catch(inBackground)
+    if (isCorrupt) await this.#options.disk.remove(`${this.#options.folder}/cores`)
     this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
     const { feedSet } = this.#session
     this.#wasFull = false
@@ -156,6 +165,18 @@ export class ReleaseStore extends Resource {
     this.#log('store-opened-anew', { folder: this.#options.folder })
   }
 
+  /** Damage inside a table shows only when it is read. Returns whether the cache is recreated. */
+  #resetIfCorrupt(cause: unknown): boolean {
+    const { cache, corestore } = this.#options
+    if (cache !== true || corestore !== undefined || !isStoreCorrupt(cause)) return false
+    if (this.#reopening === null) {
+      this.#log('store-reset', { text: errorMessage(cause) })
+      this.#corrupt = this.#session
+      this.#recover().catch(inBackground)
+    }
+    return true
+  }
+
   /** Runs `action` after any pending recovery, and records a full disk. */
   async #withTrees<T>(action: (trees: StaticCores) => Promise<T>): Promise<T> {
     if (this.#wasFull && this.#options.cache === true) await this.#checkDisk()
@@ -164,8 +185,10 @@ export class ReleaseStore extends Resource {
       return await action(this.#requireSession().trees)
     } catch (error) {
       if (isStoreFull(error)) this.#wasFull = true
-      throw error
+      if (!this.#resetIfCorrupt(error)) throw error
     }
+    await this.#reopening
+    return await action(this.#requireSession().trees)
   }
 
   /**
@@ -180,7 +203,8 @@ export class ReleaseStore extends Resource {
     // Every swarm connection is a duplex with this event.
     const closing = stream as ClosingStream
     closing.once('close', () => this.#streams.delete(stream))
-    session.replicate(stream, this.#isData(stream))
+    closing.once('error', (error) => void this.#resetIfCorrupt(error))
+    if (session !== this.#corrupt) session.replicate(stream, this.#isData(stream))
   }
 
   /**
@@ -189,7 +213,11 @@ export class ReleaseStore extends Resource {
    */
   async openFeeds(keys: readonly Bytes[]): Promise<void> {
     await this.#reopening
-    await this.#requireSession().feedSet.openFeeds(keys)
+    try {
+      await this.#requireSession().feedSet.openFeeds(keys)
+    } catch (error) {
+      if (!this.#resetIfCorrupt(error)) throw error
+    }
     this.#feedKeys = keys
   }
 

@@ -1,6 +1,6 @@
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
-import { isOtaError } from '../base/errors.ts'
+import { errorCode, isOtaError } from '../base/errors.ts'
 import { MIB, SECOND } from '../base/units.ts'
 import type { Bytes } from '../base/bytes.ts'
 import type { Clock, Random, Disk, Log } from '../base/ports.ts'
@@ -24,6 +24,8 @@ export interface StoreOptions {
    * Never set it for a store that holds a signer's own feed.
    */
   readonly cache?: boolean
+  /** Keeps the blocks of a cache that was copied or moved. It must have no writable feed. */
+  readonly movable?: boolean
   /** Defaults to 4 MiB. With 1 MiB a download costs 20% more CPU, and 16 MiB gains little. */
   readonly writeBufferBytes?: number
   /** Download stall timeout, one minute by default. Feed blocks wait at most 30 seconds. */
@@ -144,6 +146,10 @@ async function openCorestore(log: Log, options: StoreOptions): Promise<Corestore
     return await tryOpen(options)
   } catch (cause) {
     const error = translateStoreError(cause, 'open the core store')
+    if (options.movable === true && errorCode(cause) === 'DEVICE_FILE') {
+      await disk.remove(`${folder}/cores/CORESTORE`)
+      return await openCorestore(log, { ...options, movable: false })
+    }
     const isBroken = isOtaError(error, 'INTERNAL') || isOtaError(error, 'STORE_MOVED')
     if (cache !== true || !isBroken) throw error
     log('store-reset', { text: error.message })

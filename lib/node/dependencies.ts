@@ -14,6 +14,7 @@ import type { ZoneOffset } from '../rollout/decide/maintenance-windows.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import type { EraPorts } from './eras/ports.ts'
 import type { MetricHistory } from '../replica/metric-history.ts'
+import type { Code } from '../base/error-codes.ts'
 
 /** Basic I/O, provided by the CLI or the simulator. */
 export interface NodePorts {
@@ -53,6 +54,8 @@ export interface NodeDeps {
   readonly isMemoryLow?: () => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */
   readonly describeDiskShortfall?: (release: string) => Promise<string>
+  /** Alarms that the host and the network currently raise. */
+  readonly alarms?: () => readonly Code[]
   /** Verifies an installed tree. Returns a reason if it differs from the signed one. */
   readonly verify?: (release: string) => Promise<Reason | null>
   /** Metrics reported by the app. Without them this node contributes no measurements. */

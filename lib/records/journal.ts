@@ -55,6 +55,13 @@ export function intactLines(bytes: Bytes): readonly JournalLine[] {
     .filter((line) => line !== null && line !== 'newer')
 }
 
+/** Whether a newer version wrote any line, even after a damaged one. */
+export function hasNewerLine(bytes: Bytes): boolean {
+  return [...rawLines(bytes)].some(
+    ({ start, end }) => readLine(bytes.subarray(start, end)) === 'newer'
+  )
+}
+
 /** Yields each line's byte range, including the line feed if there is one. */
 function* rawLines(bytes: Bytes): Generator<{ start: number; end: number }> {
   const lineFeed = 10

@@ -10,7 +10,8 @@ import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
 import { toZ32, fromZ32 } from '../trust/z32.ts'
 import { resumeNumber } from '../trust/queries/release-permission.ts'
-import { signedDateMs } from '../trust/queries/signed-date.ts'
+import { BoundedClock } from '../replica/bounded-clock.ts'
+import { subscriptionTime } from './subscription-time.ts'
 import { SubscriptionEras } from './subscription-eras.ts'
 import type { EventStream } from './event-stream.ts'
 import { createProgressReporter } from './progress-reporter.ts'
@@ -49,7 +50,8 @@ const fetchRetryMs = MINUTE
  * fleet only if it has an invite.
  */
 export class SubscriptionNode extends Resource {
-  readonly #io: SubscriptionIo
+  readonly #io: SubscriptionIo & { readonly clock: BoundedClock }
+  #nowMs = (): number => this.#io.clock.wallMs()
   readonly #options: SubscribeOptions
   readonly #platform: string
   readonly #events: EventStream
@@ -68,7 +70,7 @@ export class SubscriptionNode extends Resource {
 
   constructor(io: SubscriptionIo, options: SubscribeOptions, deps: SubscriptionNodeDeps) {
     super()
-    this.#io = io
+    this.#io = { ...io, clock: new BoundedClock(io.clock) }
     this.#options = options
     this.#platform = deps.platform
     this.#events = deps.events
@@ -87,6 +89,8 @@ export class SubscriptionNode extends Resource {
 
   protected override async start(): Promise<void> {
     this.#components = await openComponents(this.#io, this.#options, (child) => this.own(child))
+    const { authority, memory } = this.#components
+    this.#nowMs = subscriptionTime(this.#io.clock.follow(authority), memory)
     this.own(this.#timer)
     await this.#connect(this.#components)
     this.#scheduleReconcile(0)
@@ -169,7 +173,8 @@ export class SubscriptionNode extends Resource {
   failed(release: string, cause: FailureCause): void {
     const { memory } = this.#requireOpen()
     const id = fromZ32(release)
-    memory.set(afterFailed(memory.value, { release, cause }, this.#trialContext(release)))
+    const context = this.#trialContext(release)
+    memory.set(afterFailed(memory.value, { release, cause }, context))
     this.#decisionEvents.resetTurn(id)
     this.#scheduleReconcile(0)
   }
@@ -279,12 +284,6 @@ export class SubscriptionNode extends Resource {
       }
     }
     this.#lacksReporters = isLacking
-  }
-
-  /** Wall time, never earlier than the newest quorum-signed date (S47). */
-  #nowMs(): number {
-    const { authority } = this.#requireOpen()
-    return Math.max(this.#io.clock.wallMs(), signedDateMs(authority.trustState))
   }
 
   #input(nowMs: number, eras: EraFacts): DecideInput {

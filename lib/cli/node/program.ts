@@ -9,6 +9,7 @@ import { offlineCommands } from './definitions/verify-trust.ts'
 import { longRunningCommands } from './definitions/run.ts'
 import { usage } from './usage.ts'
 import { controlCommands } from './definitions/control.ts'
+import { resetIdentityCommand } from './definitions/reset-identity.ts'
 
 const versionCommand: Command = {
   name: 'version',
@@ -25,6 +26,7 @@ const versionCommand: Command = {
 export function nodeProgram(): Program {
   const commands = [
     joinCommand,
+    resetIdentityCommand,
     ...longRunningCommands,
     ...controlCommands,
     ...bundleCommands,

@@ -8,6 +8,7 @@ Set up
   run                      run the app and keep it up to date
   seed                     serve releases to peers without the app
   install, uninstall       manage this home's systemd unit
+  reset-identity           give a copied home its own key and slot
   doctor                   check this machine for problems
 
 Inspect

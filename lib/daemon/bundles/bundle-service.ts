@@ -9,6 +9,8 @@ type Args = Readonly<Record<string, string>>
 
 export interface BundleServiceOptions {
   readonly channel: string
+  /** Called when an import begins. */
+  readonly onImport?: (done: Promise<unknown>) => void
   /** Called with the releases whose content was imported, so that downloads can stop waiting. */
   readonly onImported: (releases: readonly string[]) => Promise<void>
 }
@@ -41,7 +43,9 @@ export class BundleService {
     return await this.#enqueue(async () => {
       const { importBundle } = await import('../../offline/import-bundle.ts')
       const options = { file, platform: args['all'] === 'true' ? null : platform }
-      const view = await importBundle(this.#storage, options)
+      const importing = importBundle(this.#storage, options)
+      this.#options.onImport?.(importing)
+      const view = await importing
       await this.#options.onImported(view.releases)
       return view
     })

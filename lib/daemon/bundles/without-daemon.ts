@@ -22,7 +22,7 @@ export async function withLockedHome<T>(
     const { realDisk } = await import('../../host/system/disk.ts')
     await realDisk().makeFolder(home, 0o711)
     own(await takeLock(join(home, 'lock')))
-    const context = await openDaemonContext(home, config, noop)
+    const context = await openDaemonContext(home, config, noop, { anonymous: true })
     const { authority, clock, disk, pool } = context
     own(trackAuthority(pool, authority))
     const evidence = await EvidenceStore.open(disk, noop, {

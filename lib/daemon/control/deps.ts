@@ -17,7 +17,9 @@ export interface ControlDeps {
   readonly authority: Pick<Authority, 'trustState' | 'height'>
   readonly pool: Pool
   readonly store: Pick<ReleaseStore, 'feeds'>
-  readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind' | 'relayAddress'>
+  readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind' | 'relayAddress'> & {
+    readonly status?: { readonly hasClone: boolean }
+  }
   readonly mirrors: Pick<MirrorSet, 'views'>
   readonly traffic?: Pick<TrafficPort, 'read'>
   /** Reports the app's isolation, limits, shadow result and failures. */

@@ -34,6 +34,7 @@ export function createControlHandlers(
       return {
         ...status,
         slot: ownSlot(deps),
+        cloned: deps.wire.status?.hasClone === true,
         mirrors,
         relay,
         behind,

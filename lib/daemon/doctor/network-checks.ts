@@ -35,7 +35,7 @@ export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
     ...(facts.status === null
       ? []
       : [checkPeers(facts.status, facts), ...checkMirrors(facts.status)]),
-    ...(facts.status === null ? [] : [checkSlot(facts.status)])
+    ...(facts.status === null ? [] : [checkSlot(facts.status), ...checkFiles(facts.status)])
   ]
 }
 
@@ -67,6 +67,10 @@ function checkClock({ status, trustState, nowMs }: NetworkFacts): Finding {
     return finding('clock', 'fail', text, 'synchronise the clock: timedatectl set-ntp true')
   }
   const skewMs = status?.clockSkewMs ?? null
+  if (skewMs === null && status?.alarms.includes('CLOCK_SKEW') === true) {
+    const text = 'more than five minutes off every peer'
+    return finding('clock', 'fail', text, 'synchronise the clock: timedatectl set-ntp true')
+  }
   if (skewMs === null) return finding('clock', 'ok', 'not before the newest signed date')
   const aheadNote = skewMs < -aheadMsMax ? ', ahead of them: they ignore this node' : ''
   const text = `${formatDuration(Math.abs(skewMs))} off the median of the peers${aheadNote}`
@@ -140,12 +144,22 @@ function checkMirrors({ mirrors = [] }: NodeStatus): readonly Finding[] {
   })
 }
 
-function checkSlot({ slot: view }: NodeStatus): Finding {
+function checkFiles({ alarms }: NodeStatus): readonly Finding[] {
+  if (!alarms.includes('BAD_TREE')) return []
+  const remedy = 'connect a peer or a mirror that has the release, or run: ota-node import FILE'
+  return [finding('files', 'fail', 'an installed release is damaged', remedy)]
+}
+
+function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
+  if (cloned === true) {
+    const remedy = 'stop the copy and run there: ota-node reset-identity'
+    return finding('slot', 'fail', 'another machine uses the key of this node', remedy)
+  }
   if (view === null) return finding('slot', 'ok', 'no slot: open network, or no invite')
   const name = `slot ${view.slot} of its invite`
   if (view.state === 'held') return finding('slot', 'ok', `${name} is held only by this node`)
   if (view.state === 'doubled') {
-    const remedy = 'give one of the two nodes another slot: ota-node join INVITE --slot N'
+    const remedy = 'stop each of the two nodes and run: ota-node reset-identity --keep-key --slot N'
     return finding('slot', 'fail', `${name} is claimed by another node too`, remedy)
   }
   const state = view.state === 'refused' ? 'fail' : 'warn'

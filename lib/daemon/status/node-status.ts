@@ -13,6 +13,8 @@ export interface NodeStatus extends StatusView {
   readonly slot: SlotView | null
   /** The address for `--relay-through`, if this node is a relay. */
   readonly relay?: string | null
+  /** Another machine uses this node's key. Older daemons omit it. */
+  readonly cloned?: boolean
   /** The configured mirrors, if any. */
   readonly mirrors?: readonly MirrorView[]
   /** Set if the fleet has completed a newer release than the running one. */

@@ -110,7 +110,7 @@ export class Home {
     }
     if (found !== null && (found.mode & 0o022) !== 0) {
       throw new OtaError('NO_PERMISSION', `the home "${this.path}" is writable by others`, {
-        hint: `run: chmod go-w ${this.path}`
+        hint: `run: chmod -R go-w ${this.path}`
       })
     }
     const user = this.#user

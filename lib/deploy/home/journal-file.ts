@@ -127,7 +127,7 @@ export class JournalFile {
   }
 }
 
-function noteLines(key: string, text: string): readonly JournalDraft[] {
+export function noteLines(key: string, text: string): readonly JournalDraft[] {
   const parts = Math.max(1, Math.ceil(text.length / notePartBytes))
   return Array.from({ length: parts }, (_, part) => ({
     tag: 'note',

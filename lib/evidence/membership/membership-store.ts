@@ -132,9 +132,13 @@ export class MembershipStore {
     return this.#seated
   }
 
-  /** Number of slots claimed by two keys. */
+  /** Number of slots claimed by two keys, unless both have moved to other slots. */
   contestedCount(): number {
-    return this.#slots.clashes().length
+    return this.#slots
+      .clashes()
+      .filter((claims) =>
+        claims.some(({ certificate }) => this.#slots.slotOf(certificate.node) === null)
+      ).length
   }
 
   get(hex: string): Bytes | null {

@@ -34,6 +34,8 @@ interface Link {
   /** The table version up to which records were offered. */
   offered: number
   forwardUntilMs: number
+  /** The node whose record last came from this peer, usually the peer itself. */
+  lastId?: string
   readonly outbox: Set<string>
   /** Limits records received and requested. */
   readonly records: TokenBucket
@@ -75,6 +77,11 @@ export class StatusGossip {
       if (!isChanged) return
       for (const peer of this.#sample(fanout)) this.#enqueue(peer, id)
     })
+  }
+
+  /** Whether another machine uses this node's key. */
+  get hasClone(): boolean {
+    return this.#reporter?.hasClone === true
   }
 
   refresh(): void {
@@ -164,8 +171,10 @@ export class StatusGossip {
 
   #forward(id: string, from: Peer | null): void {
     const nowMs = this.#context.clock.steadyMs()
-    for (const [peer, { forwardUntilMs }] of this.#links) {
-      if (peer !== from && nowMs < forwardUntilMs) this.#enqueue(peer, id)
+    for (const [peer, link] of this.#links) {
+      if (peer === from) link.lastId = id
+      // Two peers that send records of one key may be clones, and so learn of each other.
+      else if (nowMs < link.forwardUntilMs || link.lastId === id) this.#enqueue(peer, id)
     }
   }
 

@@ -10,6 +10,8 @@ import { TimerGroup } from '../timer-group.ts'
 const heartbeatMs = 10 * MINUTE
 const minIntervalMs = SECOND
 const debounceMs = 100
+/** The age of a record leaves out its time in transit. */
+const transitMs = SECOND
 
 export interface StatusSource {
   readonly pair: KeyPair
@@ -25,6 +27,8 @@ export class StatusReporter {
   readonly #source: StatusSource
   readonly #publish: Publish
   readonly #timers: TimerGroup
+  readonly #startedMs: number
+  #cloneSeenMs = -Infinity
   #seq = 0
   #body: Bytes | null = null
   #isDue = false
@@ -37,7 +41,13 @@ export class StatusReporter {
     this.#source = source
     this.#publish = publish
     this.#timers = new TimerGroup(context.clock)
+    this.#startedMs = context.clock.steadyMs()
     this.renew()
+  }
+
+  /** Whether another process has signed with this key during the last few heartbeats. */
+  get hasClone(): boolean {
+    return this.#context.clock.steadyMs() - this.#cloneSeenMs < 3 * heartbeatMs
   }
 
   /** Publishes the status soon if it has changed. */
@@ -61,10 +71,17 @@ export class StatusReporter {
   }
 
   /** Supersedes a record that this key signed earlier, for example while its clock was ahead. */
-  observe({ key, seq }: StatusRecord): void {
+  observe({ key, seq, ageMs }: StatusRecord): void {
     if (seq <= this.#seq || !equal(key, this.#source.pair.key)) return
     this.#seq = seq
     const nowMs = this.#context.clock.steadyMs()
+    // A record from before this start may come from the same home, since moved or restored.
+    if (nowMs - ageMs > this.#startedMs + transitMs) {
+      const text = 'another machine uses this node key: run ota-node reset-identity on the copy'
+      if (!this.hasClone) this.#context.log('alarm', { code: 'SLOT_CLASH', text })
+      this.#cloneSeenMs = nowMs
+      this.refresh()
+    }
     // Two machines with the same key would otherwise answer each other without end.
     if (nowMs - this.#supersededMs < MINUTE) return
     this.#supersededMs = nowMs

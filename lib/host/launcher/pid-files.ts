@@ -1,7 +1,7 @@
 /** PID files, which let a new launcher find the processes of an earlier one. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { errorCode } from '../../base/errors.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { stopSignals } from './types.ts'
@@ -18,13 +18,16 @@ interface PidFile {
   readonly start: string
   /** The boot ID, if the system has one. */
   readonly boot: string | null
+  /** Where the file was written. */
+  readonly folder?: string
 }
 
 /** Best effort: a disk error must not stop the launcher or the app. */
 export function writePidFile(folder: string, name: string, pid: number, stop?: StopOptions): void {
   const start = startTime(pid)
   if (start === null) return
-  const text = JSON.stringify({ pid, start, boot: bootId(), ...stop } satisfies PidFile)
+  const file: PidFile = { pid, start, boot: bootId(), folder: resolve(folder) }
+  const text = JSON.stringify({ ...file, ...stop })
   bestEffort(() => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     writeFileSync(join(folder, name), text, { mode: 0o600 })
@@ -82,11 +85,22 @@ function listFolder(folder: string): readonly string[] {
 
 function readPidFile(path: string): PidFile | null {
   const text = readOrNull(path)
-  const { pid, start, boot = bootId() } = text === null ? {} : parseFields(text)
+  const { pid, start, folder, boot = bootId() } = text === null ? {} : parseFields(text)
+  if (typeof folder === 'string' && isCopyOf(folder, dirname(path))) return null
   const valid = Number.isSafeInteger(pid) && typeof pid === 'number' && pid > 1
   // After a reboot another process may have the same PID and start time.
   const isSameBoot = boot === bootId()
   return valid && isSameBoot && typeof start === 'string' ? { pid, start, boot: bootId() } : null
+}
+
+/** The processes named in a copied home belong to the original. */
+function isCopyOf(original: string, folder: string): boolean {
+  let isCopy = false
+  bestEffort(() => {
+    const [a, b] = [statSync(original), statSync(folder)]
+    isCopy = a.ino !== b.ino || a.dev !== b.dev
+  })
+  return isCopy
 }
 
 function bootId(): string | null {

@@ -109,7 +109,7 @@ export class AppSlot {
       pid: this.#child?.pid ?? null,
       ports: this.#target?.ports ?? {},
       restart: this.#restart,
-      exits: this.#exits,
+      exits: this.#exits.map((ms) => Math.round(Date.now() - (performance.now() - ms))),
       level: pass.level,
       live: this.#live,
       inc: this.#inc,
@@ -295,7 +295,7 @@ export class AppSlot {
     if (this.#child !== child) return
     this.#child = null
     this.#status = 'down'
-    this.#exits = recordExit(this.#exits, Date.now())
+    this.#exits = recordExit(this.#exits, performance.now())
     this.#options.onExit()
     this.#options.emit({ slot: this.#options.name, what: 'spawn-failed', errno })
     if (this.#restart) this.#scheduleRestart()
@@ -325,7 +325,7 @@ export class AppSlot {
       await this.#respawn()
       return
     }
-    this.#exits = recordExit(this.#exits, Date.now())
+    this.#exits = recordExit(this.#exits, performance.now())
     const restarting = this.#restart
     if (restarting) this.#scheduleRestart()
     const exit = { code, signal, restarting, oom, output: this.#tail.text }

@@ -6,9 +6,8 @@ export const joinCommand: Command = {
   usage: `Usage: ota-node join JOIN [--invite FILE] | FILE [--slot N] [--home DIR]
 
 Configures this home for a network, from a join string or an invite file. On its first run the node
-generates a key and claims a slot of the invite. The slot is random unless --slot is given; assign
-slots explicitly to nodes cloned from one image. For other settings, edit the configuration file
-or pass flags to run.
+generates a key and claims a slot of the invite. The slot is random unless --slot is given.
+For other settings, edit the configuration file or pass flags to run.
 
 Example:
   $ ota-node join demo.invite --slot 3

@@ -19,13 +19,13 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
     'a builder attests a different tree than the signed one: the release is blocked until resumed',
   PROTOCOL_RANGE:
     'the network no longer supports this protocol version: update Upswell to receive releases',
-  SLOT_CLASH: 'two nodes claim one slot of an invite: neither is counted until it is revoked',
+  SLOT_CLASH: 'two nodes claim one key or invite slot: ota-node doctor shows whether this is one',
+  BAD_TREE: 'an installed release is damaged: its repair needs a peer, a mirror or ota-node import',
   TAKE_BACK_FAILED: 'the rollback failed: operator action required',
   NOTHING_PERMITTED: 'no installed version is allowed to run: operator action required',
   ERA_UNSUPPORTED:
     'the installed release does not support an active era: the app waits for one that does',
-  HASH_MISMATCH:
-    'files of the running release were modified: investigate, then roll back or upgrade',
+  HASH_MISMATCH: 'files of the running release were modified: investigate; a restart restores them',
   HEALTH_FAILED: 'the app is failing its health probes: see log/app.log in the home',
   CRASH_LOOP: 'the app is crashing repeatedly: see log/app.log in the home',
   APP_DOWN: 'the app is not running: see ota-node why',
@@ -35,7 +35,7 @@ const descriptions: Partial<Readonly<Record<Code, string>>> = {
   PAUSED: 'the rollout is paused or braked: it continues when that expires or is lifted',
   HALTED: 'the fleet halted the release, or its signers aborted it: it stays blocked',
   QUEUED: 'the release waits for another rollout of its channel to end',
-  JOURNAL_DAMAGED: 'the journal was damaged; the readable part was recovered'
+  JOURNAL_DAMAGED: 'the journal cannot be used: check the disk and the Upswell version, and restart'
 }
 
 /** Returns the description of an alarm, or a pointer to the documentation. */

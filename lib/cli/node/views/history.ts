@@ -69,7 +69,9 @@ export function parseHistory(
   readonly fault: Code | null
 } {
   const { lines, fault } = decodeJournal(bytes)
-  return { rows: lines.flatMap((line) => toEntry(line, reports) ?? []), fault }
+  // A later base line only restates the state, as after a clock jump.
+  const shown = lines.filter(({ tag }, index) => tag !== 'base' || index === 0)
+  return { rows: shown.flatMap((line) => toEntry(line, reports) ?? []), fault }
 }
 
 /** The journal has one value for skipped and inconclusive; the report tells them apart. */

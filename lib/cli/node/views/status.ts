@@ -179,7 +179,7 @@ function slotLine({ slot, invite, state, reason }: SlotView): string {
   const name = `${slot} of invite ${shortId(invite)}`
   if (state === 'held') return name
   if (state === 'doubled') {
-    return `${name}: another node claims it too, so neither is counted; join with another --slot`
+    return `${name}: another node claims it too, so neither is counted; see ota-node doctor`
   }
   return `${name}: not counted, ${escapeText(reason)}`
 }

@@ -32,6 +32,13 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'not-started': ({ message }) => `the app was not started: ${message}`,
   'no-daemon': ({ text }) => `the daemon did not start: ${text}`,
   'config-not-in-force': ({ message }) => `the configuration was not applied: ${message}`,
+  'tree-damaged': ({ release }) => `${shortId(release)} has damaged files; repairing them`,
+  'tree-repaired': ({ release }) =>
+    `${shortId(release)} was repaired; replaced files are in damaged/`,
+  'tree-not-repaired': ({ release, message }) =>
+    `${shortId(release)} is not repaired yet: ${message}`,
+  'file-repaired': ({ path, text }) => `${path} was damaged: ${text}`,
+  'membership-renewed': ({ text }) => `${text}`,
   'owner-not-changed': ({ message }) => `${message}`,
   'runtime-cache-removed': ({ path }) => `removed an unsigned runtime cache: ${path}`,
   'era-unsupported': ({ text }) => `${text}`

@@ -22,18 +22,21 @@ export async function checkPathIsSafe(
   const steps = relative(home, path).split(sep)
   if (steps[0] === '..') throw refusal(path, `is outside the home "${home}"`)
   let current = home
-  await checkStep(current, null)
+  await checkStep(home, current, null)
   for (const [index, step] of steps.entries()) {
     if (step === '') continue
     current = join(current, step)
-    await checkStep(current, index === steps.length - 1 ? user : null)
+    await checkStep(home, current, index === steps.length - 1 ? user : null)
   }
 }
 
-async function checkStep(path: string, user: AppUser | null): Promise<void> {
+async function checkStep(home: string, path: string, user: AppUser | null): Promise<void> {
   const stats = await onDisk('stat', path, async () => await fs.lstat(path))
   const problem = findProblem(stats, user)
-  if (problem !== null) throw refusal(path, problem)
+  if (problem === null) return
+  if (!stats.isDirectory()) throw refusal(path, problem)
+  const remedy = `chown -R ${process.getuid?.()} ${home} && chmod -R go-w ${home}`
+  throw refusal(path, problem, `if you restored this home and trust its content, run: ${remedy}`)
 }
 
 function findProblem(stats: Stats, user: AppUser | null): string | null {
@@ -75,9 +78,9 @@ async function openFolder(path: string): Promise<fs.FileHandle> {
   }
 }
 
-function refusal(path: string, problem: string): OtaError {
+function refusal(path: string, problem: string, hint?: string): OtaError {
   return new OtaError('NO_PERMISSION', `"${path}" ${problem}: refusing to use it`, {
-    hint: `inspect it and restore a folder with the right owner: ls -ld ${path}`,
+    hint: hint ?? `inspect it and restore a folder with the right owner: ls -ld ${path}`,
     facts: { path }
   })
 }

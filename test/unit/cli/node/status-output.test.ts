@@ -164,7 +164,7 @@ test('S103 a doubled slot is shown with a remedy', (t) => {
   t.is(row({ ...fresh, slot }, 'slot'), '3 of invite iiiiiiii')
   const doubled = row({ ...fresh, slot: { ...slot, state: 'doubled' } }, 'slot')
   t.ok(doubled?.includes('another node claims it too'), doubled)
-  t.ok(doubled?.includes('join with another --slot'))
+  t.ok(doubled?.includes('see ota-node doctor'))
   const revoked = { ...slot, state: 'refused', reason: 'slot 3 of the invite is revoked' } as const
   t.ok(row({ ...fresh, slot: revoked }, 'slot')?.endsWith('slot 3 of the invite is revoked'))
 })

@@ -1,0 +1,73 @@
+import { equal, fromText } from '../../base/bytes.ts'
+import { inBackground, type Closable } from '../../base/resource.ts'
+import { SECOND } from '../../base/units.ts'
+import { maxClockSkewMs } from '../../evidence/offer-results.ts'
+import { decodeMembership, type Membership } from '../../records/authority/membership.ts'
+import { checkInvite, claimSlot } from '../../trust/invites.ts'
+import { toZ32 } from '../../trust/z32.ts'
+import type { DaemonContext } from '../context.ts'
+import { keyPath } from './key-backup.ts'
+import { configuredInvite } from './open-identity.ts'
+
+const intervalMs = 10 * SECOND
+
+/**
+ * Replaces a certificate that does not count, as long as the invite file is there: one for a random
+ * slot that another node drew too, or one dated by a clock that was ahead. The daemon must then
+ * restart, which `onRenewed` requests.
+ */
+export function monitorMembership(
+  context: DaemonContext,
+  isClockConfirmed: () => Promise<boolean>,
+  onRenewed: () => void
+): Closable {
+  const { clock, identity, pool } = context
+  const check = async (): Promise<void> => {
+    if (identity.membership === null) return
+    cancel = schedule()
+    if (pool.seatOf(identity.pair.key) !== null || !(await isClockConfirmed())) return
+    if (await renew(context, decodeMembership(identity.membership))) onRenewed()
+  }
+  const schedule = () => clock.after(intervalMs, () => void check().catch(inBackground))
+  let cancel = schedule()
+  return { close: () => cancel() }
+}
+
+async function renew(context: DaemonContext, own: Membership): Promise<boolean> {
+  const { clock, disk, random, log, home, config, identity } = context
+  const { certificate } = own
+  const file = await configuredInvite(disk, home, config)
+  if (file === null || !equal(file.invite.invite, certificate.invite)) return false
+  const nowMs = clock.wallMs()
+  const isPostdated = certificate.issuedMs > Math.max(nowMs, file.invite.issuedMs) + maxClockSkewMs
+  const slot = isPostdated ? certificate.slot : replacementSlot(context, own)
+  if (slot === null) return false
+  checkInvite(file, { slot, nowMs })
+  // The earlier date keeps the node's right to report on releases published since.
+  const claim = { pair: identity.pair, slot, nowMs: Math.min(nowMs, certificate.issuedMs) }
+  const text = `${toZ32(claimSlot(file, random, claim))}\n`
+  await disk.writeDurable(keyPath(home, 'membership'), fromText(text))
+  const why = isPostdated
+    ? 'its certificate was dated in the future'
+    : `another node claims slot ${certificate.slot}`
+  log('membership-renewed', { slot, text: `the node now uses slot ${slot}: ${why}` })
+  return true
+}
+
+/** A random free slot if this node's is contested and was not assigned by the operator. */
+function replacementSlot(
+  { pool, random, config }: DaemonContext,
+  { invite, certificate }: Membership
+): number | null {
+  if (config.slot !== null || pool.doubledSlots() === 0) return null
+  const members = pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
+  const claims = members
+    .map(({ wire }) => decodeMembership(wire).certificate)
+    .filter((claim) => equal(claim.invite, invite.invite) && !equal(claim.node, certificate.node))
+  const taken = new Set(claims.map(({ slot }) => slot))
+  if (!taken.has(certificate.slot)) return null
+  const free = Array.from({ length: invite.slots }, (_, slot) => slot).filter(
+    (slot) => !taken.has(slot)
+  )
+  return free[Math.floor(random.next() * free.length)] ?? null
+}
