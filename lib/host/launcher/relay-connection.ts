@@ -3,6 +3,7 @@ import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import { ConnectionObserver } from './http/connection-observer.ts'
 import type { RequestMeter } from './http/request-meter.ts'
 import { proxyHeader } from './proxy-protocol.ts'
+import { sharedReads, writeNow } from './socket-io.ts'
 
 /** A process that receives relayed connections. */
 export interface RelayTarget {
@@ -133,7 +134,8 @@ export class RelayConnection {
       return
     }
     const { host, port, proxyProtocol } = address
-    const upstream = connect({ host, port, allowHalfOpen: true, noDelay: true })
+const onread = sharedReads((bytes) => this.#forwardApp(upstream, bytes))
+ const upstream: Socket = connect({ host, port, allowHalfOpen: true, noDelay: true, onread })
     this.#upstream = upstream
     let failed = false
     const fail = (): void => {
@@ -170,19 +172,6 @@ export class RelayConnection {
     const observer = new ConnectionObserver(target.meter)
     this.#observer = observer
     this.#lastMs = performance.now()
-    upstream.on('data', (bytes) => {
-      this.#bytesDown += bytes.byteLength
-      this.#lastMs = performance.now()
-      this.#requestOpen = false
-      if (!this.#client.write(bytes)) {
-        upstream.pause()
-        this.#client.once('drain', () => {
-          this.#lastMs = performance.now()
-          upstream.resume()
-        })
-      }
-      observer.fromApp(bytes, this.#lastMs)
-    })
     upstream.on('end', () => {
       observer.appEnded(performance.now())
       // A close before any byte can still be retried.
@@ -192,6 +181,20 @@ export class RelayConnection {
     if (!this.#isForwarding) this.#forwardClient()
     this.#client.resume()
   }
+
+#forwardApp(upstream: Socket, bytes: Buffer): void {
+this.#bytesDown += bytes.byteLength
+this.#lastMs = performance.now()
+this.#requestOpen = false
+if (!writeNow(this.#client, bytes)) {
+upstream.pause()
+this.#client.once('drain', () => {
+this.#lastMs = performance.now()
+upstream.resume()
+})
+}
+this.#observer?.fromApp(bytes, this.#lastMs)
+}
 
   /** Attached once; forwards to whichever upstream is current. */
   #forwardClient(): void {
@@ -208,7 +211,7 @@ export class RelayConnection {
         this.cut()
         return
       }
-      const isFull = upstream?.write(bytes) === false
+      const isFull = upstream !== null && !writeNow(upstream, bytes)
       this.#observer?.fromClient(bytes, this.#lastMs)
       if (!isFull) return
       this.#client.pause()

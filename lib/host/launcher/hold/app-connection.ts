@@ -1,6 +1,7 @@
 import { maxHeaderSize } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { MessageParser, type Head, type MessageHandler } from '../http/message-parser.ts'
+import { sharedReads } from '../socket-io.ts'
 
 /** The exchange that uses a connection to the app. */
 export interface AppListener {
@@ -16,8 +17,6 @@ export interface AppListener {
 }
 
 const parserOptions = { headBytesMax: maxHeaderSize, isLenient: false }
-/** Shared by all connections: each read is parsed or copied before the next. */
-const readBuffer = Buffer.allocUnsafe(65_536)
 
 /** A connection to the app that carries one request at a time. */
 export class AppConnection implements MessageHandler {
@@ -30,11 +29,7 @@ export class AppConnection implements MessageHandler {
 
   constructor(port: number) {
     this.#parser = new MessageParser('RESPONSE', this, parserOptions)
-    const callback = (length: number): boolean => {
-      this.#onData(readBuffer.subarray(0, length))
-      return true
-    }
-    const onread = { buffer: readBuffer, callback }
+const onread = sharedReads((bytes) => this.#onData(bytes))
     this.socket = connect({ host: '127.0.0.1', port, noDelay: true, onread })
     this.socket.on('connect', () => {
       this.isConnected = true

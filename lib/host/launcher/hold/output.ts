@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { writeNow } from '../socket-io.ts'
 import { encodeFields } from './headers.ts'
 
 /** Up to this size, copying a body into the text is cheaper than a vectored write. */
@@ -37,9 +38,9 @@ export class Output {
     if (this.#parts !== null) {
       socket.cork()
       for (const part of this.#parts) if (part.length > 0) socket.write(part, 'latin1')
-    }
-    if (this.#text !== '') socket.write(this.#text, 'latin1')
-    if (this.#parts !== null) socket.uncork()
+if (this.#text !== '') socket.write(this.#text, 'latin1')
+socket.uncork()
+} else if (this.#text !== '') writeNow(socket, this.#text)
     this.clear()
   }
 
