@@ -44,10 +44,11 @@ export function isPresent({ values, per }: Scraped): boolean {
 /** The reading of a metric; null if it is absent, was reset, or its denominator did not change. */
 export function readingOf(metric: ScrapedMetric, now: Scraped, before?: Scraped): number | null {
   if (!isPresent(now)) return null
-  if ('gauge' in metric) return [...now.values.values()].reduce((sum, value) => sum + value, 0)
+  if ('gauge' in metric)
+    return [...now.values.values()].reduce((sum, value) => sum + value * metric.scale, 0)
   if (before === undefined) return null
   const per = now.per === null ? (now.atMs - before.atMs) / 1_000 : increase(now.per, before.per)
-  const value = increase(now.values, before.values) / per
+  const value = (increase(now.values, before.values) / per) * metric.scale
   return Number.isFinite(value) ? value : null
 }
 

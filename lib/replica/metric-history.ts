@@ -47,12 +47,15 @@ export class MetricHistory {
   readonly #log: Log
   readonly #path: string
   #spans: Span[]
+  /** Spans that began before this time take no more readings. */
+  #openFromMs: number
 
   private constructor(disk: Disk, log: Log, file: { path: string; spans: Span[] }) {
     this.#disk = disk
     this.#log = log
     this.#path = file.path
     this.#spans = file.spans
+    this.#openFromMs = file.spans.at(-1)?.fromMs ?? 0
   }
 
   /** An unreadable file is logged and treated as empty. */
@@ -74,9 +77,7 @@ export class MetricHistory {
   add({ release, name, value }: Reading, nowMs: number): void {
     const scaled = Math.round(value * scale)
     if (!(scaled >= 0 && scaled <= maxReading)) return
-    const last = this.#spans.at(-1)
-    const isOpen = last?.release === release && nowMs < last.fromMs + HOUR
-    const span = isOpen ? last : this.#startSpan(Math.max(nowMs, last?.fromMs ?? 0), release)
+    const span = this.#openSpan(release, nowMs)
     const tally = span.tallies.get(name) ?? { sketch: new Sketch(), sum: 0 }
     tally.sketch.add(scaled)
     tally.sum += scaled
@@ -87,6 +88,7 @@ export class MetricHistory {
   async cut(atMs: number): Promise<void> {
     const last = this.#spans.at(-1)
     if (last === undefined) return
+    this.#openFromMs = atMs
     this.#startSpan(atMs, last.release)
     await this.save()
   }
@@ -123,6 +125,20 @@ export class MetricHistory {
       0
     )
     return { before, buckets }
+  }
+
+  /** Overlapping versions report in turn. A new span for each turn would evict the baseline. */
+  #openSpan(release: string, nowMs: number): Span {
+    const isOpen = (span: Span): boolean =>
+      span.release === release && span.fromMs >= this.#openFromMs && nowMs < span.fromMs + HOUR
+    const [last, previous] = [this.#spans.at(-1), this.#spans.at(-2)]
+    if (last === undefined) return this.#startSpan(nowMs, release)
+    if (isOpen(last)) return last
+    if (previous === undefined || !isOpen(previous))
+      return this.#startSpan(Math.max(nowMs, last.fromMs), release)
+    // The last span always belongs to the release that reported last.
+    this.#spans.splice(-2, 2, last, previous)
+    return previous
   }
 
   #startSpan(fromMs: number, release: string): Span {

@@ -116,7 +116,10 @@ async function checkCounts({ name, rig, rounds }: Subject): Promise<void> {
 
 /** The first round is the warm-up. */
 function median({ rounds }: Subject, key: keyof Round): number {
-  return quantile(rounds.slice(1).map((round) => round[key]), 0.5)
+  return quantile(
+    rounds.slice(1).map((round) => round[key]),
+    0.5
+  )
 }
 
 for (const program of ['wrk', 'nginx']) {

@@ -134,8 +134,8 @@ export class RelayConnection {
       return
     }
     const { host, port, proxyProtocol } = address
-const onread = sharedReads((bytes) => this.#forwardApp(upstream, bytes))
- const upstream: Socket = connect({ host, port, allowHalfOpen: true, noDelay: true, onread })
+    const onread = sharedReads((bytes) => this.#forwardApp(upstream, bytes))
+    const upstream: Socket = connect({ host, port, allowHalfOpen: true, noDelay: true, onread })
     this.#upstream = upstream
     let failed = false
     const fail = (): void => {
@@ -182,19 +182,19 @@ const onread = sharedReads((bytes) => this.#forwardApp(upstream, bytes))
     this.#client.resume()
   }
 
-#forwardApp(upstream: Socket, bytes: Buffer): void {
-this.#bytesDown += bytes.byteLength
-this.#lastMs = performance.now()
-this.#requestOpen = false
-if (!writeNow(this.#client, bytes)) {
-upstream.pause()
-this.#client.once('drain', () => {
-this.#lastMs = performance.now()
-upstream.resume()
-})
-}
-this.#observer?.fromApp(bytes, this.#lastMs)
-}
+  #forwardApp(upstream: Socket, bytes: Buffer): void {
+    this.#bytesDown += bytes.byteLength
+    this.#lastMs = performance.now()
+    this.#requestOpen = false
+    if (!writeNow(this.#client, bytes)) {
+      upstream.pause()
+      this.#client.once('drain', () => {
+        this.#lastMs = performance.now()
+        upstream.resume()
+      })
+    }
+    this.#observer?.fromApp(bytes, this.#lastMs)
+  }
 
   /** Attached once; forwards to whichever upstream is current. */
   #forwardClient(): void {

@@ -25,7 +25,10 @@ export function writeNow(socket: Socket, data: Buffer | string): boolean {
   return socket.write(Buffer.from(data.subarray(written)))
 }
 
-function tryWrite(socket: Socket & { _handle?: { fd?: number } | null }, data: Buffer | string): number {
+function tryWrite(
+  socket: Socket & { _handle?: { fd?: number } | null },
+  data: Buffer | string
+): number {
   if (!socket.writable || socket.connecting || socket.writableLength > 0) return 0
   const fd = socket['_handle']?.fd ?? -1
   if (fd < 0) return 0

@@ -9,7 +9,7 @@ export const metricsKey = 'x-upswell-metrics'
 
 export function readMetrics(field: Field, entries: readonly Listen[]): MetricsEndpoint {
   const get = field.object('http', 'interval', 'read')
-  const [, listen = '', path = ''] = /^([^:]*):(\/[!-~]*)$/.exec(get('http').text(512)) ?? []
+  const [, listen = '', path = ''] = /^([^:]*):(\/(?!\/)[!-~]*)$/.exec(get('http').text(512)) ?? []
   if (path === '') get('http').fail('expected LISTEN:/path, in ASCII without spaces')
   if (!entries.some(({ name }) => name === listen)) get('http').fail(`no listen entry "${listen}"`)
   const read = get('read')
@@ -24,19 +24,21 @@ function readMetric(name: string, field: Field): ScrapedMetric {
   if (!/^[A-Za-z0-9][\w.-]{0,63}$/.test(name)) {
     field.fail('a metric name has 1 to 64 letters, digits, ".", "_" or "-"')
   }
-  const get = field.object('gauge', 'counter', 'per', 'histogram')
+  const get = field.object('gauge', 'counter', 'per', 'histogram', 'scale')
   const [kind, second] = (['gauge', 'counter', 'histogram'] as const).filter((key) =>
     get(key).or(false, () => true)
   )
   if (kind === undefined || second !== undefined) {
     return field.fail('expected exactly one of gauge, counter, histogram')
   }
+  const scale = get('scale').or(1, (value) => value.number(1e-9, 1e9))
   const selector = readSelector(get(kind))
-  if (kind === 'counter') return { name, counter: selector, per: get('per').or(null, readSelector) }
+  if (kind === 'counter')
+    return { name, scale, counter: selector, per: get('per').or(null, readSelector) }
   get('per').or(null, (value) => value.fail('is only valid for a counter'))
-  if (kind === 'gauge') return { name, gauge: selector }
+  if (kind === 'gauge') return { name, scale, gauge: selector }
   const part = (suffix: string): Selector => ({ ...selector, name: selector.name + suffix })
-  return { name, counter: part('_sum'), per: part('_count') }
+  return { name, scale, counter: part('_sum'), per: part('_count') }
 }
 
 function readSelector(field: Field): Selector {

@@ -46,9 +46,10 @@ export interface Selector {
 }
 
 /** A gauge, or the increase of a counter per second or per increase of another counter. */
-export type ScrapedMetric =
-  | { readonly name: string; readonly gauge: Selector }
-  | { readonly name: string; readonly counter: Selector; readonly per: Selector | null }
+export type ScrapedMetric = { readonly name: string; readonly scale: number } & (
+  | { readonly gauge: Selector }
+  | { readonly counter: Selector; readonly per: Selector | null }
+)
 
 /** The app's Prometheus endpoint and the metrics to read from it. */
 export interface MetricsEndpoint {

@@ -14,7 +14,9 @@ import { listen, RawClient, until } from '../../support/host/proxies.ts'
 
 const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
 /** Matches paths anywhere in its input, so that it also accepts a PROXY protocol header. */
-const app = (name: string): string => String.raw`require('net').createServer((c) => c.on('error', () => {}).on('data', (d) => {
+const app = (
+  name: string
+): string => String.raw`require('net').createServer((c) => c.on('error', () => {}).on('data', (d) => {
   if (/GET .drop/.test(d)) c.destroy()
   else if (/GET .cut/.test(d)) c.end('HTTP/1.1 200 X\r\nContent-Length: 9\r\n\r\n')
   else if (/GET .fail/.test(d)) c.end('HTTP/1.0 500 X\r\n\r\n')
@@ -37,7 +39,8 @@ async function setUp(t: TestContext, overrides: OtaOverrides) {
   }
   await rig.serve('a', one)
   const port = await rig.port()
-  const ask = async (path: string, from?: string) => (await new RawClient(t, port, `GET ${path} HTTP/1.0\r\n\r\n`, from).all()).at(-1)
+  const ask = async (path: string, from?: string) =>
+    (await new RawClient(t, port, `GET ${path} HTTP/1.0\r\n\r\n`, from).all()).at(-1)
   const when = async (index: number, holds: (measured: AppMeasurement) => boolean) => {
     for (; ; await later(20)) {
       const measured = (await traffic.read()).apps[index]!
@@ -61,7 +64,8 @@ for (const proxy of ['bytes', 'hold']) {
     t.absent(await traffic.split(half), 'needs two versions')
 
     await rig.overlap('b', two)
-    const many = async (from = (_: number) => '127.0.0.1') => await Promise.all(Array.from({ length: 40 }, async (_, i) => await ask('/', from(i))))
+    const many = async (from = (_: number) => '127.0.0.1') =>
+      await Promise.all(Array.from({ length: 40 }, async (_, i) => await ask('/', from(i))))
     t.ok(await traffic.split(half))
     const toNew = (await many()).filter((version) => version === '2').length
     t.ok(toNew > 0 && toNew < 40)
@@ -97,8 +101,14 @@ test('metrics are scraped and requests counted with the PROXY protocol', async (
   t.is(logs.filter((line) => line.includes('no series for typo')).length, 1)
 
   const { requests: _, ...oldView } = await rig.view()
-  const old = { view: () => Promise.resolve(oldView), request: async () => await rig.client.request('unknown') }
-  const behindOld = new AppMeasurements(realClock(), realDisk(), () => undefined, { home: rig.home, launcher: () => old })
+  const old = {
+    view: () => Promise.resolve(oldView),
+    request: async () => await rig.client.request('unknown')
+  }
+  const behindOld = new AppMeasurements(realClock(), realDisk(), () => undefined, {
+    home: rig.home,
+    launcher: () => old
+  })
   t.is((await behindOld.read()).apps[0]!.unmeasured, 'old-launcher')
   t.absent(await behindOld.split({ slot: 'a', share: 1, sticky: false }))
 })

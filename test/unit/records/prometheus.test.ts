@@ -13,13 +13,30 @@ function declare(metric: object, http = 'web:/metrics') {
 /** The reading from two pages ten seconds apart. */
 function read(declared: object, before: string, now = before): number | null {
   const metric = declare(declared)
-  return readingOf(metric, scrape(now.split('\n'), metric, 10_000), scrape(before.split('\n'), metric, 0))
+  return readingOf(
+    metric,
+    scrape(now.split('\n'), metric, 10_000),
+    scrape(before.split('\n'), metric, 0)
+  )
 }
 
 test('a gauge sums the matching series', (t) => {
-  const page = ['# TYPE q gauge', 'q{code="500",path="a} \\"b\\", c"} 1 1700000000', ' q { code = "503", }\t2e1\r', 'q{code="200"} 300 # {trace="x"} 1', 'q_max 9', 'q{code="501"} NaN', 'q{code="502"} +Inf', 'q{code="504"}', 'q{code="505" 7'].join('\n')
+  const page = [
+    '# TYPE q gauge',
+    'q{code="500",path="a} \\"b\\", c"} 1 1700000000',
+    ' q { code = "503", }\t2e1\r',
+    'q{code="200"} 300 # {trace="x"} 1',
+    'q_max 9',
+    'q{code="501"} NaN',
+    'q{code="502"} +Inf',
+    'q{code="504"}',
+    'q{code="505" 7'
+  ].join('\n')
   const selectors = ['q', 'q{code="5*"}', 'q{code!="200",path=""}', 'absent']
-  t.alike(selectors.map((gauge) => read({ gauge }, page)), [321, 21, 20, null])
+  t.alike(
+    selectors.map((gauge) => read({ gauge }, page)),
+    [321, 21, 20, null]
+  )
 })
 
 test('counters give rates and ratios, and nothing after a reset', (t) => {
@@ -39,5 +56,6 @@ test('mistakes in the declaration are named', (t) => {
   t.exception(() => declare({ gauge: 'a' }, 'http://a.test/metrics'), /LISTEN:\/path/)
   t.exception(() => declare({ gauge: 'a', counter: 'b' }), /exactly one/)
   t.exception(() => declare({ gauge: 'a', per: 'b' }), /only valid for a counter/)
-  for (const gauge of ['rate(a[5m])', 'a{b=~"c"}', 'a{b="c"', '']) t.exception(() => declare({ gauge }), /read.m.gauge: expected NAME/)
+  for (const gauge of ['rate(a[5m])', 'a{b=~"c"}', 'a{b="c"', ''])
+    t.exception(() => declare({ gauge }), /read.m.gauge: expected NAME/)
 })

@@ -50,6 +50,16 @@ test('doubled latency after an upgrade is measured across a restart', async (t) 
   t.ok(Math.abs((speedBucket ?? 0) + 35) <= 2, `more speed is better: ${speedBucket}`)
 })
 
+test('the baseline survives two versions that report in turn', async (t) => {
+  const { readings } = await openHistory()
+  report(readings, 'old', { fromMs: 0, value: 10 })
+  await readings.cut(HOUR)
+  for (let i = 0; i < 400; i++)
+    readings.add({ release: i % 2 === 0 ? 'old' : 'new', name: 'p95', value: 22 }, HOUR + i)
+  const bucket = readings.measure([p95], { running: 'new', sinceMs: HOUR })?.buckets[0]
+  t.ok(Math.abs((bucket ?? 0) - 35) <= 2, `p95 ${bucket}`)
+})
+
 test('a control is compared with itself, and unreported metrics are unknown', async (t) => {
   const { readings } = await openHistory()
   report(readings, 'old', { fromMs: 0, value: 10 })

@@ -29,7 +29,7 @@ export class AppConnection implements MessageHandler {
 
   constructor(port: number) {
     this.#parser = new MessageParser('RESPONSE', this, parserOptions)
-const onread = sharedReads((bytes) => this.#onData(bytes))
+    const onread = sharedReads((bytes) => this.#onData(bytes))
     this.socket = connect({ host: '127.0.0.1', port, noDelay: true, onread })
     this.socket.on('connect', () => {
       this.isConnected = true

@@ -38,9 +38,9 @@ export class Output {
     if (this.#parts !== null) {
       socket.cork()
       for (const part of this.#parts) if (part.length > 0) socket.write(part, 'latin1')
-if (this.#text !== '') socket.write(this.#text, 'latin1')
-socket.uncork()
-} else if (this.#text !== '') writeNow(socket, this.#text)
+      if (this.#text !== '') socket.write(this.#text, 'latin1')
+      socket.uncork()
+    } else if (this.#text !== '') writeNow(socket, this.#text)
     this.clear()
   }
 

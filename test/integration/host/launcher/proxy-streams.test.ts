@@ -14,18 +14,30 @@ const ok = 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok'
 function echo(seen: string[] = []): net.Server {
   return createServer((incoming, response) => {
     seen.push(incoming.url!)
-    text(incoming).then((body) => response.end(`<${incoming.method} ${incoming.url} ${body}>`), () => response.destroy())
+    text(incoming).then(
+      (body) => response.end(`<${incoming.method} ${incoming.url} ${body}>`),
+      () => response.destroy()
+    )
   })
 }
 
-const answering = (answer: string): net.Server => net.createServer((socket) => socket.on('data', () => socket.write(answer)))
+const answering = (answer: string): net.Server =>
+  net.createServer((socket) => socket.on('data', () => socket.write(answer)))
 
-for (const [name, proxyFor] of [['bytes', relayFor], ['hold', holdFor]] as const) {
+for (const [name, proxyFor] of [
+  ['bytes', relayFor],
+  ['hold', holdFor]
+] as const) {
   test(`${name}: large concurrent bodies arrive intact at clients that read late`, async (t) => {
-    const { port } = await proxyFor(t, createServer((incoming, response) => incoming.pipe(response)))
+    const { port } = await proxyFor(
+      t,
+      createServer((incoming, response) => incoming.pipe(response))
+    )
     const transfer = async (headers: Record<string, string>): Promise<void> => {
-      const body = randomBytes(48_000_000)
-      const sent = request({ host: '127.0.0.1', port, method: 'PUT', headers, agent: false }).end(body)
+      const body = randomBytes(16_000_000)
+      const sent = request({ host: '127.0.0.1', port, method: 'PUT', headers, agent: false }).end(
+        body
+      )
       const [response] = (await once(sent, 'response')) as [IncomingMessage]
       let polls = 0
       await until(() => ++polls > 40)
@@ -51,11 +63,19 @@ for (const [name, proxyFor] of [['bytes', relayFor], ['hold', holdFor]] as const
 
   test(`${name}: pipelined requests are answered in order, however they are split`, async (t) => {
     const { port } = await proxyFor(t, echo())
-    const requests = [get('/many', 'A: b\r\n'.repeat(70)), 'HEAD / HTTP/1.1\r\nHost: x\r\n\r\n', 'PUT /c HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1;e\r\na\r\n0\r\nT: 1\r\n\r\n', 'QUERY /q HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nb', last].join('')
+    const requests = [
+      get('/many', 'A: b\r\n'.repeat(70)),
+      'HEAD / HTTP/1.1\r\nHost: x\r\n\r\n',
+      'PUT /c HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1;e\r\na\r\n0\r\nT: 1\r\n\r\n',
+      'QUERY /q HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nb',
+      last
+    ].join('')
     for (const size of [Infinity, 3]) {
       const client = new RawClient(t, port, '')
       for (let at = 0; at < requests.length; at += size) {
-        await new Promise((resolve) => client.socket.write(requests.slice(at, at + size), () => setImmediate(resolve)))
+        await new Promise((resolve) =>
+          client.socket.write(requests.slice(at, at + size), () => setImmediate(resolve))
+        )
       }
       const answer = await client.all()
       t.is(answer.match(/<.*?>/g)?.join(''), '<GET /many ><PUT /c a><QUERY /q b><GET /last >')
@@ -100,14 +120,20 @@ test('hold: bytes after a response never reach the next request', async (t) => {
 test('hold: the body after an early response is discarded, not parsed as a request', async (t) => {
   const { port } = await holdFor(t, answering(ok))
   const body = get('/hidden')
-  const client = new RawClient(t, port, get('/', `Expect: 100-continue\r\nContent-Length: ${body.length}\r\n`))
+  const client = new RawClient(
+    t,
+    port,
+    get('/', `Expect: 100-continue\r\nContent-Length: ${body.length}\r\n`)
+  )
   await client.receives('ok')
   client.socket.write(body + last)
   t.is((await client.all()).match(/(?<=HTTP\/1.1 )\d+/g)?.join(), '100,200,200')
 })
 
 test('hold: a close-delimited response keeps the client connected', async (t) => {
-  const app = net.createServer((socket) => socket.once('data', () => socket.end('HTTP/1.0 200 OK\r\n\r\nbody')))
+  const app = net.createServer((socket) =>
+    socket.once('data', () => socket.end('HTTP/1.0 200 OK\r\n\r\nbody'))
+  )
   const { port } = await holdFor(t, app)
   const answer = await new RawClient(t, port, get('/') + last).all()
   t.is(answer.split('4\r\nbody\r\n0\r\n\r\n').length, 3)

@@ -5,7 +5,15 @@ import { RequestMeter } from '../../../../lib/host/launcher/http/request-meter.t
 import { latencyBoundMs, latencyBucket } from '../../../../lib/records/measurement.ts'
 
 /** `>` starts bytes of the client and `<` bytes of the app. A number advances the time. */
-type Step = `>${string}` | `<${string}` | number | 'appEnded' | 'appFailed' | 'clientEnded' | 'clientClosed' | 'stop'
+type Step =
+  | `>${string}`
+  | `<${string}`
+  | number
+  | 'appEnded'
+  | 'appFailed'
+  | 'clientEnded'
+  | 'clientClosed'
+  | 'stop'
 
 const get = '>GET / HTTP/1.1\r\nHost: x\r\n\r\n'
 const post = '>POST / HTTP/1.1\r\nContent-Length: 4\r\n\r\n'
@@ -14,9 +22,14 @@ const connect = '>CONNECT a.test:443 HTTP/1.1\r\n\r\n'
 const head = '>HEAD / HTTP/1.1\r\n\r\n'
 const chunked = '<HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n'
 const switched = '<HTTP/1.1 101 X\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n'
-const reply = (status: number, body = 'ok', lines = ''): Step => `<HTTP/1.1 ${status} X\r\n${lines}Content-Length: 2\r\n\r\n${body}`
+const reply = (status: number, body = 'ok', lines = ''): Step =>
+  `<HTTP/1.1 ${status} X\r\n${lines}Content-Length: 2\r\n\r\n${body}`
 
-function observe(steps: readonly Step[], size = Infinity, meter = new RequestMeter()): RequestMeter {
+function observe(
+  steps: readonly Step[],
+  size = Infinity,
+  meter = new RequestMeter()
+): RequestMeter {
   const observer = new ConnectionObserver(meter)
   let nowMs = 0
   for (const step of steps) {
@@ -43,7 +56,13 @@ const cases: readonly (readonly [string, string, ...Step[]])[] = [
   ['chunks', '2 0 0 0', get, chunked, '<c\r\nHTTP/1.1 500\r\n0\r\nA: b\r\n\r\n', get, reply(200)],
   ['close-delimited', '1 0 0 0', get, '<HTTP/1.0 200 OK\r\n\r\nbody', 'appEnded'],
   ['close-delimited, reset', '1 0 1 0', get, '<HTTP/1.0 200 OK\r\n\r\nbody', 'appFailed'],
-  ['bare line feeds', '1 1 0 0', '>GET / HTTP/1.0\n\n', '<HTTP/1.0 500 X\nA: b\n\n', 'appEnded'],
+  [
+    'bare line feeds',
+    '1 1 0 0',
+    '>GET / HTTP/1.0\nA: b\n\n',
+    '<HTTP/1.0 500 X\nA: b\n\n',
+    'appEnded'
+  ],
   ['upgrade', '1 0 0 0', upgrade, switched, get, reply(500), 'appFailed'],
   ['early tunnel bytes', '1 0 0 0', `${upgrade}\x81\x00`, switched, 'appFailed'],
   ['declined upgrade', '2 1 0 0', `${upgrade}${get.slice(1)}`, reply(200), reply(500)],
@@ -62,7 +81,12 @@ const cases: readonly (readonly [string, string, ...Step[]])[] = [
   ['drain', '0 0 0 0', get, 'stop', 'appFailed'],
   ['invalid request', '0 0 0 0', '>\x00\x01', reply(400), 'appEnded'],
   ['endless head', '0 0 0 0', get, `<HTTP/1.1 200 OK\r\nA: ${'a'.repeat(70_000)}`, 'appEnded'],
-  ['endless pipeline', '128 0 0 0', ...Array<Step>(200).fill(get), ...Array<Step>(200).fill(reply(200))]
+  [
+    'endless pipeline',
+    '128 0 0 0',
+    ...Array<Step>(200).fill(get),
+    ...Array<Step>(200).fill(reply(200))
+  ]
 ]
 
 test('counts do not depend on how the bytes are fragmented', (t) => {
@@ -80,7 +104,10 @@ test('latency leaves out uploads, bodies and earlier requests, but includes hang
   t.is(observe([get, get, 20, reply(200), 20, reply(200)]).counts.latency[latencyBucket(20)], 2)
   t.is(observe([get, 20, 'clientClosed']).counts.latencySumMs, 0)
   t.is(observe([get, 5_000, 'clientClosed']).counts.latencySumMs, 5_000)
-  t.alike([0, 1, 1.9, 1e9].map((ms) => latencyBoundMs(latencyBucket(ms))), [0.125, 1, 2, Infinity])
+  t.alike(
+    [0, 1, 1.9, 1e9].map((ms) => latencyBoundMs(latencyBucket(ms))),
+    [0.125, 1, 2, Infinity]
+  )
 })
 
 test('other protocols are not measured, unless the app also speaks HTTP', (t) => {

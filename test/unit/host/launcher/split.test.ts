@@ -5,7 +5,9 @@ import { pickSide } from '../../../../lib/host/launcher/split.ts'
 const clients = Array.from({ length: 10_000 }, (_, i) => `127.0.${i >> 8}.${i & 255}`)
 
 function chosen(share: number, stickySeed: string | null, from = clients): string[] {
-  return from.filter((client) => pickSide({ chosen: true, other: false, share, stickySeed }, client))
+  return from.filter((client) =>
+    pickSide({ chosen: true, other: false, share, stickySeed }, client)
+  )
 }
 
 test('a split sends the given share to the chosen side', (t) => {
@@ -22,5 +24,6 @@ test('sticky clients stay when the share grows, and are drawn again for each see
 })
 
 test('the launcher rejects an invalid share', (t) => {
-  for (const share of [-1, 2, '0.5', null]) t.exception(() => parseSplit({ slot: 'a', share }), /invalid share/)
+  for (const share of [-1, 2, '0.5', null])
+    t.exception(() => parseSplit({ slot: 'a', share }), /invalid share/)
 })
