@@ -3,7 +3,8 @@ import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { measuredMetrics, formatFamilies } from '../../../lib/cli/node/views/metrics.ts'
+import { formatPrometheus } from '../../../lib/base/prometheus.ts'
+import { measuredMetrics } from '../../../lib/cli/node/views/metrics.ts'
 import { AppMeasurements } from '../../../lib/deploy/measure/app-measurements.ts'
 import { fetchMetrics } from '../../../lib/deploy/measure/fetch-metrics.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
@@ -58,7 +59,7 @@ for (const proxy of ['bytes', 'hold']) {
     const first = await when(0, ({ http }) => http!.requests >= 4)
     t.alike([first.http!.requests, first.http!.serverErrors, first.http!.resets], [4, 1, 2])
     t.ok(first.cpuMs! > 0 && first.memoryBytes! > 10_000_000)
-    const text = formatFamilies(measuredMetrics(await traffic.read()))
+    const text = formatPrometheus(measuredMetrics(await traffic.read()))
     t.ok(text.includes(`upswell_app_resets_total{release="${one}",slot="a"} 2\n`))
     t.ok(text.includes(`latency_seconds_bucket{release="${one}",slot="a",le="+Inf"} 3\n`))
     t.absent(await traffic.split(half), 'needs two versions')

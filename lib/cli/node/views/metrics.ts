@@ -17,8 +17,7 @@ import {
 
 /** Formats a status as Prometheus text (0.0.4). Metric names and labels are a stable API. */
 export function formatMetrics(status: NodeStatus): string {
-  const metrics = [...collectMetrics(status), ...measuredMetrics(status.measurements)]
-  return formatPrometheus(metrics)
+  return formatPrometheus([...collectMetrics(status), ...measuredMetrics(status.measurements)])
 }
 
 function collectMetrics(status: NodeStatus): readonly Metric[] {
@@ -81,7 +80,7 @@ function collectMetrics(status: NodeStatus): readonly Metric[] {
   ]
 }
 
-function measuredMetrics(measurements: Measurements | undefined): readonly Metric[] {
+export function measuredMetrics(measurements: Measurements | undefined): readonly Metric[] {
   if (measurements === undefined) return []
   const { apps, split } = measurements
   const each = (read: (app: AppMeasurement) => Metric['values'] | null): Metric['values'] =>
