@@ -67,9 +67,9 @@ export class Routes {
   #proxied(key: 'a' | 'b'): ActiveSlot | null {
     const slot = this.slots[key]
     const view = slot.view()
-if (view?.status !== 'up') return null
-// Only an app with a control stream waits for takeover or stops serving when released.
-const isServing = view.level < 2 || (view.live && view.word?.state !== 'released')
+    if (view?.status !== 'up') return null
+    // Only an app with a control stream waits for takeover or stops serving when released.
+    const isServing = view.level < 2 || (view.live && view.word?.state !== 'released')
     const isProxied = slot.serving === 'relay' || slot.serving === 'hold'
     return isServing && isProxied ? this.#running(key) : null
   }
