@@ -34,12 +34,7 @@ export async function readPlan(
     const policy = compilePlan(preset ?? presetFor(nodes), { nodes })
     return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
   }
-  const bytes = await publisher.disk.read(arg, userFileBytesMax)
-  if (bytes === null) {
-    throw new OtaError('USAGE', `--plan: "${arg}" is neither a preset nor a file`, {
-      hint: `presets are ${presets.join(', ')}`
-    })
-  }
+  const bytes = await readPlanFile(publisher, arg)
   const nowMs = publisher.clock.wallMs()
   const file = readPolicyFile(
     planValues(bytes, arg),
@@ -53,6 +48,24 @@ export async function readPlan(
   throw new OtaError('POLICY_INVALID', `policy windows: unknown time zone "${unknown}"`, {
     hint: 'use a name like "Europe/Berlin", or UTC'
   })
+}
+
+/** Reads only the fields of a plan that are needed before the fleet has been counted. */
+export async function readPlanHead(publisher: PublisherContext, arg: string | null): Promise<Pick<PolicyFile, 'channel' | 'kind'>> {
+  if (arg === null || presets.some((name) => name === arg)) return { channel: null, kind: null }
+  const fields = Object.entries(planValues(await readPlanFile(publisher, arg), arg) ?? {})
+  const head = fields.filter(([name]) => name === 'channel' || name === 'kind')
+  return readPolicyFile(Object.fromEntries(head), { nodes: 1 })
+}
+
+async function readPlanFile(publisher: PublisherContext, arg: string): Promise<Bytes> {
+  const bytes = await publisher.disk.read(arg, userFileBytesMax)
+  if (bytes === null) {
+    throw new OtaError('USAGE', `--plan: "${arg}" is neither a preset nor a file`, {
+      hint: `presets are ${presets.join(', ')}`
+    })
+  }
+  return bytes
 }
 
 /** Returns a release resolver, or undefined if the home has no network. */

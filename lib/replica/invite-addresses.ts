@@ -13,3 +13,14 @@ export function inviteDefaults({ peers, bootstrap }: InviteAddresses): InviteDef
     bootstrap !== null && all.length > 0 && all.every((text) => /^(?:127\.|localhost:)/.test(text))
   return { peers, bootstrap, host: isLocal ? '127.0.0.1' : null }
 }
+
+/** Returns null for invalid text too: a member no longer depends on its invite. */
+export function addressesInInvite(text: string): InviteAddresses | null {
+  const bytes = tryDecodeZ32(text)
+  try {
+    return bytes === null ? null : (decodeInviteFile(bytes).addresses ?? null)
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
+}

@@ -79,7 +79,7 @@ export async function openComponents(
   const store = own(createSubscriptionStore(io, options))
   await store.ready()
   const replica = { authority, pool, identity, running: () => memory.value.running }
-  const wire = own(createSubscriptionNetwork(io, options, replica))
+  const wire = own(createSubscriptionNetwork(io, withInviteAddresses(options), replica))
   const { pair } = identity
   const ownEvidence = await OwnEvidenceLog.open(disk, `${folder}/said`, {
     network: authority.trustState.network,
@@ -153,6 +153,16 @@ function createSubscriptionNetwork(
     running: () => describeRunningRelease(authority.trustState, running()),
     ...(swarm === undefined ? {} : { swarm })
   })
+}
+
+/** Adds the invite's peers, and its DHT unless the app has chosen one. */
+function withInviteAddresses(options: SubscribeOptions): SubscribeOptions {
+  const addresses = addressesInInvite(options.invite ?? '')
+  if (addresses === null) return options
+  const { peers, bootstrap, host } = inviteDefaults(addresses)
+  const merged = { ...options, peers: [...new Set([...(options.peers ?? []), ...peers])] }
+  if (bootstrap === null || options.bootstrap !== undefined) return merged
+  return { ...(host !== null && options.peers === undefined && { host }), ...merged, bootstrap }
 }
 
 /** An empty list disables the DHT, leaving only the configured peers. */

@@ -1,5 +1,5 @@
 import type { FlagTable } from '../shared/flags.ts'
-import { networkFlags } from './flags.ts'
+import { networkFlags, signerFlags } from './flags.ts'
 
 /** Flags of commands that write a draft, or the pack it is made from. */
 const output: FlagTable = { output: { type: 'text', short: 'o' } }
@@ -30,6 +30,25 @@ export const proposeFlags: FlagTable = {
   ...networkFlags,
   ...output
 }
+
+const publishFlags: FlagTable = {
+  ...proposeFlags,
+  ...signerFlags,
+  key: { type: 'text' },
+  wait: { type: 'switch' },
+  seeds: { type: 'text' },
+  alone: { type: 'switch' },
+  again: { type: 'switch' }
+}
+export const releaseFlags: FlagTable = {
+  ...packFlags,
+  ...publishFlags,
+  pack: { type: 'list' },
+  'allow-secret': { type: 'list' },
+  'allow-secrets': { type: 'switch' }
+}
+/** Flags of `promote` and `rollback`. */
+export const republishFlags: FlagTable = { ...publishFlags, to: { type: 'text' }, force: { type: 'switch' } }
 
 /** Flags shared by the commands that draft a trust. */
 const draftFlags: FlagTable = {

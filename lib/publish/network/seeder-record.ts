@@ -54,6 +54,6 @@ export async function refuseRunningSeeder(publisher: PublisherContext): Promise<
   const record = await readSeederRecord(publisher)
   if (record === null) return
   throw new OtaError('LOCKED', `this home is already seeding at ${record.address}`, {
-    hint: 'stop the running "ota-publish seed" or "release" first'
+    hint: 'this is "ota-publish release" or "ota-publish seed": stop it first'
   })
 }

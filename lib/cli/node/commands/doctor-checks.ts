@@ -34,7 +34,7 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
     )
   )
   if (loaded === null) return configFindings
-  const { config } = loaded
+  const config = await withInviteSettings(home, loaded, { save: false })
   const configOk = finding('config', 'ok', 'the configuration is valid')
   if ((await disk.stat(home)) === null) {
     const text = `there is no home at ${home}`

@@ -21,6 +21,14 @@ async function loadConfig(context: CommandContext): Promise<LoadedConfig> {
   return await readConfig({ file, named, env, flags: flagsToLayer(context) })
 }
 
+/** Also applies the addresses in the node's invite. */
+async function loadOnlineConfig(context: CommandContext): Promise<LoadedConfig> {
+  const loaded = await loadConfig(context)
+  const { withInviteSettings } = await import('../../../daemon/invite-settings.ts')
+  const config = await withInviteSettings(resolveHome(context), loaded, { save: true })
+  return { ...loaded, config }
+}
+
 function flagsToLayer({ flags }: CommandContext): ConfigLayer {
   const bootstrap = flags.text('bootstrap')
   const isKeyword = bootstrap === 'public' || bootstrap === 'none'
@@ -114,7 +122,7 @@ function daemonArgs(context: CommandContext, home: string): readonly string[] {
 
 /** `ota-node daemon`. */
 export async function daemon(context: CommandContext): Promise<CommandResult> {
-  const { config, origins } = await loadConfig(context)
+  const { config, origins } = await loadOnlineConfig(context)
   // Before loading, which otherwise spends CPU time on optimising the module loader.
   const { compileLess } = await import('../../../host/system/v8-flags.ts')
   compileLess()
@@ -131,7 +139,7 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
 
 /** `ota-node seed`. */
 export async function seed(context: CommandContext): Promise<CommandResult> {
-  const { config } = await loadConfig(context)
+  const { config } = await loadOnlineConfig(context)
   const { runSeeder } = await import('../../../daemon/run-seeder.ts')
   const { signal, out } = context
   const log = await createLog(context)

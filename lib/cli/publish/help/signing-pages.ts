@@ -5,6 +5,12 @@ export const network = `
   --host ADDRESS --port N    listen address; with a fixed port the peer key is stable
   --invite FILE              claim a slot in a members-only network; needed only once`
 
+export const addresses = `
+  --peers HOST:PORT#KEY,...  peers that nodes always connect to
+  --bootstrap HOST:PORT,...  DHT nodes to use instead of the public DHT, or "none"
+  --host ADDRESS --port N    where this home seeds; nodes connect to it
+  --advertise HOST           the name or address that nodes use, if it is not --host`
+
 export const secret = `
   --passphrase-fd N          read the passphrase from a descriptor: --passphrase-fd 3 3<FILE`
 
@@ -61,7 +67,7 @@ Example:
     $ ota-publish keys import signer-a.key
 `,
   init: `Usage: ota-publish init --name NAME --card CARD... (--enroller CARD... | --open) [-o REQ]
-       ota-publish init --name NAME --solo [--open] [--key LABEL]
+       ota-publish init --name NAME --solo [--slots N | --open] [--key LABEL]
 
 Creates a network: writes a request for trust 1, which every listed key must sign.
   --card CARD                a signer, in roles root, release and brake; repeatable
@@ -75,8 +81,10 @@ Creates a network: writes a request for trust 1, which every listed key must sig
   --expires D                default 365d
   --allow-split              allow thresholds that two disjoint groups of signers can meet
   --solo                     use one key (created if needed) in every role, then sign and commit
+  --slots N                  with --solo, also write NAME.invite for up to N nodes
   --memory SIZE              key derivation memory for --solo; see "keys new"
   -o, --output REQ           default t1.req${secret} (--solo)
+These settings are saved in the home, as defaults for later commands and for invites:${addresses}
 
 Example:
     $ ota-publish init --name demo --card a.card --card b.card --card c.card --enroller a.card

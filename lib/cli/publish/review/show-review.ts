@@ -48,11 +48,12 @@ interface RenderedReview {
  */
 export async function showReview(
   context: CommandContext,
-  input: ReviewInput
+  input: ReviewInput,
+  ownBuilds?: readonly OwnBuild[]
 ): Promise<ReviewResult> {
   const { out } = context
   const { draft, trust } = input
-  const builds = await readBuilds(context)
+  const builds = ownBuilds ?? (await readBuilds(context))
   if (builds.length > 0 && draft.body.tag !== 'release') {
     throw new OtaError('USAGE', `--build applies only to a release, not to ${draftName(draft)}`)
   }

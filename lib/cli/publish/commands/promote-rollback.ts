@@ -1,0 +1,84 @@
+/** `promote` and `rollback`: new releases with the files of published ones. */
+import { defaultPolicy } from '../../../rollout/plan/defaults.ts'
+
+export async function promote(context: CommandContext): Promise<CommandResult> {
+  const { flags, args } = context
+  const publisher = createReleaseContext(context)
+  const given = await readChannelSettings(context, publisher)
+  if (flags.has('to') && flags.has('channel')) throw new OtaError('USAGE', '--to and --channel are mutually exclusive')
+  const channel = checkChannel(flags.text('to') ?? given.channel)
+  return await publishRelease(context, publisher, async (session) => {
+    const source = selectPromotion(session.authority.trustState, args[0] ?? '', channel)
+    const { artifacts, label, notes } = source.body
+    context.out.note(`promoting ${releaseName(source)} from ${source.body.channel} to ${channel}`)
+    refuseObjection(context, session, source)
+    return await draftCandidate(context, session, {
+      artifacts,
+      settings: { ...given, channel, label: given.label ?? label, notes: given.notes || notes },
+      async prepare() {
+        const content = await publishedContent(context, session, source)
+        const before = await replacedOtaJson(context, session, channel, content)
+        return { ...content, kind: given.kind ?? inferKind(before, content) }
+      }
+    })
+  })
+}
+
+export async function rollback(context: CommandContext): Promise<CommandResult> {
+  const { flags, args, out } = context
+  const publisher = createReleaseContext(context)
+  const given = await readChannelSettings(context, publisher)
+  if (flags.has('to') && args.length > 0) throw new OtaError('USAGE', 'name only the release to return to')
+  const { channel } = given
+  return await publishRelease(context, publisher, async (session) => {
+    const { current, target } = selectRollback(historyOf(session), channel, flags.text('to') ?? args[0] ?? null)
+    if (target === current) {
+      out.note(`${channel} is already rolled back; to go further, pass --to RELEASE`)
+      return asPending(draftFromStatement(current.statement))
+    }
+    out.note(`rolling ${channel} back from ${releaseName(current)} to ${releaseName(target)}`)
+    refuseObjection(context, session, target)
+    const wasFast = current.body.policy.gate.settleMs < defaultPolicy.gate.settleMs
+    return await draftCandidate(context, session, {
+      artifacts: target.body.artifacts,
+      settings: {
+        ...given,
+        kind: given.kind ?? 'code',
+        plan: given.plan ?? (wasFast ? 'fast' : 'urgent'),
+        label: given.label ?? target.body.label,
+        notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
+        fixes: toZ32(current.id)
+      },
+      async prepare() {
+        const content = await publishedContent(context, session, target)
+        const before = await replacedOtaJson(context, session, channel, content)
+        if (before !== null && !flags.has('force')) refuseNewerState(before, content, current)
+        return content
+      }
+    })
+  })
+}
+
+function historyOf({ authority, peer }: PeerSession): ReleaseHistory {
+  return {
+    trustState: authority.trustState,
+    isHalted: ({ id }) => peer.pool.verdicts(toHex(id)).tag === 'halted'
+  }
+}
+
+function refuseObjection({ flags }: CommandContext, session: PeerSession, release: KnownRelease): void {
+  const objection = findObjection(historyOf(session), release)
+  if (objection === null || flags.has('force')) return
+  throw new OtaError('HALTED', `release ${releaseName(release)} ${objection}`, {
+    hint: 'choose another release, or pass --force'
+  })
+}
+
+/** Nodes would refuse old code that cannot take over their migrated state. */
+function refuseNewerState({ state }: OtaJson, { packs }: ReleaseContent, current: KnownRelease): void {
+  const [problem] = packs.flatMap(({ otaJson }) => stateIncompatibilities({ schema: state.schema, rules: state }, otaJson.state))
+  if (problem === undefined) return
+  throw new OtaError('ROLLBACK_REFUSED', `the earlier release cannot take over the app's state: ${problem}`, {
+    hint: `to undo the migration too, run: ota-publish abort ${toShortZ32(current.id)}`
+  })
+}

@@ -1,0 +1,97 @@
+import { basename, dirname, join, relative, resolve } from 'node:path'
+
+/**
+ * Shows the review and returns the draft with its quorum, using as few local keys as possible. If
+ * others must sign, writes the request and throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE`.
+ */
+export async function collectSignatures(
+  context: CommandContext,
+  publisher: PublisherContext,
+  pending: PendingRelease
+): Promise<Draft> {
+  const loaded = await loadTrusts(publisher, pending.draft)
+  if (loaded.trustState !== null) refuseTakenNumber(loaded.trustState, pending.draft)
+  const entries = [...pending.draft.statement.entries, ...(await answersBesideRequest(context, publisher, pending))]
+  const count = (): Tally => tally(pending.draft, entries, loaded)
+  const signed = (): Draft => withEntries(pending.draft, count().entries)
+  const isNeeded = ({ key }: KeyInfo): boolean => neededSigners(count()).some((member) => equal(member.key, key))
+  const keys = (await localKeys(context, loaded)).filter(isNeeded)
+  const { sentence } = await showReview(context, { ...loaded, draft: signed() }, [])
+  if (context.dryRun) return signed()
+  if (keys.length > 0 || neededSigners(count()).length === 0) {
+    const question = `${keys.length > 0 ? 'sign and publish' : 'publish'} ${sentence}?`
+    if (!(await context.confirm(question))) throw new OtaError('USAGE', 'nothing was published')
+  }
+  const passphrases = new Passphrases(context)
+  try {
+    for (const info of keys) {
+      context.signal.throwIfAborted()
+      if (!isNeeded(info)) continue
+      entries.push(await signWithKey(loaded, info, (draws) => openKey(context, publisher, info, { passphrases, draws })))
+      await savePending(publisher, { ...pending, draft: signed() })
+    }
+  } finally {
+    passphrases.wipe()
+  }
+  if (neededSigners(count()).length === 0) return signed()
+  throw await requestSignatures(context, publisher, { ...pending, draft: signed() }, count())
+}
+
+/** The members whose signature would bring the draft closer to being complete. */
+function neededSigners(count: Tally): readonly Member[] {
+  const open = count.quorums.filter(({ have, need }) => have < need)
+  return [...count.drawers, ...open.flatMap(({ missing }) => missing)]
+}
+
+async function localKeys({ flags }: CommandContext, { publisher, draft, trust }: LoadedDraft): Promise<readonly KeyInfo[]> {
+  const label = flags.text('key')
+  return label === null ? await listKeys(publisher) : await selectSigningKeys(publisher, draft, { trust, label })
+}
+
+/** Reads the files that `sign` names after the request, such as `stable-2.ben.sig`. */
+async function answersBesideRequest(
+  { out }: CommandContext,
+  publisher: PublisherContext,
+  { draft, request }: PendingRelease
+): Promise<readonly Entry[]> {
+  if (request === null) return []
+  const entries: Entry[] = []
+  for (const name of await publisher.disk.list(dirname(request))) {
+    if (!name.startsWith(`${basename(request, '.req')}.`) || !name.endsWith('.sig')) continue
+    try {
+      entries.push(...(await readAnswers(publisher, [join(dirname(request), name)], draft, [])).own)
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      out.warn(`ignored: ${error.message}`)
+    }
+  }
+  return entries
+}
+
+/** Writes the request, prints the next steps and returns the error to exit with. */
+async function requestSignatures(
+  context: CommandContext,
+  publisher: PublisherContext,
+  pending: PendingRelease,
+  count: Tally
+): Promise<OtaError> {
+  const { draft, request } = pending
+  const { channel, seq } = releaseOf(draft)
+  const path = context.flags.text('output') ?? (request === null ? `${channel}-${seq}.req` : relative('.', request))
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  await savePending(publisher, { ...pending, request: resolve(path) })
+  const missing = [...new Set(neededSigners(count).map(({ label }) => escapeText(label)))]
+  const { have, need } = tallyData(draft, count)
+  const isShort = have < need
+  const who = missing.join(isShort && need - have < missing.length ? ' or ' : ' and ')
+  const home = formatHomeFlags(context.terminal.argv)
+  context.out.result('request', { ...tallyData(draft, count), request: path, missing }, [
+    `wrote ${path}: send it to ${who}`,
+    `  they run:      ota-publish sign ${basename(path)}`,
+    `  you then run:  ota-publish release ${path} SIG... ${home.trim()}`.trimEnd()
+  ])
+  const state = isShort ? `has ${have} of ${need} signatures` : `lacks the draw value of ${who}`
+  return new OtaError(isShort ? 'THRESHOLD_NOT_MET' : 'DRAW_INCOMPLETE', `${draftName(draft)} ${state} and is not published yet`, {
+    facts: { have, need, request: path, release: toZ32(draft.id) }
+  })
+}

@@ -1,0 +1,96 @@
+/** Seeds a published release and reports its rollout. */
+
+const POLL_MS = SECOND / 2
+/** Time for the failed nodes' reasons to arrive after the verdict. */
+const REASONS_MS = 2 * SECOND
+const FAILURES_SHOWN = 10
+
+/**
+ * Runs until it is stopped or `--timeout` passes. It also ends with the rollout if `--wait` is set
+ * or another command is seeding, and after enough copies with `--seeds`.
+ */
+export async function followRelease(
+  context: CommandContext,
+  session: PeerSession,
+  draft: Draft,
+  data: Readonly<Record<string, OutputValue>>
+): Promise<CommandResult> {
+  const { flags, out, signal } = context
+  const { publisher, authority, peer } = session
+  const { clock } = publisher
+  if (flags.has('seeds')) {
+    const request = { draft, wait: readSeedCount(context, 1) }
+    const { whole } = await session.withStore('online', () => waitForCopies(context, publisher, peer, request))
+    out.note(`${pluralize(whole, 'peer')} with a full copy`)
+    return { data: { ...data, copies: whole } }
+  }
+  const address = peer.wire?.address() ?? null
+  if (!session.isSeeder) out.note('another command of this home is seeding it')
+  else out.result('seed', { address }, `seeding${address === null ? '' : ` at ${address}`}; Ctrl-C stops seeding, not the rollout`)
+  const release = requireRelease(authority.trustState, draft.id)
+  const progress = new ReleaseProgress(context, session, release)
+  const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
+  let result: RolloutResult | null = null
+  while (!signal.aborted && clock.steadyMs() < endMs) {
+    result = progress.update()
+    if (result !== null && (flags.has('wait') || !session.isSeeder)) break
+    await sleep(clock, POLL_MS, signal)
+  }
+  if (result === 'halted') {
+    peer.wire?.status.poll()
+    await sleep(clock, REASONS_MS, signal)
+    progress.update()
+  }
+  const final = { data: { ...data, result } }
+  if (result === 'completed' || !flags.has('wait')) return final
+  const name = `release ${releaseName(release)}`
+  if (result === null) {
+    return { ...final, code: 'TIMEOUT', message: `${name} is published, but its rollout has not ended` }
+  }
+  if (result === 'failed') return { ...final, code: 'HEALTH_FAILED', message: `${name} failed to install` }
+  return { ...final, code: 'HALTED', message: `${name} was ${result}` }
+}
+
+/** Prints the channel's state when it changes, and each node's failure once. */
+class ReleaseProgress {
+  readonly #context: CommandContext
+  readonly #release: KnownRelease
+  readonly #observer: RolloutObserver
+  readonly #failed = new Set<string>()
+  #shown = ''
+
+  constructor(context: CommandContext, { publisher, authority, peer }: PeerSession, release: KnownRelease) {
+    this.#context = context
+    this.#release = release
+    this.#observer = new RolloutObserver(publisher, authority, peer)
+  }
+
+  update(): RolloutResult | null {
+    const { out } = this.#context
+    const release = this.#release
+    const status = this.#observer.poll().find(({ channel }) => channel === release.body.channel)
+    if (status === undefined) return 'replaced'
+    if (status.state === 'unknown') out.progress('waiting for nodes', '')
+    else this.#print(status)
+    return rolloutResult(release, status, this.#observer.outcomeOf(release))
+  }
+
+  #print(status: ChannelStatus): void {
+    const { out } = this.#context
+    // The first line holds counters that change with every report.
+    const lines = rolloutLines(this.#context, status).slice(1)
+    if (compareOrder(status.release.body, this.#release.body) < 0) {
+      lines.push(`  ${releaseName(this.#release)} starts when that rollout has ended.`)
+    }
+    if (lines.join() !== this.#shown) out.result('rollout', rolloutData(status), lines)
+    this.#shown = lines.join()
+    const id = toZ32(this.#release.id)
+    for (const { key, name, state, target, detail, reason } of status.nodeRows) {
+      if (state !== 'failed' || target !== id || this.#failed.has(key)) continue
+      const { size } = this.#failed.add(key)
+      const text = size > FAILURES_SHOWN ? null : `  failed on ${escapeText(name)}: ${escapeText(reason === null ? detail : describeReason(reason))}`
+      out.result('node-failed', { key, name, detail, code: reason?.code ?? null }, text)
+      if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
+    }
+  }
+}

@@ -1,0 +1,140 @@
+/** The steps that `release`, `promote` and `rollback` share. */
+
+
+/** What a command wants to publish. */
+export interface Candidate {
+  readonly artifacts: readonly Artifact[]
+  readonly settings: ChannelSettings
+  /** Does the slow work. It is skipped if an earlier run has left a draft. */
+  readonly prepare: () => Promise<ReleaseContent & Partial<ReleaseSettings>>
+}
+
+export type ChannelSettings = ReleaseSettings & { readonly channel: string }
+
+/** Reads the plan file only once: it may be a pipe, or change while the command runs. */
+export function createReleaseContext(context: CommandContext): PublisherContext {
+  const publisher = createPublisherContext(context)
+  const { disk } = publisher
+  let plan: Promise<Bytes | null> | null = null
+  const read: Disk['read'] = (path, bytesMax) =>
+    path === context.flags.text('plan') ? (plan ??= disk.read(path, bytesMax)) : disk.read(path, bytesMax)
+  return { ...publisher, disk: { ...disk, read } }
+}
+
+/** Reads the flags and the plan, so that a mistake is reported before any work is done. */
+export async function readChannelSettings(context: CommandContext, publisher: PublisherContext): Promise<ChannelSettings> {
+  const ends = ['wait', 'seeds', 'alone'].filter((name) => context.flags.has(name))
+  if (ends.length > 1) throw new OtaError('USAGE', `--${ends.join(' and --')} are mutually exclusive`)
+  readSeedCount(context, 1)
+  await requireAuthority(publisher)
+  const settings = await readReleaseSettings(context, publisher)
+  const plan = await readPlanHead(publisher, settings.plan)
+  const channel = checkChannel(settings.channel ?? plan.channel ?? 'stable')
+  return { ...settings, channel, kind: settings.kind ?? plan.kind }
+}
+
+export function checkChannel(name: string): string {
+  if (/^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) return name
+  throw new OtaError('USAGE', `"${escapeText(name)}" is not a valid channel`, {
+    hint: 'use up to 32 lower-case letters, digits, dots and dashes'
+  })
+}
+
+/** Syncs, takes the draft from `select`, has it signed, commits it and follows its rollout. */
+export async function publishRelease(
+  context: CommandContext,
+  publisher: PublisherContext,
+  select: (session: PeerSession) => Promise<PendingRelease>
+): Promise<CommandResult> {
+  const { out, flags } = context
+  const authority = await requireAuthority(publisher)
+  const network = flags.has('alone') ? null : await readNetworkOptions(context, publisher)
+  return await withSession(context, { publisher, authority, network }, async (session) => {
+    await startSeeding(context, session)
+    await syncFleet(context, session)
+    const pending = await select(session)
+    const { id } = pending.draft
+    const body = releaseOf(pending.draft)
+    const { channel, seq, label } = body
+    const isNew = !authority.trustState.releases.some((known) => equal(known.id, id))
+    const draft = isNew ? await collectSignatures(context, publisher, pending) : pending.draft
+    const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
+    if (context.dryRun) return { data: { ...data, dryRun: true } }
+    // A draft that is both admitted and pending was interrupted before it reached the feeds.
+    if (isNew || (await findPending(publisher, id)) !== null) await commitSigned(context, session, draft)
+    const name = releaseName({ id, body })
+    out.result('release', data, isNew ? `published ${name} on ${channel}` : `${name} is already published on ${channel}`)
+    if (network !== null) return await followRelease(context, session, draft, data)
+    out.note('nodes receive it once "ota-publish seed" is running')
+    return { data }
+  })
+}
+
+/** Returns the channel's newest release if it has these files, an earlier run's draft, or a new one. */
+export async function draftCandidate(
+  context: CommandContext,
+  { publisher, authority }: PeerSession,
+  { artifacts, settings, prepare }: Candidate
+): Promise<PendingRelease> {
+  const { out, flags } = context
+  const [newest] = admittedReleases(authority.trustState, settings.channel)
+  if (newest !== undefined && treesKey(newest.body.artifacts) === treesKey(artifacts) && !flags.has('again')) {
+    out.note('the files are unchanged; --again publishes them as a new release')
+    return asPending(draftFromStatement(newest.statement))
+  }
+  const fingerprint = await fingerprintOf(publisher, artifacts, settings)
+  const earlier = await findReusable(publisher, authority.trustState, fingerprint)
+  if (earlier !== null && !flags.has('again')) {
+    out.note(`continuing ${draftName(earlier.draft)}`)
+    return earlier
+  }
+  for (const { platform } of newest?.body.artifacts ?? []) {
+    if (artifacts.some((artifact) => [platform, 'any'].includes(artifact.platform))) continue
+    out.warn(`unlike the previous release, this one has no build for ${platform}`)
+  }
+  const request = { ...settings, ...(await prepare()) }
+  await reloadStatements(publisher, authority)
+  const { draft } = await draftRelease(context, publisher, authority.trustState, request)
+  const pending = { draft, fingerprint, request: null }
+  if (!context.dryRun) await savePending(publisher, pending)
+  return pending
+}
+
+export function asPending(draft: Draft): PendingRelease {
+  return { draft, fingerprint: '', request: null }
+}
+
+/** The `ota.json` of the release that `content` replaces, or null if it is unknown. */
+export async function replacedOtaJson(
+  context: CommandContext,
+  session: PeerSession,
+  channel: string,
+  { packs: [first] }: ReleaseContent
+): Promise<OtaJson | null> {
+  const [newest = null] = admittedReleases(session.authority.trustState, channel)
+  const artifact = first === undefined ? null : matchingArtifact(newest, first.file.artifact)
+  return artifact === null ? null : await publishedOtaJson(context, session, artifact)
+}
+
+export function inferKind(before: OtaJson | null, { packs }: ReleaseContent): 'code' | 'stateful' {
+  const migrates = before !== null && packs.some(({ otaJson }) => otaJson.state.schema !== before.state.schema)
+  return migrates ? 'stateful' : 'code'
+}
+
+async function commitSigned(context: CommandContext, session: PeerSession, draft: Draft): Promise<void> {
+  const { publisher } = session
+  const { entries } = draft.statement
+  const commit: Commit = {
+    draft,
+    entries,
+    requestName: 'REQ',
+    wait: 'alone',
+    carryover: { dropped: [], answers: [] },
+    isSynced: session.network !== null
+  }
+  const count = tally(draft, entries, await loadTrusts(publisher, draft))
+  const verified = await verifyCommit(context, publisher, commit, count)
+  context.signal.throwIfAborted()
+  await session.withStore('offline', () => commitWithPeer(context, publisher, session, verified))
+  await removePending(publisher, draft)
+}

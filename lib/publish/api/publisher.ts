@@ -1,0 +1,187 @@
+/** Implements `upswell/publish` with the operations that `ota-publish` runs. */
+import { resolve } from 'node:path'
+import type { CommitOptions, FileText, NetworkOptions, PackedTree, PackOptions, ProposeOptions, Publication, Publisher, PublisherOptions, ReleaseRequest, RequestSignature, Seeder, SignOptions } from './types.ts'
+
+interface Home {
+  readonly operation: Operation
+  readonly publisher: PublisherContext
+  readonly network: NetworkOptions | false
+}
+
+/** Opens nothing until a method is called. */
+export function createPublisher(options: PublisherOptions = {}): Publisher {
+  const { onEvent = noop, network = {}, signal = new AbortController().signal } = options
+  const out: Operation['out'] = {
+    progress: (activity, status) => onEvent({ tag: 'progress', text: `${activity} ${status}`.trim() }),
+    note: (text) => onEvent({ tag: 'note', text }),
+    warn: (text) => onEvent({ tag: 'warning', text }),
+    detail: noop,
+    id: (bytes) => toShortZ32(bytes)
+  }
+  const home: Home = {
+    operation: { signal, out, timeoutMs: null, dryRun: false },
+    publisher: openContext(options.home ?? null, process.env),
+    network
+  }
+  return {
+    pack: (path, settings = {}) => keepAlive(signal, () => pack(home, path, settings)),
+    propose: (packs, settings = {}) => keepAlive(signal, () => propose(home, [packs].flat(), settings)),
+    sign: (request, settings) => keepAlive(signal, () => sign(home, request, settings)),
+    commit: (request, signatures, settings = {}) => keepAlive(signal, () => commit(home, request, signatures, settings)),
+    seed: () => keepAlive(signal, () => seed(home))
+  }
+}
+
+async function pack(home: Home, path: string, options: PackOptions): Promise<PackedTree> {
+  const { operation, publisher } = home
+  const { platform = null, exclude = [], allowSecrets = false, patchFrom = [], compression = 'fast' } = options
+  const folder = await unpackInput(publisher.disk, resolve(path), publisher.paths.laid)
+  const scanned = await scanFolder(operation, publisher, { folder, platform, exclude })
+  if (allowSecrets !== true) refuseSecrets(scanned, allowSecrets || [], 'in allowSecrets')
+  const settings = { enabled: patchFrom !== false, from: patchFrom || [], memoryBytes: null, compression }
+  const { file, patches } =
+    settings.enabled && (await readJoin(publisher)) !== null
+      ? await withSession(operation, await sessionOptions(home), (session) =>
+          finishPack(operation, publisher, scanned, { ...settings, findTrees: baseTreeFinder(operation, session) })
+        )
+      : await finishPack(operation, publisher, scanned, settings)
+  const { artifact } = file
+  return {
+    text: toText(encodePackFile(file)),
+    treeDigest: toZ32(artifact.treeDigest),
+    platform: artifact.platform,
+    files: artifact.entries,
+    bytes: artifact.bytes,
+    patches: patches.updates.flatMap(({ release, patchBytes }) =>
+      release === null || patchBytes === null ? [] : [{ from: toZ32(release.id), bytes: patchBytes }]
+    )
+  }
+}
+
+async function propose(home: Home, packs: readonly FileText[], options: ProposeOptions): Promise<ReleaseRequest> {
+  const { operation, publisher } = home
+  const { channel = null, plan = null, nodes = null, label = null, notes = '' } = options
+  const { supersedes = null, fixes = null, floor = null, draw: drawers = [] } = options
+  if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
+  const kind = options.kind ?? (await readPlanHead(publisher, plan)).kind ?? 'code'
+  const files = packs.map((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
+  const content = { packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))), source: null }
+  const { trustState } = await withSession(operation, await sessionOptions(home), async (session) => {
+    await session.connect(null)
+    await syncFleet(operation, session)
+    return session.authority
+  })
+  const settings = { channel, kind, plan, nodes, label, notes, supersedes, fixes, floor, drawers }
+  const { draft, release } = await draftRelease(operation, publisher, trustState, { ...settings, ...content, seq: null })
+  const text = toText(toLine(encodeDraftRequest(draft)))
+  return { text, id: toZ32(draft.id), channel: release.channel, seq: release.seq, label: release.label }
+}
+
+async function sign({ publisher }: Home, request: FileText, options: SignOptions = {}): Promise<RequestSignature> {
+  const { key: label = null, passphrase, signWith } = options
+  const loaded = await loadTrusts(publisher, draftFromStatement(decodeRequest(decodeFile(request, 'request'))))
+  const [info, ...others] = await selectSigningKeys(publisher, loaded.draft, { trust: loaded.trust, label })
+  if (info === undefined || others.length > 0) {
+    throw new OtaError('USAGE', 'several local keys are eligible', { hint: 'select one with the key option' })
+  }
+  const secret = passphrase === undefined ? null : typeof passphrase === 'string' ? fromText(passphrase) : copy(passphrase)
+  try {
+    const entry = await signWithKey(loaded, info, async () => {
+      if (signWith !== undefined) return await openExternalKey(publisher, info.label, { sign: signWith, passphrase: secret })
+      if (secret !== null) return await unlockKey(publisher, info.label, secret)
+      throw new OtaError('USAGE', 'sign needs the passphrase or signWith option')
+    })
+    return { text: toText(toLine(encodeAnswer({ statement: loaded.draft.id, entry }))), key: info.label }
+  } finally {
+    secret?.fill(0)
+  }
+}
+
+async function commit(
+  home: Home,
+  request: FileText,
+  signatures: readonly FileText[],
+  { seeds = 0, timeoutMs }: CommitOptions
+): Promise<Publication> {
+  const { publisher } = home
+  const operation = { ...home.operation, timeoutMs: timeoutMs ?? null }
+  parseCount(String(seeds), 'seeds', { min: 0, max: 64 })
+  if (seeds > 0 && home.network === false) throw new OtaError('USAGE', 'seeds needs a network')
+  const draft = draftFromStatement(decodeRequest(decodeFile(request, 'request')))
+  const answers = [signatures].flat().map((file) => decodeAnswer(decodeFile(file, 'answer')))
+  if (answers.some(({ statement }) => !equal(statement, draft.id))) {
+    throw new OtaError('BAD_SIGNATURE', `a signature is not for ${draftName(draft)}`)
+  }
+  const entries = [...draft.statement.entries, ...answers.map(({ entry }) => entry)]
+  const verified = await verifyCommit(
+    operation,
+    publisher,
+    { draft, entries, requestName: 'REQ', wait: seeds || 'alone', carryover: { dropped: [], answers: [] } },
+    tally(draft, entries, await loadTrusts(publisher, draft))
+  )
+  // A running seeder has kept the home in sync, and announces the statement.
+  const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
+  const { copies } = await publishCommit(operation, publisher, verified, isSeeded ? null : await networkOf(home))
+  return { id: toZ32(draft.id), copies: copies.whole }
+}
+
+async function seed(home: Home): Promise<Seeder> {
+  const { operation, publisher } = home
+  if (home.network === false) throw new OtaError('USAGE', 'seed needs a network')
+  await refuseRunningSeeder(publisher)
+  const session = new PeerSession(operation, await sessionOptions(home))
+  const timer = setInterval(noop, HOUR)
+  let closing: Promise<void> | null = null
+  const close = async (): Promise<void> => {
+    operation.signal.removeEventListener('abort', onAbort)
+    await (closing ??= session.close().finally(() => clearInterval(timer)))
+  }
+  const onAbort = (): void => void close().catch((error: unknown) => operation.out.warn(errorMessage(error)))
+  try {
+    await session.peer.ready()
+    await startSeeding(operation, session)
+    operation.signal.throwIfAborted()
+  } catch (error) {
+    await close()
+    throw error
+  }
+  operation.signal.addEventListener('abort', onAbort)
+  const { peer } = session
+  return { address: peer.wire?.address() ?? '', peers: () => peer.wire?.peers().length ?? 0, close }
+}
+
+async function sessionOptions(home: Home): Promise<SessionOptions> {
+  const { publisher } = home
+  return { publisher, authority: await requireAuthority(publisher), network: await networkOf(home) }
+}
+
+async function networkOf({ publisher, network }: Home): Promise<PublisherNetworkOptions | null> {
+  if (network === false) return null
+  const bootstrap = network.bootstrap?.length === 0 ? 'none' : network.bootstrap?.join(',')
+  const seeder = await readSeederRecord(publisher)
+  const settings = await resolveSettings(publisher, { ...network, bootstrap }, null, seeder)
+  return await toNetworkOptions(publisher, settings, null)
+}
+
+function decodeFile(file: FileText, kind: 'request' | 'answer'): Bytes {
+  const name = kind === 'answer' ? 'the signature' : 'the request'
+  const bytes = fromLine(bytesOf(file, name), name)
+  checkFileKind(bytes, kind, name)
+  return bytes
+}
+
+function bytesOf(file: FileText | undefined, name: string): Bytes {
+  if (typeof file?.text === 'string') return fromText(file.text)
+  throw new OtaError('USAGE', `${name} must be an object with the file's content as "text"`)
+}
+
+/** The clock's timers do not keep a process alive while an operation only waits. */
+async function keepAlive<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  signal.throwIfAborted()
+  const timer = setInterval(noop, HOUR)
+  try {
+    return await work()
+  } finally {
+    clearInterval(timer)
+  }
+}

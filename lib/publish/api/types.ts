@@ -1,0 +1,124 @@
+/** The types of `upswell/publish`. Ids are z-base-32 text. */
+
+export interface PublisherOptions {
+  /** A home prepared with `ota-publish init` or `join`. Default: that of `ota-publish`. */
+  readonly home?: string
+  /** Overrides the home's network settings. False stays offline. */
+  readonly network?: NetworkOptions | false
+  readonly onEvent?: (event: PublishEvent) => void
+  /** Cancels running operations and stops seeding. */
+  readonly signal?: AbortSignal
+}
+
+export interface NetworkOptions {
+  /** `HOST:PORT#KEY` of peers that are always dialled. */
+  readonly peers?: readonly string[]
+  /** `HOST:PORT` of DHT nodes to replace the public ones. Empty: use only `peers`. */
+  readonly bootstrap?: readonly string[]
+  readonly host?: string
+  readonly port?: number
+}
+
+export interface PublishEvent {
+  readonly tag: 'progress' | 'note' | 'warning'
+  readonly text: string
+}
+
+export interface PackOptions {
+  /** Such as `linux-x64`. Default: this machine's. */
+  readonly platform?: string
+  /** Patterns in addition to `.otaignore`. */
+  readonly exclude?: readonly string[]
+  /** Paths that may be published although they look like secrets, or true for all. */
+  readonly allowSecrets?: boolean | readonly string[]
+  /** The releases to patch from, or false for none. Default: the last three of each channel. */
+  readonly patchFrom?: readonly string[] | false
+  /** Default: `fast`. */
+  readonly compression?: 'fast' | 'best'
+}
+
+/** The content of a pack, request or signature file, as `ota-publish` reads and writes it. */
+export interface FileText {
+  readonly text: string
+}
+
+export interface PackedTree extends FileText {
+  readonly treeDigest: string
+  readonly platform: string
+  readonly files: number
+  readonly bytes: number
+  /** The download size of each patch, by the id of the release it starts from. */
+  readonly patches: readonly { readonly from: string; readonly bytes: number }[]
+}
+
+/** See `ota-publish help propose`. Releases are named by label or id. */
+export interface ProposeOptions {
+  /** Default: `stable`. */
+  readonly channel?: string
+  /** Default: `code`. */
+  readonly kind?: 'params' | 'code' | 'stateful'
+  /** A preset such as `fast`, or the path of a plan file. */
+  readonly plan?: string
+  readonly nodes?: number
+  readonly label?: string
+  readonly notes?: string
+  readonly supersedes?: string
+  readonly fixes?: string
+  readonly floor?: string
+  readonly draw?: readonly string[]
+}
+
+export interface ReleaseRequest extends FileText {
+  readonly id: string
+  readonly channel: string
+  readonly seq: number
+  readonly label: string
+}
+
+export interface SignOptions {
+  /** A key's label. Required if the home has several eligible keys. */
+  readonly key?: string
+  readonly passphrase?: string | Uint8Array
+  /** Returns a raw Ed25519 signature, for a key created with `keys new --sign-with`. */
+  readonly signWith?: (message: Uint8Array) => Promise<Uint8Array>
+}
+
+export interface RequestSignature extends FileText {
+  /** The label of the key. */
+  readonly key: string
+}
+
+export interface CommitOptions {
+  /** Waits until this many peers have a full copy. Default: 0. */
+  readonly seeds?: number
+  /** Limits that wait. Default: ten minutes. */
+  readonly timeoutMs?: number
+}
+
+export interface Publication {
+  readonly id: string
+  /** Peers with a full copy; counted only with `seeds`. */
+  readonly copies: number
+}
+
+export interface Seeder {
+  /** `HOST:PORT#KEY`. */
+  readonly address: string
+  /** The number of connected peers. */
+  peers(): number
+  close(): Promise<void>
+}
+
+/** Methods reject with `OtaError`. They may be used while the home is seeding. */
+export interface Publisher {
+  /** Packs a folder, archive or executable, which must not change until it is committed. */
+  pack(path: string, options?: PackOptions): Promise<PackedTree>
+  /** Drafts a release from one pack per platform. */
+  propose(packs: FileText | readonly FileText[], options?: ProposeOptions): Promise<ReleaseRequest>
+  /** Signs offline and without a review. Pass only requests that you made or have checked. */
+  sign(request: FileText, options: SignOptions): Promise<RequestSignature>
+  /** Publishes a request. Rejects with `THRESHOLD_NOT_MET` unless it has its quorum. */
+  commit(request: FileText, signatures: readonly FileText[], options?: CommitOptions): Promise<Publication>
+  /** Serves the home's releases, and keeps the process alive, until it is closed. */
+  seed(): Promise<Seeder>
+}

@@ -1,0 +1,119 @@
+/** Recovers the files of published releases from the home's store or from peers. */
+
+/** Longer than the interval at which nodes redial a static peer. */
+const CONNECT_MS = 15 * SECOND
+/** Time for connected peers to say which cores they have. */
+const ANSWER_MS = 4 * SECOND
+
+/** Like `findBaseTrees`, but uses the session's store and downloads the trees it lacks. */
+export function baseTreeFinder(operation: Operation, session: PeerSession): typeof findBaseTrees {
+  return async (publisher, bases, options) => {
+    if (bases.length === 0) return { trees: [], missing: [] }
+    const cores = bases.map(({ artifact }) => artifact.tree)
+    return await withCores(operation, session, cores, async (store) =>
+      await findBaseTrees(publisher, bases, { ...options, store })
+    )
+  }
+}
+
+/**
+ * Returns the content of a published release, ready for a new draft. Patches that are no longer
+ * available are made again. Throws `INCOMPLETE` if neither this home nor a peer has the files.
+ */
+export async function publishedContent(
+  operation: Operation,
+  session: PeerSession,
+  release: KnownRelease
+): Promise<ReleaseContent> {
+  const { publisher } = session
+  const { artifacts, source } = release.body
+  const cores = [...artifacts.map(({ tree }) => tree), ...(source === null ? [] : [source.core])]
+  return await withWorkFolder(publisher, async (work) => {
+    const withoutPatches = new Set<Artifact>()
+    await withCores(operation, session, cores, async (store) => {
+      if ((await missingCores(store, cores)).length > 0) {
+        throw new OtaError('INCOMPLETE', `neither this home nor a peer has the files of ${releaseName(release)}`, {
+          hint: 'name a machine that has them with --peers, or build them again and run: ota-publish release DIR'
+        })
+      }
+      for (const [index, artifact] of artifacts.entries()) {
+        await store.fetchTree({ ...artifact, patch: null }, { into: `${work}/${index}`, signal: operation.signal })
+        if (artifact.patch !== null && !(await store.hasWhole(artifact.patch))) withoutPatches.add(artifact)
+      }
+    })
+    const packs: ReleaseContent['packs'][number][] = []
+    for (const [index, artifact] of artifacts.entries()) {
+      const folder = `${work}/${index}`
+      const packed = await packFolder(publisher, folder, artifact.platform)
+      const enabled = withoutPatches.has(artifact) && equal(packed.pack.core.key, artifact.tree.key)
+      const findTrees = baseTreeFinder(operation, session)
+      const { patches } = await finishPack(
+        operation,
+        publisher,
+        { ...packed, exclude: [], excluded: [], secrets: [] },
+        { enabled, from: [], memoryBytes: null, compression: 'fast', findTrees }
+      )
+      const patch = withoutPatches.has(artifact) ? patches.core : artifact.patch
+      packs.push({ file: { folder, artifact: { ...artifact, patch } }, otaJson: packed.otaJson })
+    }
+    return { packs, source }
+  })
+}
+
+/** Returns the `ota.json` of a published tree, or null if its files are unavailable. */
+export async function publishedOtaJson(operation: Operation, session: PeerSession, artifact: Artifact): Promise<OtaJson | null> {
+  const { publisher } = session
+  const cached = await cachedOtaJson(publisher, artifact.treeDigest)
+  if (cached !== null) return cached
+  return await withCores(operation, session, [artifact.tree], async (store) => {
+    if (!(await store.hasWhole(artifact.tree))) return null
+    return await withWorkFolder(publisher, async (work) => {
+      const folder = `${work}/tree`
+      await store.fetchTree({ ...artifact, patch: null }, { into: folder, signal: operation.signal })
+      // The review compares the new release with this one.
+      await cachePack(publisher, { artifact, folder }, { manifest: await scanTree(publisher.disk, folder) })
+      return await readOtaJson(publisher, folder)
+    })
+  })
+}
+
+/** Runs `work` with the store, after downloading those of `cores` that peers can supply. */
+async function withCores<T>(
+  operation: Operation,
+  session: PeerSession,
+  cores: readonly CoreRef[],
+  work: (store: ReleaseStore) => Promise<T>
+): Promise<T> {
+  const { peer } = session
+  const local = await session.withStore('offline', async () =>
+    (await missingCores(peer.store, cores)).length > 0 ? null : { result: await work(peer.store) }
+  )
+  if (local !== null) return local.result
+  return await session.withStore('online', async () => {
+    if (peer.canHavePeers) await download(operation, session, await missingCores(peer.store, cores))
+    return await work(peer.store)
+  })
+}
+
+async function download(operation: Operation, session: PeerSession, cores: readonly CoreRef[]): Promise<void> {
+  const { out, signal } = operation
+  const { store, wire } = session.peer
+  const what = 'downloading earlier releases'
+  const offered = (): readonly CoreRef[] => cores.filter((core) => store.holders(core) > 0)
+  await syncUntil(operation, session, { what, withinMs: CONNECT_MS, isDone: () => wire?.peers().length !== 0 })
+  await syncUntil(operation, session, { what, withinMs: ANSWER_MS, isDone: () => offered().length === cores.length })
+  for (const core of offered()) {
+    out.progress(what, formatSize(core.bytes))
+    try {
+      await store.fetchCore(core, { signal })
+    } catch (error) {
+      if (!isOtaError(error, 'NO_PEERS') && !isOtaError(error, 'TIMEOUT')) throw error
+      out.warn(`cannot download an earlier release: ${errorMessage(error)}`)
+    }
+  }
+}
+
+async function missingCores(store: ReleaseStore, cores: readonly CoreRef[]): Promise<readonly CoreRef[]> {
+  const stored = await Promise.all(cores.map((core) => store.hasWhole(core)))
+  return cores.filter((_, index) => stored[index] !== true)
+}

@@ -1,0 +1,82 @@
+/** Chooses the published release that `promote` or `rollback` issues again. */
+
+export interface ReleaseHistory {
+  readonly trustState: TrustState
+  /** Whether the fleet is known to have halted the release. */
+  readonly isHalted: (release: KnownRelease) => boolean
+}
+
+/** Equal for two lists of artifacts exactly if they install the same files. */
+export function treesKey(artifacts: readonly Artifact[]): string {
+  return artifacts.map(({ treeDigest }) => toHex(treeDigest)).toSorted().join()
+}
+
+export function releaseName({ id, body }: Pick<KnownRelease, 'id' | 'body'>): string {
+  return body.label === '' ? toShortZ32(id) : `${toShortZ32(id)} "${escapeText(body.label)}"`
+}
+
+/** Says why a release should not be published again, or returns null. */
+export function findObjection({ trustState, isHalted }: ReleaseHistory, release: KnownRelease): string | null {
+  const { aborted, paused, floor } = refusals(trustState, release.id)
+  if (aborted.length > 0) return 'was aborted'
+  if (paused.length > 0) return 'is paused'
+  if (floor !== null) return `is below the floor of ${release.body.channel}`
+  if (isHalted(release)) return 'was halted'
+  const fix = trustState.releases.find(({ body }) => body.fixes !== null && equal(body.fixes, release.id))
+  return fix === undefined ? null : `was replaced as faulty by ${releaseName(fix)}`
+}
+
+/** `name` is a label, an id, or a channel for its newest release. */
+export function selectPromotion(trustState: TrustState, name: string, to: string): KnownRelease {
+  const others = trustState.releases.filter(({ body }) => body.channel !== to)
+  const release = admittedReleases(trustState, name)[0] ?? findNamed(trustState, others, name)
+  if (release.body.channel !== to) return release
+  throw new OtaError('USAGE', `release ${releaseName(release)} is already on ${to}`, {
+    hint: 'name another channel with --to, or return to it with: ota-publish rollback'
+  })
+}
+
+/**
+ * Without `name`, the target is the last good release with other files. If the newest release is a
+ * rollback it is its own target, so that repeating the command does not go back further.
+ */
+export function selectRollback(
+  history: ReleaseHistory,
+  channel: string,
+  name: string | null
+): { readonly current: KnownRelease; readonly target: KnownRelease } {
+  const { trustState } = history
+  const [current, ...earlier] = admittedReleases(trustState, channel)
+  if (current === undefined) throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no release`)
+  const isSame = ({ body }: KnownRelease): boolean => treesKey(body.artifacts) === treesKey(current.body.artifacts)
+  const isRollback = current.body.fixes !== null && earlier.some(isSame)
+  if (name === null) {
+    const target = isRollback ? current : earlier.find((release) => !isSame(release) && findObjection(history, release) === null)
+    if (target !== undefined) return { current, target }
+    throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no earlier good release`)
+  }
+  const target = findNamed(trustState, [current, ...earlier], name)
+  if (target.body.channel !== channel) {
+    throw new OtaError('USAGE', `release ${releaseName(target)} is not on ${channel}`, {
+      hint: `pass --channel ${target.body.channel}`
+    })
+  }
+  if (!isSame(target)) return { current, target }
+  if (isRollback) return { current, target: current }
+  throw new OtaError('USAGE', `release ${releaseName(target)} is the current one of ${channel}`, {
+    hint: 'name the release to return to, or none for the previous one'
+  })
+}
+
+/** A label may name several of the `preferred` releases if they have the same files. */
+function findNamed(trustState: TrustState, preferred: readonly KnownRelease[], name: string): KnownRelease {
+  const labelled = preferred
+    .filter(({ body }) => body.label === name)
+    .toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
+  const trees = new Set(labelled.map(({ body }) => treesKey(body.artifacts)))
+  if (labelled[0] !== undefined && trees.size === 1) return labelled[0]
+  const wanted = resolveRelease(trustState, name)
+  const release = trustState.releases.find(({ id }) => equal(id, wanted))
+  if (release !== undefined) return release
+  throw new OtaError('THRESHOLD_NOT_MET', `release ${toShortZ32(wanted)} has no quorum`)
+}
