@@ -68,7 +68,7 @@ async function propose(home: Home, packs: readonly FileText[], options: ProposeO
   const content = { packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))), source: null }
   const { trustState } = await withSession(operation, await sessionOptions(home), async (session) => {
     await session.connect(null)
-    await syncFleet(operation, session)
+    await syncFleet(operation, session, { count: nodes === null })
     return session.authority
   })
   const settings = { channel, kind, plan, nodes, label, notes, supersedes, fixes, floor, drawers }

@@ -2,10 +2,10 @@
 const FIRST_RELEASE_MS = SECOND
 
 /**
- * Learns the newest releases and the fleet size before drafting. Throws `NO_PEERS` if nobody answers
+ * Learns the newest releases and, with `count`, the fleet size before drafting. Throws `NO_PEERS` if nobody answers
  * and the home is new, restored, or one that does not normally publish.
  */
-export async function syncFleet(operation: Operation, session: PeerSession): Promise<void> {
+export async function syncFleet(operation: Operation, session: PeerSession, { count }: { readonly count: boolean }): Promise<void> {
   const { publisher, authority, peer } = session
   if (session.network === null) return
   const { trust, releases } = authority.trustState
@@ -15,7 +15,7 @@ export async function syncFleet(operation: Operation, session: PeerSession): Pro
   const isFirst = isSolo && !isOutdated && releases.length === 0
   const options = { ...operation, timeoutMs: isFirst ? FIRST_RELEASE_MS : null }
   if (await syncStatements(options, publisher, session)) {
-    if (authority.trustState.releases.length === 0) return
+    if (!count || authority.trustState.releases.length === 0) return
     await syncUntilStable(options, publisher, peer, () => peer.census())
     await peer.saveCensus()
   } else if (isOutdated) {

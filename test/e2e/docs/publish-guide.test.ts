@@ -18,7 +18,9 @@ test('the publishing guide works as documented', { timeout: 240_000 }, async (t)
   for (const part of readExamples('docs/guides/publishing.md')) {
     if (part.tag === 'sent') signers.send(part.from, part.to, ...part.names)
     if (part.tag !== 'shown') continue
-    const result = await signers.run(part.by, part.command.replace('ota-publish ', ''))
+    // These commands would go online and keep seeding.
+    const line = part.command.replace('ota-publish ', '').replace(/^(?:release|promote) .*/, '$& --alone')
+    const result = await signers.run(part.by, line)
     const output = outputLines(result).join('\n')
     const ok = matchesOutput(output, part.expected)
     if (!ok || process.env['SHOW'] !== undefined) t.comment(`${part.command}\n${output}`)

@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import { killAll, stopAll } from '../../demo/processes.ts'
 import { readExamples } from '../docs/markdown-examples.ts'
 import { installPacked } from './install-packed.ts'
 import { GuideShell } from './guide-shell.ts'
@@ -20,9 +19,8 @@ export async function followGuide(t: TestContext, before: string | null = null):
   const packed = join(project, 'node_modules/upswell')
   const lint = spawnSync('node_modules/.bin/publint', [packed, '--strict', '--pack', 'false'])
   t.is(lint.status, 0, `publint: ${String(lint.stdout)}${String(lint.stderr)}`)
-  process.once('exit', killAll)
-  t.teardown(async () => await stopAll(), { order: -1 })
   const shell = await GuideShell.create(project)
+  t.teardown(async () => await shell.close(), { order: -1 })
 
   const [first] = readExamples('README.md').filter((part) => part.tag === 'shown')
   const { said } = shell.run(`${first?.command} 2>/dev/null`)

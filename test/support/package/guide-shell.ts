@@ -1,22 +1,19 @@
-import { spawnSync, type ChildProcess } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { splitCommand } from '../../../lib/publish/signer/split-command.ts'
-import { startScript, stop } from '../../demo/processes.ts'
 import { matchesOutput } from '../docs/markdown-examples.ts'
 import { reservePort } from '../ports.ts'
 
 /** Generous enough for slow machines. */
 const timeoutMs = 180_000
-/** Matches the publisher's address once it has been logged in full. */
-const address = /127\.0\.0\.1:\d+#([a-z0-9]{52})\b/
 
 /** Runs a guide's commands in a project that has the package installed. */
 export class GuideShell {
   readonly #project: string
   readonly #env: NodeJS.ProcessEnv
   readonly #ports: { readonly peers: number; readonly app: number }
-  #publisher: ChildProcess | null = null
+  readonly #stops: (() => Promise<unknown>)[] = []
 
   private constructor(project: string, ports: { readonly peers: number; readonly app: number }) {
     this.#project = project
@@ -33,7 +30,7 @@ export class GuideShell {
 
   /** Runs a command and returns its exit code and combined output. */
   run(command: string): { readonly exit: number | null; readonly said: string } {
-    const options = { cwd: this.#project, env: this.#env, encoding: 'utf8' } as const
+    const options = { cwd: this.#project, env: this.#env, encoding: 'utf8', timeout: timeoutMs } as const
     const { stdout, stderr, status } = spawnSync(
       'bash',
       ['-ec', this.#substitute(command)],
@@ -59,34 +56,38 @@ export class GuideShell {
   /** Runs a shell block. A final long-running command is left in the background. */
   async runBlock(block: string): Promise<{ readonly exit: number | null; readonly said: string }> {
     const { now, stays } = split(block)
-    // The guide has the reader press Ctrl-C before building the next version.
-    if (now.includes('sed -i') && this.#publisher !== null) await stop(this.#publisher, 8_000)
     const done = this.run(nonInteractive(now))
     if (stays !== null && done.exit === 0) await this.#start(stays)
     return done
   }
 
-  async #start(command: string): Promise<void> {
-    const [program = '', ...args] = splitCommand(this.#substitute(command))
-    const bin = join(this.#project, 'node_modules/upswell/dist/bin')
-    const options = { cwd: this.#project, env: this.#env, logFile: this.#log(program) }
-    const child = startScript(join(bin, `${program}.js`), args, options)
-    if (program !== 'ota-publish') return
-    this.#publisher = child
-    await until(
-      () => address.test(this.#read(program)),
-      () => this.#logs()
-    )
+  /** Stops the commands left in the background. */
+  async close(): Promise<void> {
+    await Promise.all(this.#stops.map((stop) => stop()))
   }
 
-  /** Drops `npx` and substitutes free ports and the real key. */
+  async #start(command: string): Promise<void> {
+    const line = this.#substitute(nonInteractive(command))
+    const [program = ''] = line.split(' ')
+    const options = { cwd: this.#project, env: this.#env, stdio: 'ignore' } as const
+    const child = spawn('bash', ['-c', `exec ${line} >${program}.log 2>&1`], options)
+    const exited = once(child, 'exit')
+    // brittle exits without running teardowns when a test throws.
+    process.once('exit', () => child.kill())
+    this.#stops.push(() => {
+      child.kill()
+      return exited
+    })
+    if (program !== 'ota-publish') return
+    await until(() => this.#read(program).includes('seeding at'), () => this.#logs())
+  }
+
+  /** Drops `npx` and substitutes free ports. */
   #substitute(text: string): string {
-    const key = address.exec(this.#read('ota-publish'))?.[1] ?? 'KEY'
     return text
       .replaceAll('npx ', '')
       .replaceAll('49911', String(this.#ports.peers))
       .replaceAll('8080', String(this.#ports.app))
-      .replace('#KEY', `#${key}`)
   }
 
   #log(program: string): string {
@@ -114,14 +115,14 @@ export class GuideShell {
 function split(text: string): { readonly now: string; readonly stays: string | null } {
   const lines = text.trimEnd().split('\n')
   const last = lines.at(-1) ?? ''
-  if (!/ota-publish seed|ota-node run/.test(last)) return { now: text, stays: null }
+  if (!/ota-publish release(?!.*--wait)|ota-node run/.test(last)) return { now: text, stays: null }
   return { now: lines.slice(0, -1).join('\n'), stays: last }
 }
 
-/** Adds flags that answer the passphrase and confirmation prompts. */
+/** Adds flags that answer the passphrase and confirmation prompts, and makes the key cheap to open. */
 function nonInteractive(text: string): string {
-  const prompting = /^(?:npx )?ota-publish (?:init|invite|sign) .*$/gm
-  return text.replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
+  const prompting = /^(?:npx )?ota-publish (?:init|release|rollback) .*$/gm
+  return text.replace('--solo', '$& --memory 64MiB').replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
 }
 
 async function until(

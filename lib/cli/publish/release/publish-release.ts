@@ -51,7 +51,7 @@ export async function publishRelease(
   const network = flags.has('alone') ? null : await readNetworkOptions(context, publisher)
   return await withSession(context, { publisher, authority, network }, async (session) => {
     await startSeeding(context, session)
-    await syncFleet(context, session)
+    await syncFleet(context, session, { count: !flags.has('nodes') })
     const pending = await select(session)
     const { id } = pending.draft
     const body = releaseOf(pending.draft)
