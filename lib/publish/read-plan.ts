@@ -51,7 +51,10 @@ export async function readPlan(
 }
 
 /** Reads only the fields of a plan that are needed before the fleet has been counted. */
-export async function readPlanHead(publisher: PublisherContext, arg: string | null): Promise<Pick<PolicyFile, 'channel' | 'kind'>> {
+export async function readPlanHead(
+  publisher: PublisherContext,
+  arg: string | null
+): Promise<Pick<PolicyFile, 'channel' | 'kind'>> {
   if (arg === null || presets.some((name) => name === arg)) return { channel: null, kind: null }
   const fields = Object.entries(planValues(await readPlanFile(publisher, arg), arg) ?? {})
   const head = fields.filter(([name]) => name === 'channel' || name === 'kind')

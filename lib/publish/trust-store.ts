@@ -185,7 +185,9 @@ function referencedTrustId({ body }: Draft): Bytes | null {
 /** Resolves a release label, `CHANNEL/LABEL` or id prefix. */
 export function resolveRelease(trustState: TrustState, arg: string): Bytes {
   // Only labels of releases with a quorum are trusted.
-  const [labelled, ...others] = trustState.releases.filter(({ body }) => body.label === arg || `${body.channel}/${body.label}` === arg)
+  const [labelled, ...others] = trustState.releases.filter(
+    ({ body }) => body.label === arg || `${body.channel}/${body.label}` === arg
+  )
   if (arg !== '' && labelled !== undefined && others.length === 0) return labelled.id
   if (arg !== '' && labelled !== undefined) {
     const names = [labelled, ...others].map(

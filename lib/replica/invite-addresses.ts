@@ -1,5 +1,7 @@
 /** Applies the network addresses that an invite carries. */
-import type { InviteAddresses } from '../records/signer-exchange.ts'
+import { decodeInviteFile, type InviteAddresses } from '../records/signer-exchange.ts'
+import { isOtaError } from '../base/errors.ts'
+import { tryDecodeZ32 } from '../trust/z32.ts'
 
 /** Defaults for the settings that a node's owner has not made. */
 export interface InviteDefaults extends InviteAddresses {

@@ -24,6 +24,7 @@ import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import { openIdentity, type Identity } from '../replica/identity.ts'
 import { createNetwork } from '../replica/network.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
+import { addressesInInvite, inviteDefaults } from '../replica/invite-addresses.ts'
 
 /** Injected I/O. */
 export interface SubscriptionIo {

@@ -48,7 +48,11 @@ export const releaseFlags: FlagTable = {
   'allow-secrets': { type: 'switch' }
 }
 /** Flags of `promote` and `rollback`. */
-export const republishFlags: FlagTable = { ...publishFlags, to: { type: 'text' }, force: { type: 'switch' } }
+export const republishFlags: FlagTable = {
+  ...publishFlags,
+  to: { type: 'text' },
+  force: { type: 'switch' }
+}
 
 /** Flags shared by the commands that draft a trust. */
 const draftFlags: FlagTable = {

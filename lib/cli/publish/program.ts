@@ -13,6 +13,8 @@ import {
   packFlags,
   pauseFlags,
   proposeFlags,
+  releaseFlags,
+  republishFlags,
   resumeFlags,
   revokeKeyFlags,
   rotateFlags,
@@ -132,6 +134,18 @@ const commands: readonly Command[] = [
   ),
   command('invite', inviteFlags, none, async (context) =>
     (await import('./commands/invite.ts')).invite(context)
+  ),
+  command('release', releaseFlags, { min: 1, max: 256, what: 'a folder' }, async (context) =>
+    (await import('./commands/release.ts')).release(context)
+  ),
+  command(
+    'promote',
+    republishFlags,
+    { min: 1, max: 1, what: 'a release or channel' },
+    async (context) => (await import('./commands/promote-rollback.ts')).promote(context)
+  ),
+  command('rollback', republishFlags, { min: 0, max: 1, what: 'one release' }, async (context) =>
+    (await import('./commands/promote-rollback.ts')).rollback(context)
   ),
   command(
     'pack',

@@ -1,6 +1,55 @@
 /** Implements `upswell/publish` with the operations that `ota-publish` runs. */
 import { resolve } from 'node:path'
-import type { CommitOptions, FileText, NetworkOptions, PackedTree, PackOptions, ProposeOptions, Publication, Publisher, PublisherOptions, ReleaseRequest, RequestSignature, Seeder, SignOptions } from './types.ts'
+import { noop } from '../../base/noop.ts'
+import type {
+  CommitOptions,
+  FileText,
+  NetworkOptions,
+  PackedTree,
+  PackOptions,
+  ProposeOptions,
+  Publication,
+  Publisher,
+  PublisherOptions,
+  ReleaseRequest,
+  RequestSignature,
+  Seeder,
+  SignOptions
+} from './types.ts'
+import { copy, equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { HOUR } from '../../base/units.ts'
+import type { Operation } from '../operation.ts'
+import { OtaError, errorMessage } from '../../base/errors.ts'
+import { PeerSession, withSession, type SessionOptions } from '../network/peer-session.ts'
+import type { PublisherContext } from '../context.ts'
+import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
+import { baseTreeFinder } from '../release/published-trees.ts'
+import {
+  checkFileKind,
+  draftFromStatement,
+  draftName,
+  encodeDraftRequest
+} from '../drafts/request.ts'
+import { decodeAnswer, decodeRequest, encodeAnswer } from '../../records/signer-exchange.ts'
+import { decodePackFile, encodePackFile } from '../pack.ts'
+import { draftRelease, withOtaJson } from '../operations/propose.ts'
+import { finishPack, refuseSecrets, scanFolder } from '../operations/pack.ts'
+import { fromLine, toLine } from '../z32-file.ts'
+import { loadTrusts, signWithKey } from '../operations/sign.ts'
+import { openContext } from '../open-context.ts'
+import { openExternalKey, unlockKey } from '../keys/key-store.ts'
+import { parseCount } from '../../base/quantities.ts'
+import { publishCommit, verifyCommit } from '../operations/commit.ts'
+import { readJoin, requireAuthority } from '../trust-store.ts'
+import { readPlanHead } from '../read-plan.ts'
+import { readSeederRecord, refuseRunningSeeder } from '../network/seeder-record.ts'
+import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
+import { selectSigningKeys } from '../sign.ts'
+import { startSeeding } from '../operations/seed.ts'
+import { syncFleet } from '../release/sync-fleet.ts'
+import { tally } from '../tally.ts'
+import { toShortZ32, toZ32 } from '../../trust/z32.ts'
+import { unpackInput } from '../../builder/unpack-input.ts'
 
 interface Home {
   readonly operation: Operation
@@ -12,7 +61,8 @@ interface Home {
 export function createPublisher(options: PublisherOptions = {}): Publisher {
   const { onEvent = noop, network = {}, signal = new AbortController().signal } = options
   const out: Operation['out'] = {
-    progress: (activity, status) => onEvent({ tag: 'progress', text: `${activity} ${status}`.trim() }),
+    progress: (activity, status) =>
+      onEvent({ tag: 'progress', text: `${activity} ${status}`.trim() }),
     note: (text) => onEvent({ tag: 'note', text }),
     warn: (text) => onEvent({ tag: 'warning', text }),
     detail: noop,
@@ -25,24 +75,40 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
   }
   return {
     pack: (path, settings = {}) => keepAlive(signal, () => pack(home, path, settings)),
-    propose: (packs, settings = {}) => keepAlive(signal, () => propose(home, [packs].flat(), settings)),
+    propose: (packs, settings = {}) =>
+      keepAlive(signal, () => propose(home, [packs].flat(), settings)),
     sign: (request, settings) => keepAlive(signal, () => sign(home, request, settings)),
-    commit: (request, signatures, settings = {}) => keepAlive(signal, () => commit(home, request, signatures, settings)),
+    commit: (request, signatures, settings = {}) =>
+      keepAlive(signal, () => commit(home, request, signatures, settings)),
     seed: () => keepAlive(signal, () => seed(home))
   }
 }
 
 async function pack(home: Home, path: string, options: PackOptions): Promise<PackedTree> {
   const { operation, publisher } = home
-  const { platform = null, exclude = [], allowSecrets = false, patchFrom = [], compression = 'fast' } = options
+  const {
+    platform = null,
+    exclude = [],
+    allowSecrets = false,
+    patchFrom = [],
+    compression = 'fast'
+  } = options
   const folder = await unpackInput(publisher.disk, resolve(path), publisher.paths.laid)
   const scanned = await scanFolder(operation, publisher, { folder, platform, exclude })
   if (allowSecrets !== true) refuseSecrets(scanned, allowSecrets || [], 'in allowSecrets')
-  const settings = { enabled: patchFrom !== false, from: patchFrom || [], memoryBytes: null, compression }
+  const settings = {
+    enabled: patchFrom !== false,
+    from: patchFrom || [],
+    memoryBytes: null,
+    compression
+  }
   const { file, patches } =
     settings.enabled && (await readJoin(publisher)) !== null
       ? await withSession(operation, await sessionOptions(home), (session) =>
-          finishPack(operation, publisher, scanned, { ...settings, findTrees: baseTreeFinder(operation, session) })
+          finishPack(operation, publisher, scanned, {
+            ...settings,
+            findTrees: baseTreeFinder(operation, session)
+          })
         )
       : await finishPack(operation, publisher, scanned, settings)
   const { artifact } = file
@@ -53,45 +119,89 @@ async function pack(home: Home, path: string, options: PackOptions): Promise<Pac
     files: artifact.entries,
     bytes: artifact.bytes,
     patches: patches.updates.flatMap(({ release, patchBytes }) =>
-      release === null || patchBytes === null ? [] : [{ from: toZ32(release.id), bytes: patchBytes }]
+      release === null || patchBytes === null
+        ? []
+        : [{ from: toZ32(release.id), bytes: patchBytes }]
     )
   }
 }
 
-async function propose(home: Home, packs: readonly FileText[], options: ProposeOptions): Promise<ReleaseRequest> {
+async function propose(
+  home: Home,
+  packs: readonly FileText[],
+  options: ProposeOptions
+): Promise<ReleaseRequest> {
   const { operation, publisher } = home
   const { channel = null, plan = null, nodes = null, label = null, notes = '' } = options
   const { supersedes = null, fixes = null, floor = null, draw: drawers = [] } = options
   if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
   const kind = options.kind ?? (await readPlanHead(publisher, plan)).kind ?? 'code'
   const files = packs.map((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
-  const content = { packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))), source: null }
-  const { trustState } = await withSession(operation, await sessionOptions(home), async (session) => {
-    await session.connect(null)
-    await syncFleet(operation, session, { count: nodes === null })
-    return session.authority
-  })
+  const content = {
+    packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))),
+    source: null
+  }
+  const { trustState } = await withSession(
+    operation,
+    await sessionOptions(home),
+    async (session) => {
+      await session.connect(null)
+      await syncFleet(operation, session, { count: nodes === null })
+      return session.authority
+    }
+  )
   const settings = { channel, kind, plan, nodes, label, notes, supersedes, fixes, floor, drawers }
-  const { draft, release } = await draftRelease(operation, publisher, trustState, { ...settings, ...content, seq: null })
+  const { draft, release } = await draftRelease(operation, publisher, trustState, {
+    ...settings,
+    ...content,
+    seq: null
+  })
   const text = toText(toLine(encodeDraftRequest(draft)))
-  return { text, id: toZ32(draft.id), channel: release.channel, seq: release.seq, label: release.label }
+  return {
+    text,
+    id: toZ32(draft.id),
+    channel: release.channel,
+    seq: release.seq,
+    label: release.label
+  }
 }
 
-async function sign({ publisher }: Home, request: FileText, options: SignOptions = {}): Promise<RequestSignature> {
+async function sign(
+  { publisher }: Home,
+  request: FileText,
+  options: SignOptions = {}
+): Promise<RequestSignature> {
   const { key: label = null, passphrase, signWith } = options
-  const loaded = await loadTrusts(publisher, draftFromStatement(decodeRequest(decodeFile(request, 'request'))))
-  const [info, ...others] = await selectSigningKeys(publisher, loaded.draft, { trust: loaded.trust, label })
+  const loaded = await loadTrusts(
+    publisher,
+    draftFromStatement(decodeRequest(decodeFile(request, 'request')))
+  )
+  const [info, ...others] = await selectSigningKeys(publisher, loaded.draft, {
+    trust: loaded.trust,
+    label
+  })
   if (info === undefined || others.length > 0) {
-    throw new OtaError('USAGE', 'several local keys are eligible', { hint: 'select one with the key option' })
+    throw new OtaError('USAGE', 'several local keys are eligible', {
+      hint: 'select one with the key option'
+    })
   }
-  const secret = passphrase === undefined ? null : typeof passphrase === 'string' ? fromText(passphrase) : copy(passphrase)
+  const secret =
+    passphrase === undefined
+      ? null
+      : typeof passphrase === 'string'
+        ? fromText(passphrase)
+        : copy(passphrase)
   try {
     const entry = await signWithKey(loaded, info, async () => {
-      if (signWith !== undefined) return await openExternalKey(publisher, info.label, { sign: signWith, passphrase: secret })
+      if (signWith !== undefined)
+        return await openExternalKey(publisher, info.label, { sign: signWith, passphrase: secret })
       if (secret !== null) return await unlockKey(publisher, info.label, secret)
       throw new OtaError('USAGE', 'sign needs the passphrase or signWith option')
     })
-    return { text: toText(toLine(encodeAnswer({ statement: loaded.draft.id, entry }))), key: info.label }
+    return {
+      text: toText(toLine(encodeAnswer({ statement: loaded.draft.id, entry }))),
+      key: info.label
+    }
   } finally {
     secret?.fill(0)
   }
@@ -116,12 +226,23 @@ async function commit(
   const verified = await verifyCommit(
     operation,
     publisher,
-    { draft, entries, requestName: 'REQ', wait: seeds || 'alone', carryover: { dropped: [], answers: [] } },
+    {
+      draft,
+      entries,
+      requestName: 'REQ',
+      wait: seeds || 'alone',
+      carryover: { dropped: [], answers: [] }
+    },
     tally(draft, entries, await loadTrusts(publisher, draft))
   )
   // A running seeder has kept the home in sync, and announces the statement.
   const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
-  const { copies } = await publishCommit(operation, publisher, verified, isSeeded ? null : await networkOf(home))
+  const { copies } = await publishCommit(
+    operation,
+    publisher,
+    verified,
+    isSeeded ? null : await networkOf(home)
+  )
   return { id: toZ32(draft.id), copies: copies.whole }
 }
 
@@ -136,7 +257,8 @@ async function seed(home: Home): Promise<Seeder> {
     operation.signal.removeEventListener('abort', onAbort)
     await (closing ??= session.close().finally(() => clearInterval(timer)))
   }
-  const onAbort = (): void => void close().catch((error: unknown) => operation.out.warn(errorMessage(error)))
+  const onAbort = (): void =>
+    void close().catch((error: unknown) => operation.out.warn(errorMessage(error)))
   try {
     await session.peer.ready()
     await startSeeding(operation, session)

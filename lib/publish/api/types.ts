@@ -118,7 +118,11 @@ export interface Publisher {
   /** Signs offline and without a review. Pass only requests that you made or have checked. */
   sign(request: FileText, options: SignOptions): Promise<RequestSignature>
   /** Publishes a request. Rejects with `THRESHOLD_NOT_MET` unless it has its quorum. */
-  commit(request: FileText, signatures: readonly FileText[], options?: CommitOptions): Promise<Publication>
+  commit(
+    request: FileText,
+    signatures: readonly FileText[],
+    options?: CommitOptions
+  ): Promise<Publication>
   /** Serves the home's releases, and keeps the process alive, until it is closed. */
   seed(): Promise<Seeder>
 }

@@ -1,5 +1,20 @@
 /** Keeps each channel's unpublished draft, so that a repeated command continues it. */
 import * as json from '../../records/json-format.ts'
+import { presets } from '../../rollout/plan/presets.ts'
+import { alloc, equal, fromText, toHex, toText, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { HOUR } from '../../base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { currentTrust } from '../drafts/control.ts'
+import { draftFromStatement, encodeDraftRequest, type Draft } from '../drafts/request.ts'
+import { releaseOf, type ReleaseSettings } from '../operations/propose.ts'
+import { treesKey } from './select.ts'
+import type { Artifact } from '../../records/authority/release.ts'
+import type { Entry } from '../../records/authority/statement.ts'
+import { decodeRequest } from '../../records/signer-exchange.ts'
+import { hash } from '../../trust/hash.ts'
+import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
 
 export interface PendingRelease {
   /** Includes the signatures collected so far. */
@@ -14,7 +29,14 @@ export interface PendingRelease {
 const REUSE_MS = HOUR
 
 const format = json.object<PendingRelease>({
-  draft: ['draft', json.converted(json.hex, (bytes) => draftFromStatement(decodeRequest(bytes)), encodeDraftRequest)],
+  draft: [
+    'draft',
+    json.converted(
+      json.hex,
+      (bytes) => draftFromStatement(decodeRequest(bytes)),
+      encodeDraftRequest
+    )
+  ],
   fingerprint: ['fingerprint', json.string],
   request: ['request', json.nullable(json.string)]
 })
@@ -23,16 +45,26 @@ const folderOf = ({ paths }: PublisherContext): string => `${paths.home}/release
 const pathOf = (publisher: PublisherContext, draft: Draft): string =>
   `${folderOf(publisher)}/${releaseOf(draft).channel}.json`
 
-export async function savePending(publisher: PublisherContext, pending: PendingRelease): Promise<void> {
+export async function savePending(
+  publisher: PublisherContext,
+  pending: PendingRelease
+): Promise<void> {
   await publisher.disk.makeFolder(folderOf(publisher), 0o700)
-  await publisher.disk.writeDurable(pathOf(publisher, pending.draft), fromText(json.stringify(format, pending)))
+  await publisher.disk.writeDurable(
+    pathOf(publisher, pending.draft),
+    fromText(json.stringify(format, pending))
+  )
 }
 
 export async function removePending(publisher: PublisherContext, draft: Draft): Promise<void> {
-  if ((await findPending(publisher, draft.id)) !== null) await publisher.disk.remove(pathOf(publisher, draft))
+  if ((await findPending(publisher, draft.id)) !== null)
+    await publisher.disk.remove(pathOf(publisher, draft))
 }
 
-export async function findPending(publisher: PublisherContext, id: Bytes): Promise<PendingRelease | null> {
+export async function findPending(
+  publisher: PublisherContext,
+  id: Bytes
+): Promise<PendingRelease | null> {
   return (await listPending(publisher)).find(({ draft }) => equal(draft.id, id)) ?? null
 }
 
@@ -56,7 +88,9 @@ export async function findReusable(
 async function listPending(publisher: PublisherContext): Promise<readonly PendingRelease[]> {
   const found: PendingRelease[] = []
   for (const name of await publisher.disk.list(folderOf(publisher))) {
-    const bytes = name.endsWith('.json') ? await publisher.disk.read(`${folderOf(publisher)}/${name}`) : null
+    const bytes = name.endsWith('.json')
+      ? await publisher.disk.read(`${folderOf(publisher)}/${name}`)
+      : null
     try {
       if (bytes !== null) found.push(json.parse(format, toText(bytes), name))
     } catch (error) {

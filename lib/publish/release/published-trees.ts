@@ -1,4 +1,21 @@
 /** Recovers the files of published releases from the home's store or from peers. */
+import { scanTree } from '../../artifact/scan.ts'
+import { equal } from '../../base/bytes.ts'
+import { OtaError, errorMessage, isOtaError } from '../../base/errors.ts'
+import { SECOND, formatSize } from '../../base/units.ts'
+import type { ReleaseStore } from '../../feed/release-store.ts'
+import type { PeerSession } from '../network/peer-session.ts'
+import { syncUntil } from '../network/with-peer.ts'
+import type { Operation } from '../operation.ts'
+import { finishPack } from '../operations/pack.ts'
+import type { ReleaseContent } from '../operations/propose.ts'
+import { cachePack, cachedOtaJson, packFolder, readOtaJson } from '../pack.ts'
+import { findBaseTrees } from '../patches/base-trees.ts'
+import { releaseName } from './select.ts'
+import { withWorkFolder } from '../work-folder.ts'
+import type { Artifact, CoreRef } from '../../records/authority/release.ts'
+import type { OtaJson } from '../../records/ota-json/types.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
 
 /** Longer than the interval at which nodes redial a static peer. */
 const CONNECT_MS = 15 * SECOND
@@ -10,8 +27,11 @@ export function baseTreeFinder(operation: Operation, session: PeerSession): type
   return async (publisher, bases, options) => {
     if (bases.length === 0) return { trees: [], missing: [] }
     const cores = bases.map(({ artifact }) => artifact.tree)
-    return await withCores(operation, session, cores, async (store) =>
-      await findBaseTrees(publisher, bases, { ...options, store })
+    return await withCores(
+      operation,
+      session,
+      cores,
+      async (store) => await findBaseTrees(publisher, bases, { ...options, store })
     )
   }
 }
@@ -32,13 +52,21 @@ export async function publishedContent(
     const withoutPatches = new Set<Artifact>()
     await withCores(operation, session, cores, async (store) => {
       if ((await missingCores(store, cores)).length > 0) {
-        throw new OtaError('INCOMPLETE', `neither this home nor a peer has the files of ${releaseName(release)}`, {
-          hint: 'name a machine that has them with --peers, or build them again and run: ota-publish release DIR'
-        })
+        throw new OtaError(
+          'INCOMPLETE',
+          `neither this home nor a peer has the files of ${releaseName(release)}`,
+          {
+            hint: 'name a machine that has them with --peers, or build them again and run: ota-publish release DIR'
+          }
+        )
       }
       for (const [index, artifact] of artifacts.entries()) {
-        await store.fetchTree({ ...artifact, patch: null }, { into: `${work}/${index}`, signal: operation.signal })
-        if (artifact.patch !== null && !(await store.hasWhole(artifact.patch))) withoutPatches.add(artifact)
+        await store.fetchTree(
+          { ...artifact, patch: null },
+          { into: `${work}/${index}`, signal: operation.signal }
+        )
+        if (artifact.patch !== null && !(await store.hasWhole(artifact.patch)))
+          withoutPatches.add(artifact)
       }
     })
     const packs: ReleaseContent['packs'][number][] = []
@@ -61,7 +89,11 @@ export async function publishedContent(
 }
 
 /** Returns the `ota.json` of a published tree, or null if its files are unavailable. */
-export async function publishedOtaJson(operation: Operation, session: PeerSession, artifact: Artifact): Promise<OtaJson | null> {
+export async function publishedOtaJson(
+  operation: Operation,
+  session: PeerSession,
+  artifact: Artifact
+): Promise<OtaJson | null> {
   const { publisher } = session
   const cached = await cachedOtaJson(publisher, artifact.treeDigest)
   if (cached !== null) return cached
@@ -69,9 +101,16 @@ export async function publishedOtaJson(operation: Operation, session: PeerSessio
     if (!(await store.hasWhole(artifact.tree))) return null
     return await withWorkFolder(publisher, async (work) => {
       const folder = `${work}/tree`
-      await store.fetchTree({ ...artifact, patch: null }, { into: folder, signal: operation.signal })
+      await store.fetchTree(
+        { ...artifact, patch: null },
+        { into: folder, signal: operation.signal }
+      )
       // The review compares the new release with this one.
-      await cachePack(publisher, { artifact, folder }, { manifest: await scanTree(publisher.disk, folder) })
+      await cachePack(
+        publisher,
+        { artifact, folder },
+        { manifest: await scanTree(publisher.disk, folder) }
+      )
       return await readOtaJson(publisher, folder)
     })
   })
@@ -95,13 +134,25 @@ async function withCores<T>(
   })
 }
 
-async function download(operation: Operation, session: PeerSession, cores: readonly CoreRef[]): Promise<void> {
+async function download(
+  operation: Operation,
+  session: PeerSession,
+  cores: readonly CoreRef[]
+): Promise<void> {
   const { out, signal } = operation
   const { store, wire } = session.peer
   const what = 'downloading earlier releases'
   const offered = (): readonly CoreRef[] => cores.filter((core) => store.holders(core) > 0)
-  await syncUntil(operation, session, { what, withinMs: CONNECT_MS, isDone: () => wire?.peers().length !== 0 })
-  await syncUntil(operation, session, { what, withinMs: ANSWER_MS, isDone: () => offered().length === cores.length })
+  await syncUntil(operation, session, {
+    what,
+    withinMs: CONNECT_MS,
+    isDone: () => wire?.peers().length !== 0
+  })
+  await syncUntil(operation, session, {
+    what,
+    withinMs: ANSWER_MS,
+    isDone: () => offered().length === cores.length
+  })
   for (const core of offered()) {
     out.progress(what, formatSize(core.bytes))
     try {
@@ -113,7 +164,10 @@ async function download(operation: Operation, session: PeerSession, cores: reado
   }
 }
 
-async function missingCores(store: ReleaseStore, cores: readonly CoreRef[]): Promise<readonly CoreRef[]> {
+async function missingCores(
+  store: ReleaseStore,
+  cores: readonly CoreRef[]
+): Promise<readonly CoreRef[]> {
   const stored = await Promise.all(cores.map((core) => store.hasWhole(core)))
   return cores.filter((_, index) => stored[index] !== true)
 }

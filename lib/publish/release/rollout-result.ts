@@ -1,3 +1,10 @@
+import { equal } from '../../base/bytes.ts'
+import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
+import type { ChannelStatus } from '../network/rollout-observer.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
+import { toZ32 } from '../../trust/z32.ts'
+
 /** How a rollout ended. `failed` is a channel's first release, which has nothing to roll back to. */
 export type RolloutResult = 'completed' | 'halted' | 'aborted' | 'replaced' | 'failed'
 
@@ -18,6 +25,8 @@ export function rolloutResult(
   if (state === 'completed' || state === 'halted' || state === 'failed') return state
   if (state === 'ended') return 'replaced'
   const target = toZ32(release.id)
-  const hasFailure = countedNodes(status.nodeRows).some((node) => node.state === 'failed' && node.target === target)
+  const hasFailure = countedNodes(status.nodeRows).some(
+    (node) => node.state === 'failed' && node.target === target
+  )
   return state === 'installing' && hasFailure ? 'failed' : null
 }

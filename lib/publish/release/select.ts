@@ -1,4 +1,14 @@
 /** Chooses the published release that `promote` or `rollback` issues again. */
+import { equal, toHex } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { escapeText } from '../../base/format-text.ts'
+import { resolveRelease } from '../trust-store.ts'
+import type { Artifact } from '../../records/authority/release.ts'
+import { refusals } from '../../trust/queries/release-permission.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases } from '../../trust/state/release-order.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { toShortZ32 } from '../../trust/z32.ts'
 
 export interface ReleaseHistory {
   readonly trustState: TrustState
@@ -8,7 +18,10 @@ export interface ReleaseHistory {
 
 /** Equal for two lists of artifacts exactly if they install the same files. */
 export function treesKey(artifacts: readonly Artifact[]): string {
-  return artifacts.map(({ treeDigest }) => toHex(treeDigest)).toSorted().join()
+  return artifacts
+    .map(({ treeDigest }) => toHex(treeDigest))
+    .toSorted()
+    .join()
 }
 
 export function releaseName({ id, body }: Pick<KnownRelease, 'id' | 'body'>): string {
@@ -16,13 +29,18 @@ export function releaseName({ id, body }: Pick<KnownRelease, 'id' | 'body'>): st
 }
 
 /** Says why a release should not be published again, or returns null. */
-export function findObjection({ trustState, isHalted }: ReleaseHistory, release: KnownRelease): string | null {
+export function findObjection(
+  { trustState, isHalted }: ReleaseHistory,
+  release: KnownRelease
+): string | null {
   const { aborted, paused, floor } = refusals(trustState, release.id)
   if (aborted.length > 0) return 'was aborted'
   if (paused.length > 0) return 'is paused'
   if (floor !== null) return `is below the floor of ${release.body.channel}`
   if (isHalted(release)) return 'was halted'
-  const fix = trustState.releases.find(({ body }) => body.fixes !== null && equal(body.fixes, release.id))
+  const fix = trustState.releases.find(
+    ({ body }) => body.fixes !== null && equal(body.fixes, release.id)
+  )
   return fix === undefined ? null : `was replaced as faulty by ${releaseName(fix)}`
 }
 
@@ -47,11 +65,15 @@ export function selectRollback(
 ): { readonly current: KnownRelease; readonly target: KnownRelease } {
   const { trustState } = history
   const [current, ...earlier] = admittedReleases(trustState, channel)
-  if (current === undefined) throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no release`)
-  const isSame = ({ body }: KnownRelease): boolean => treesKey(body.artifacts) === treesKey(current.body.artifacts)
+  if (current === undefined)
+    throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no release`)
+  const isSame = ({ body }: KnownRelease): boolean =>
+    treesKey(body.artifacts) === treesKey(current.body.artifacts)
   const isRollback = current.body.fixes !== null && earlier.some(isSame)
   if (name === null) {
-    const target = isRollback ? current : earlier.find((release) => !isSame(release) && findObjection(history, release) === null)
+    const target = isRollback
+      ? current
+      : earlier.find((release) => !isSame(release) && findObjection(history, release) === null)
     if (target !== undefined) return { current, target }
     throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no earlier good release`)
   }
@@ -69,7 +91,11 @@ export function selectRollback(
 }
 
 /** A label may name several of the `preferred` releases if they have the same files. */
-function findNamed(trustState: TrustState, preferred: readonly KnownRelease[], name: string): KnownRelease {
+function findNamed(
+  trustState: TrustState,
+  preferred: readonly KnownRelease[],
+  name: string
+): KnownRelease {
   const labelled = preferred
     .filter(({ body }) => body.label === name)
     .toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)

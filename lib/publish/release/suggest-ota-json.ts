@@ -1,5 +1,8 @@
 /** Guesses an `ota.json` from the files of an app. */
 import { basename } from 'node:path'
+import { toText } from '../../base/bytes.ts'
+import type { Disk } from '../../base/ports.ts'
+import { MIB } from '../../base/units.ts'
 
 const ENTRY_FILES = ['server', 'app', 'main', 'index'].flatMap((name) =>
   ['js', 'mjs', 'cjs', 'py'].map((extension) => `${name}.${extension}`)
@@ -22,15 +25,26 @@ export async function suggestOtaJson(disk: Disk, folder: string): Promise<Sugges
     .replaceAll(/[^a-z0-9.-]+/g, '-')
     .replace(/^[.-]+/, '')
     .slice(0, 32)
-  const sources = await Promise.all((start ?? []).map((path) => readSource(disk, `${folder}/${path}`)))
+  const sources = await Promise.all(
+    (start ?? []).map((path) => readSource(disk, `${folder}/${path}`))
+  )
   // Only a program that takes its port from the environment can run behind the proxy.
   const service = sources.some((source) => /env[^\n]{0,16}\bPORT\b|\$\{?PORT\b/.test(source)) && {
     listen: [{ name: 'http', default: '0.0.0.0:8080' }],
     handover: { class: 'overlap', proxy: 'bytes' }
   }
-  const fields = { ota: 1, name: name || 'app', start: start ?? ['./PROGRAM'], ...service, state: { class: 'none' } }
+  const fields = {
+    ota: 1,
+    name: name || 'app',
+    start: start ?? ['./PROGRAM'],
+    ...service,
+    state: { class: 'none' }
+  }
   const lines = Object.entries(fields).map(
-    ([key, value]) => `  "${key}": ${JSON.stringify(value, null, 1).replaceAll(/(?<=\[)\n *|\n *(?=\])/g, '').replaceAll(/\n */g, ' ')}`
+    ([key, value]) =>
+      `  "${key}": ${JSON.stringify(value, null, 1)
+        .replaceAll(/(?<=\[)\n *|\n *(?=\])/g, '')
+        .replaceAll(/\n */g, ' ')}`
   )
   return { text: `{\n${lines.join(',\n')}\n}\n`, isComplete: start !== null }
 }
@@ -49,13 +63,24 @@ export async function readPackageJson(disk: Disk, folder: string): Promise<Packa
     const found = path.reduce<unknown>((item, key) => Reflect.get(Object(item), key), value)
     return typeof found === 'string' ? found : null
   }
-  return { name: at('name'), version: at('version'), main: at('main'), start: at('scripts', 'start') }
+  return {
+    name: at('name'),
+    version: at('version'),
+    main: at('main'),
+    start: at('scripts', 'start')
+  }
 }
 
-async function findStart(disk: Disk, folder: string, { start, main }: PackageJson): Promise<readonly string[] | null> {
-  if (start !== null) return /^node [\w ./=-]+$/.test(start) ? start.trim().split(/ +/) : ['npm', 'start']
+async function findStart(
+  disk: Disk,
+  folder: string,
+  { start, main }: PackageJson
+): Promise<readonly string[] | null> {
+  if (start !== null)
+    return /^node [\w ./=-]+$/.test(start) ? start.trim().split(/ +/) : ['npm', 'start']
   for (const file of main === null ? ENTRY_FILES : [main, ...ENTRY_FILES]) {
-    if ((await disk.stat(`${folder}/${file}`))?.type === 'file') return [file.endsWith('.py') ? 'python3' : 'node', file]
+    if ((await disk.stat(`${folder}/${file}`))?.type === 'file')
+      return [file.endsWith('.py') ? 'python3' : 'node', file]
   }
   const programs: string[] = []
   for (const file of await disk.list(folder)) {
@@ -67,6 +92,7 @@ async function findStart(disk: Disk, folder: string, { start, main }: PackageJso
 
 async function readSource(disk: Disk, path: string): Promise<string> {
   const stat = await disk.stat(path)
-  const bytes = stat?.type === 'file' && stat.size <= SOURCE_BYTES_MAX ? await disk.read(path) : null
+  const bytes =
+    stat?.type === 'file' && stat.size <= SOURCE_BYTES_MAX ? await disk.read(path) : null
   return bytes === null ? '' : toText(bytes)
 }

@@ -15,14 +15,21 @@ import { distPath, repoRoot } from '../../support/paths.ts'
 import { reservePort } from '../../support/ports.ts'
 
 const execute = promisify(execFile)
-const [job = '', script = ''] = readExamples('docs/guides/ci.md').flatMap((part) => (part.tag === 'block' ? [part.text] : []))
+const [job = '', script = ''] = readExamples('docs/guides/ci.md').flatMap((part) =>
+  part.tag === 'block' ? [part.text] : []
+)
 const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
 
 test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   const { root } = await createFleetEnvironment(t, 1)
   const signers = new InProcessSigners(root)
-  const [seedPort, nodePort, appPort] = [await reservePort(), await reservePort(), await reservePort()]
-  const served = async (): Promise<string> => await (await fetch(`http://127.0.0.1:${appPort}`)).text()
+  const [seedPort, nodePort, appPort] = [
+    await reservePort(),
+    await reservePort(),
+    await reservePort()
+  ]
+  const served = async (): Promise<string> =>
+    await (await fetch(`http://127.0.0.1:${appPort}`)).text()
   const build = (version: string, prefix = ''): void => {
     signers.writeBuild('build', version, {
       listen: [{ name: 'http', default: `127.0.0.1:${appPort}` }],
@@ -33,17 +40,39 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
     writeFileSync(`${root}/build/data`, Buffer.concat([noise(60_000, 1), Buffer.from(version)]))
   }
   const owner = signers.person('a')
-  const { join } = await owner.must('init', '--name', 'demo', '--solo', '--memory', '64MiB', ...loopback, '--port', `${seedPort}`)
+  const { join } = await owner.must(
+    'init',
+    '--name',
+    'demo',
+    '--solo',
+    '--memory',
+    '64MiB',
+    ...loopback,
+    '--port',
+    `${seedPort}`
+  )
   await owner.must('invite', '-o', `${root}/invite`)
   await owner.must('keys', 'export', '--label', 'me', '-o', `${root}/key`)
   const home = `${root}/node-0`
-  const flags = ['--home', home, '--invite', `${root}/invite`, '--channel', 'staging', '--port', `${nodePort}`]
+  const flags = [
+    '--home',
+    home,
+    '--invite',
+    `${root}/invite`,
+    '--channel',
+    'staging',
+    '--port',
+    `${nodePort}`
+  ]
   start('ota-node', ['run', ...flags, ...loopback], { cwd: root, logFile: `${root}/node.log` })
 
   build('1')
   mkdirSync(`${root}/node_modules`)
   symlinkSync(repoRoot, `${root}/node_modules/upswell`)
-  writeFileSync(`${root}/publish.mjs`, script.replace('HOME', owner.home).replace('PASSPHRASE', owner.passphrase))
+  writeFileSync(
+    `${root}/publish.mjs`,
+    script.replace('HOME', owner.home).replace('PASSPHRASE', owner.passphrase)
+  )
   await execute(process.execPath, ['publish.mjs'], { cwd: root })
 
   build('2')
@@ -56,18 +85,32 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
     UPSWELL_NETWORK: String(join),
     UPSWELL_PEERS: `127.0.0.1:${nodePort}#${toZ32(key)}`
   }
-  const local = job.replace('--bootstrap none', loopback.join(' ')).replaceAll('ota-publish', `node '${distPath('bin/ota-publish.js')}'`)
+  const local = job
+    .replace('--bootstrap none', loopback.join(' '))
+    .replaceAll('ota-publish', `node '${distPath('bin/ota-publish.js')}'`)
   const { stdout } = await execute('bash', ['-c', local], { cwd: root, env })
   t.ok(/update from \w+ "1".*patch/.test(stdout), stdout)
   t.is(await served(), '2')
-  t.ok(readFileSync(`${root}/node.log`, 'utf8').includes('"route":"patch"'), 'the node used the patch')
+  t.ok(
+    readFileSync(`${root}/node.log`, 'utf8').includes('"route":"patch"'),
+    'the node used the patch'
+  )
 
   build('3', 'process.exit(7);')
   const runner = new InProcessCli(`${root}/runner`, owner.passphrase)
   const network = ['--peers', env.UPSWELL_PEERS, ...loopback]
   await runner.must('keys', 'import', `${root}/key`)
   await runner.must('join', env.UPSWELL_NETWORK, ...network)
-  const release = ['release', `${root}/build`, '--channel', 'staging', '--plan', 'fast', '--wait', '-y']
+  const release = [
+    'release',
+    `${root}/build`,
+    '--channel',
+    'staging',
+    '--plan',
+    'fast',
+    '--wait',
+    '-y'
+  ]
   t.is((await runner.run(...release, ...loopback)).exit, 75, 'it does not publish without peers')
   const halted = await runner.run(...release, ...network, '--timeout', '2m')
   t.is(halted.exit, 17)

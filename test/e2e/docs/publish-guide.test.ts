@@ -19,7 +19,9 @@ test('the publishing guide works as documented', { timeout: 240_000 }, async (t)
     if (part.tag === 'sent') signers.send(part.from, part.to, ...part.names)
     if (part.tag !== 'shown') continue
     // These commands would go online and keep seeding.
-    const line = part.command.replace('ota-publish ', '').replace(/^(?:release|promote) .*/, '$& --alone')
+    const line = part.command
+      .replace('ota-publish ', '')
+      .replace(/^(?:release|promote) .*/, '$& --alone')
     const result = await signers.run(part.by, line)
     const output = outputLines(result).join('\n')
     const ok = matchesOutput(output, part.expected)

@@ -30,7 +30,12 @@ export class GuideShell {
 
   /** Runs a command and returns its exit code and combined output. */
   run(command: string): { readonly exit: number | null; readonly said: string } {
-    const options = { cwd: this.#project, env: this.#env, encoding: 'utf8', timeout: timeoutMs } as const
+    const options = {
+      cwd: this.#project,
+      env: this.#env,
+      encoding: 'utf8',
+      timeout: timeoutMs
+    } as const
     const { stdout, stderr, status } = spawnSync(
       'bash',
       ['-ec', this.#substitute(command)],
@@ -79,7 +84,10 @@ export class GuideShell {
       return exited
     })
     if (program !== 'ota-publish') return
-    await until(() => this.#read(program).includes('seeding at'), () => this.#logs())
+    await until(
+      () => this.#read(program).includes('seeding at'),
+      () => this.#logs()
+    )
   }
 
   /** Drops `npx` and substitutes free ports. */
@@ -122,7 +130,9 @@ function split(text: string): { readonly now: string; readonly stays: string | n
 /** Adds flags that answer the passphrase and confirmation prompts, and makes the key cheap to open. */
 function nonInteractive(text: string): string {
   const prompting = /^(?:npx )?ota-publish (?:init|release|rollback) .*$/gm
-  return text.replace('--solo', '$& --memory 64MiB').replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
+  return text
+    .replace('--solo', '$& --memory 64MiB')
+    .replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
 }
 
 async function until(

@@ -9,7 +9,16 @@ useFastKeyDerivation()
 
 test('a node takes its addresses from the invite, and keeps them without it', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
-  const init = ['init', '--name', 'demo', '--solo', '--bootstrap', 'none', '--advertise', 'seed.test']
+  const init = [
+    'init',
+    '--name',
+    'demo',
+    '--solo',
+    '--bootstrap',
+    'none',
+    '--advertise',
+    'seed.test'
+  ]
   t.is((await signers.run('a', ...init)).exit, 2, 'an address needs a port')
   await signers.must('a', ...init, '--port', '4000')
   const { invite } = await signers.must('a', 'invite', '-o', 'file:invite')
@@ -22,7 +31,10 @@ test('a node takes its addresses from the invite, and keeps them without it', as
   t.ok(/^seed\.test:4000#\w{52}$/.test(first.peers.join()))
   t.alike([first.bootstrap, first.host], ['none', null])
   t.alike((await swarmOf({ bootstrap: ['dht.test:1'] })).bootstrap, ['dht.test:1'])
-  t.alike(addressesInInvite(readFileSync(String(invite), 'utf8')), { peers: first.peers, bootstrap: [] })
+  t.alike(addressesInInvite(readFileSync(String(invite), 'utf8')), {
+    peers: first.peers,
+    bootstrap: []
+  })
   rmSync(String(invite))
   t.alike(await swarmOf(), first)
   await signers.must('a', 'invite', '-o', 'file:plain', '--no-addresses')

@@ -31,13 +31,36 @@ const samples: readonly object[] = [
     ...minimal,
     listen: [{ ...listen[0], proto: 'tcp', spares: 1, proxyProtocol: 'v1' }],
     health: { probe: { http: 'http:/', expect: 200 } },
-    handover: { class: 'overlap', proxy: 'bytes', split: true, warm: 1, observe: 1, linger: 1, drainMax: 1, maxPause: 1 },
+    handover: {
+      class: 'overlap',
+      proxy: 'bytes',
+      split: true,
+      warm: 1,
+      observe: 1,
+      linger: 1,
+      drainMax: 1,
+      maxPause: 1
+    },
     responsibility: { fixed: 1 },
-    'x-upswell-metrics': { http: 'http:/m', interval: 1, read: { a: { counter: 'a{b="c"}', per: 'b' }, b: { gauge: 'b' }, c: { histogram: 'c' } } }
+    'x-upswell-metrics': {
+      http: 'http:/m',
+      interval: 1,
+      read: { a: { counter: 'a{b="c"}', per: 'b' }, b: { gauge: 'b' }, c: { histogram: 'c' } }
+    }
   },
   {
     ...minimal,
-    state: { class: 'snapshot', schema: 2, from: [1], downTo: [1], lossOk: true, shared: true, snapshot: ['a'], retired: ['old'], kinds: { rows: { is: 'durable', count: 'any' } } },
+    state: {
+      class: 'snapshot',
+      schema: 2,
+      from: [1],
+      downTo: [1],
+      lossOk: true,
+      shared: true,
+      snapshot: ['a'],
+      retired: ['old'],
+      kinds: { rows: { is: 'durable', count: 'any' } }
+    },
     migrate: { run: ['a'], down: ['a'], timeout: 1 },
     check: { run: ['a'], timeout: 1 },
     health: { probe: { command: ['a'] } }
@@ -58,12 +81,22 @@ const samples: readonly object[] = [
 ]
 
 /** Errors about the relation between fields, which the schema leaves to the validator. */
-const crossField = / needs | requires |is required|no listen entry|not listed|cannot be used|must (?:not )?list (?:a|only) schema|above max|no state to/
+const crossField =
+  / needs | requires |is required|no listen entry|not listed|cannot be used|must (?:not )?list (?:a|only) schema|above max|no state to/
 
-const limits = [...schemaText.matchAll(/"m(?:in|ax)imum": (-?[\d.]+)/g)].map(([, text]) => Number(text))
-const words = [...schemaText.matchAll(/"(?:enum|const)": (\[[^\]]*\]|"\w+")/g)].flatMap(([, text = '']) => JSON.parse(text) as unknown)
+const limits = [...schemaText.matchAll(/"m(?:in|ax)imum": (-?[\d.]+)/g)].map(([, text]) =>
+  Number(text)
+)
+const words = [...schemaText.matchAll(/"(?:enum|const)": (\[[^\]]*\]|"\w+")/g)].flatMap(
+  ([, text = '']) => JSON.parse(text) as unknown
+)
 const numbers = [...new Set(limits.flatMap((limit) => [limit - 1, limit, limit + 0.5, limit + 1]))]
-const texts = [...new Set(words), '', 'A b', ...[32, 64, 512, 1_024, 4_096].flatMap((size) => ['a'.repeat(size), 'a'.repeat(size + 1)])]
+const texts = [
+  ...new Set(words),
+  '',
+  'A b',
+  ...[32, 64, 512, 1_024, 4_096].flatMap((size) => ['a'.repeat(size), 'a'.repeat(size + 1)])
+]
 
 /** Yields copies of `value` that differ in one place. */
 function* mutations(value: unknown): Generator {
@@ -71,10 +104,12 @@ function* mutations(value: unknown): Generator {
   if (typeof value === 'number') yield* numbers
   if (typeof value === 'string') yield* texts
   if (Array.isArray(value)) {
-    for (const [index, item] of value.entries()) for (const other of mutations(item)) yield value.with(index, other)
+    for (const [index, item] of value.entries())
+      for (const other of mutations(item)) yield value.with(index, other)
   } else if (typeof value === 'object' && value !== null) {
     for (const key of ['unknown', 'x-custom', '$schema']) yield { ...value, [key]: 1 }
-    for (const [key, item] of Object.entries(value)) for (const other of mutations(item)) yield { ...value, [key]: other }
+    for (const [key, item] of Object.entries(value))
+      for (const other of mutations(item)) yield { ...value, [key]: other }
   }
 }
 
@@ -99,7 +134,8 @@ test('the schema and the validator agree on every one-field change', (t) => {
       const isValid = validate(JSON.parse(text))
       count += 1
       if (error === null && !isValid) disagreements.add(JSON.stringify(validate.errors?.[0]))
-      if (error !== null && isValid && !crossField.test(error.message)) disagreements.add(error.message)
+      if (error !== null && isValid && !crossField.test(error.message))
+        disagreements.add(error.message)
       for (const key of /^valid keys: (.*);/.exec(error?.hint ?? '')?.[1]?.split(', ') ?? []) {
         if (!schemaText.includes(`"${key}":`)) disagreements.add(`the schema lacks ${key}`)
       }
@@ -115,5 +151,8 @@ test('the schema accepts the valid fixtures', (t) => {
     .map((path) => readFileSync(`fixtures/${path}`, 'utf8'))
     .filter((text) => errorOf(text) === null)
   t.ok(valid.length >= 5)
-  t.alike(valid.filter((text) => !validate(JSON.parse(text))), [])
+  t.alike(
+    valid.filter((text) => !validate(JSON.parse(text))),
+    []
+  )
 })

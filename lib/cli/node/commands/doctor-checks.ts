@@ -13,6 +13,7 @@ import { resolveConfigFile, controlSocket, resolveHome } from '../paths.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../offline/read-trust-state.ts'
 import { diagnoseNetwork } from '../../../daemon/doctor/network-checks.ts'
+import { withInviteSettings } from '../../../daemon/invite-settings.ts'
 
 /** Checks the configuration, the machine, the home and the network. */
 export async function runChecks(context: CommandContext): Promise<readonly Finding[]> {

@@ -1,11 +1,40 @@
 /** `promote` and `rollback`: new releases with the files of published ones. */
 import { defaultPolicy } from '../../../rollout/plan/defaults.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { OtaJson } from '../../../records/ota-json/types.ts'
+import type { PeerSession } from '../../../publish/network/peer-session.ts'
+import type { ReleaseContent } from '../../../publish/operations/propose.ts'
+import {
+  findObjection,
+  releaseName,
+  selectPromotion,
+  selectRollback,
+  type ReleaseHistory
+} from '../../../publish/release/select.ts'
+import {
+  asPending,
+  checkChannel,
+  createReleaseContext,
+  draftCandidate,
+  inferKind,
+  publishRelease,
+  readChannelSettings,
+  replacedOtaJson
+} from '../release/publish-release.ts'
+import { draftFromStatement } from '../../../publish/drafts/request.ts'
+import { publishedContent } from '../../../publish/release/published-trees.ts'
+import { stateIncompatibilities } from '../../../records/ota-json/state-compatibility.ts'
+import { toHex } from '../../../base/bytes.ts'
+import { toShortZ32, toZ32 } from '../../../trust/z32.ts'
 
 export async function promote(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context
   const publisher = createReleaseContext(context)
   const given = await readChannelSettings(context, publisher)
-  if (flags.has('to') && flags.has('channel')) throw new OtaError('USAGE', '--to and --channel are mutually exclusive')
+  if (flags.has('to') && flags.has('channel'))
+    throw new OtaError('USAGE', '--to and --channel are mutually exclusive')
   const channel = checkChannel(flags.text('to') ?? given.channel)
   return await publishRelease(context, publisher, async (session) => {
     const source = selectPromotion(session.authority.trustState, args[0] ?? '', channel)
@@ -28,10 +57,15 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
   const { flags, args, out } = context
   const publisher = createReleaseContext(context)
   const given = await readChannelSettings(context, publisher)
-  if (flags.has('to') && args.length > 0) throw new OtaError('USAGE', 'name only the release to return to')
+  if (flags.has('to') && args.length > 0)
+    throw new OtaError('USAGE', 'name only the release to return to')
   const { channel } = given
   return await publishRelease(context, publisher, async (session) => {
-    const { current, target } = selectRollback(historyOf(session), channel, flags.text('to') ?? args[0] ?? null)
+    const { current, target } = selectRollback(
+      historyOf(session),
+      channel,
+      flags.text('to') ?? args[0] ?? null
+    )
     if (target === current) {
       out.note(`${channel} is already rolled back; to go further, pass --to RELEASE`)
       return asPending(draftFromStatement(current.statement))
@@ -66,7 +100,11 @@ function historyOf({ authority, peer }: PeerSession): ReleaseHistory {
   }
 }
 
-function refuseObjection({ flags }: CommandContext, session: PeerSession, release: KnownRelease): void {
+function refuseObjection(
+  { flags }: CommandContext,
+  session: PeerSession,
+  release: KnownRelease
+): void {
   const objection = findObjection(historyOf(session), release)
   if (objection === null || flags.has('force')) return
   throw new OtaError('HALTED', `release ${releaseName(release)} ${objection}`, {
@@ -75,10 +113,20 @@ function refuseObjection({ flags }: CommandContext, session: PeerSession, releas
 }
 
 /** Nodes would refuse old code that cannot take over their migrated state. */
-function refuseNewerState({ state }: OtaJson, { packs }: ReleaseContent, current: KnownRelease): void {
-  const [problem] = packs.flatMap(({ otaJson }) => stateIncompatibilities({ schema: state.schema, rules: state }, otaJson.state))
+function refuseNewerState(
+  { state }: OtaJson,
+  { packs }: ReleaseContent,
+  current: KnownRelease
+): void {
+  const [problem] = packs.flatMap(({ otaJson }) =>
+    stateIncompatibilities({ schema: state.schema, rules: state }, otaJson.state)
+  )
   if (problem === undefined) return
-  throw new OtaError('ROLLBACK_REFUSED', `the earlier release cannot take over the app's state: ${problem}`, {
-    hint: `to undo the migration too, run: ota-publish abort ${toShortZ32(current.id)}`
-  })
+  throw new OtaError(
+    'ROLLBACK_REFUSED',
+    `the earlier release cannot take over the app's state: ${problem}`,
+    {
+      hint: `to undo the migration too, run: ota-publish abort ${toShortZ32(current.id)}`
+    }
+  )
 }

@@ -1,4 +1,44 @@
 import { isAbsolute, relative, resolve, sep } from 'node:path'
+import { equal, fromText } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { MIB } from '../../../base/units.ts'
+import { readPatchSettings } from './pack.ts'
+import { readPacks } from './propose.ts'
+import { absolute, resolveTree, writeOutputFile } from '../io.ts'
+import { noteExcluded } from '../output/secret-warnings.ts'
+import {
+  asPending,
+  createReleaseContext,
+  draftCandidate,
+  inferKind,
+  publishRelease,
+  readChannelSettings,
+  replacedOtaJson
+} from '../release/publish-release.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import {
+  checkFileKind,
+  draftFromStatement,
+  draftName,
+  readAnswers,
+  readRequest,
+  type Draft
+} from '../../../publish/drafts/request.ts'
+import {
+  finishPack,
+  refuseSecrets,
+  scanFolder,
+  type ScannedFolder
+} from '../../../publish/operations/pack.ts'
+import { releaseOf } from '../../../publish/operations/propose.ts'
+import { findPending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
+import { baseTreeFinder } from '../../../publish/release/published-trees.ts'
+import { readPackageJson, suggestOtaJson } from '../../../publish/release/suggest-ota-json.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { readLineFile } from '../../../publish/z32-file.ts'
+import { decodeAnswer } from '../../../records/signer-exchange.ts'
+import { toShortZ32 } from '../../../trust/z32.ts'
 
 /** `release`: takes a folder, or a request that awaited signatures, all the way to the nodes. */
 export async function release(context: CommandContext): Promise<CommandResult> {
@@ -10,32 +50,53 @@ export async function release(context: CommandContext): Promise<CommandResult> {
   const request = await tryReadRequest(publisher, input)
   if (request !== null) {
     const stored = (await findPending(publisher, request.id)) ?? asPending(request)
-    const draft = withEntries(request, [...stored.draft.statement.entries, ...request.statement.entries])
+    const draft = withEntries(request, [
+      ...stored.draft.statement.entries,
+      ...request.statement.entries
+    ])
     return await resume(context, publisher, { ...stored, draft, request: resolve(input) })
   }
   const scanned = await scanInput(context, publisher, settings.channel)
-  if (answers[0] !== undefined) return await resume(context, publisher, await findAnswered(publisher, answers[0], scanned))
+  if (answers[0] !== undefined)
+    return await resume(context, publisher, await findAnswered(publisher, answers[0], scanned))
   if (!flags.has('allow-secrets')) {
-    refuseSecrets(scanned, flags.list('allow-secret'), 'pass --allow-secret PATH or --allow-secrets')
+    refuseSecrets(
+      scanned,
+      flags.list('allow-secret'),
+      'pass --allow-secret PATH or --allow-secrets'
+    )
   }
   const others = await readPacks(publisher, flags.list('pack'))
-  const label = settings.label ?? (scanned.otaJson.version || (await readPackageJson(publisher.disk, scanned.file.folder)).version)
-  return await publishRelease(context, publisher, async (session) =>
-    await draftCandidate(context, session, {
-      artifacts: [scanned, ...others.packs].map(({ file }) => file.artifact),
-      settings: { ...settings, label },
-      async prepare() {
-        const findTrees = baseTreeFinder(context, session)
-        const { file } = await finishPack(context, publisher, scanned, { ...patches, findTrees })
-        const content = { ...others, packs: [{ file, otaJson: scanned.otaJson }, ...others.packs] }
-        const before = await replacedOtaJson(context, session, settings.channel, content)
-        return { ...content, kind: settings.kind ?? inferKind(before, content) }
-      }
-    })
+  const label =
+    settings.label ??
+    (scanned.otaJson.version ||
+      (await readPackageJson(publisher.disk, scanned.file.folder)).version)
+  return await publishRelease(
+    context,
+    publisher,
+    async (session) =>
+      await draftCandidate(context, session, {
+        artifacts: [scanned, ...others.packs].map(({ file }) => file.artifact),
+        settings: { ...settings, label },
+        async prepare() {
+          const findTrees = baseTreeFinder(context, session)
+          const { file } = await finishPack(context, publisher, scanned, { ...patches, findTrees })
+          const content = {
+            ...others,
+            packs: [{ file, otaJson: scanned.otaJson }, ...others.packs]
+          }
+          const before = await replacedOtaJson(context, session, settings.channel, content)
+          return { ...content, kind: settings.kind ?? inferKind(before, content) }
+        }
+      })
   )
 }
 
-async function resume(context: CommandContext, publisher: PublisherContext, pending: PendingRelease): Promise<CommandResult> {
+async function resume(
+  context: CommandContext,
+  publisher: PublisherContext,
+  pending: PendingRelease
+): Promise<CommandResult> {
   releaseOf(pending.draft)
   const { own } = await readAnswers(publisher, context.args.slice(1), pending.draft, [])
   const draft = withEntries(pending.draft, [...pending.draft.statement.entries, ...own])
@@ -55,25 +116,49 @@ async function tryReadRequest({ disk }: PublisherContext, path: string): Promise
 }
 
 /** Finds the draft that a signature file answers, and checks that the folder still matches it. */
-async function findAnswered(publisher: PublisherContext, path: string, { file }: ScannedFolder): Promise<PendingRelease> {
+async function findAnswered(
+  publisher: PublisherContext,
+  path: string,
+  { file }: ScannedFolder
+): Promise<PendingRelease> {
   const bytes = await readLineFile(publisher.disk, path)
   checkFileKind(bytes, 'answer', path)
   const { statement: id } = decodeAnswer(bytes)
   const { trustState } = await requireAuthority(publisher)
   const published = trustState.releases.find((known) => equal(known.id, id))
-  const pending = published === undefined ? await findPending(publisher, id) : asPending(draftFromStatement(published.statement))
+  const pending =
+    published === undefined
+      ? await findPending(publisher, id)
+      : asPending(draftFromStatement(published.statement))
   if (pending === null) {
-    throw new OtaError('BAD_SIGNATURE', `${path} signs ${toShortZ32(id)}, which is not pending in this home`, {
-      hint: 'name its request instead of the folder: ota-publish release REQ SIG...'
-    })
+    throw new OtaError(
+      'BAD_SIGNATURE',
+      `${path} signs ${toShortZ32(id)}, which is not pending in this home`,
+      {
+        hint: 'name its request instead of the folder: ota-publish release REQ SIG...'
+      }
+    )
   }
-  if (releaseOf(pending.draft).artifacts.some(({ treeDigest }) => equal(treeDigest, file.artifact.treeDigest))) return pending
-  throw new OtaError('HASH_MISMATCH', `${file.folder} differs from the signed ${draftName(pending.draft)}`, {
-    hint: 'restore its files, or start a new release without the signatures'
-  })
+  if (
+    releaseOf(pending.draft).artifacts.some(({ treeDigest }) =>
+      equal(treeDigest, file.artifact.treeDigest)
+    )
+  )
+    return pending
+  throw new OtaError(
+    'HASH_MISMATCH',
+    `${file.folder} differs from the signed ${draftName(pending.draft)}`,
+    {
+      hint: 'restore its files, or start a new release without the signatures'
+    }
+  )
 }
 
-async function scanInput(context: CommandContext, publisher: PublisherContext, channel: string): Promise<ScannedFolder> {
+async function scanInput(
+  context: CommandContext,
+  publisher: PublisherContext,
+  channel: string
+): Promise<ScannedFolder> {
   const { flags, args, out } = context
   const folder = await resolveTree(context, publisher, args[0] ?? '')
   if (folder === absolute(args[0] ?? '')) await offerOtaJson(context, publisher, folder)
@@ -84,19 +169,35 @@ async function scanInput(context: CommandContext, publisher: PublisherContext, c
     .filter((path) => !path.startsWith('..') && !isAbsolute(path))
     .map((path) => `/${path.replaceAll(sep, '/')}`)
   const exclude = [...flags.list('exclude'), ...own]
-  const scanned = await scanFolder(context, publisher, { folder, platform: flags.text('platform'), exclude })
+  const scanned = await scanFolder(context, publisher, {
+    folder,
+    platform: flags.text('platform'),
+    exclude
+  })
   noteExcluded(out, scanned.excluded)
   return scanned
 }
 
 /** Writes a guessed `ota.json` if the user accepts it. `--yes` does not: nobody has checked it. */
-async function offerOtaJson(context: CommandContext, publisher: PublisherContext, folder: string): Promise<void> {
+async function offerOtaJson(
+  context: CommandContext,
+  publisher: PublisherContext,
+  folder: string
+): Promise<void> {
   const { out, terminal } = context
   const path = `${folder}/ota.json`
   if ((await publisher.disk.stat(path)) !== null) return
   const { text, isComplete } = await suggestOtaJson(publisher.disk, folder)
-  out.result('ota-json', { path, text }, ['ota.json tells nodes how to run the app. A suggestion:', text.trimEnd()])
-  const canAsk = isComplete && terminal.stdin.isTTY === true && !context.yes && !context.dryRun && !out.options.json
+  out.result('ota-json', { path, text }, [
+    'ota.json tells nodes how to run the app. A suggestion:',
+    text.trimEnd()
+  ])
+  const canAsk =
+    isComplete &&
+    terminal.stdin.isTTY === true &&
+    !context.yes &&
+    !context.dryRun &&
+    !out.options.json
   if (!canAsk || !(await context.confirm(`write it to ${path}?`))) {
     throw new OtaError('BAD_TREE', `${folder} has no ota.json`, {
       hint: `check the suggestion, save it as ${path} and run the command again; see docs/ota-json.md`

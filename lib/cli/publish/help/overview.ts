@@ -11,6 +11,11 @@ Setup
   trust show               show roles and signers; also trust propose, rotate, revoke
 
 Release
+  release DIR              pack, sign, publish and seed in one step
+  promote RELEASE          publish the same files on another channel
+  rollback                 publish the files of the previous release again
+
+Single steps and progress
   pack TREE                prepare a folder for release
   propose PACK             draft a release and write its signing request
   review REQ               show the contents of a request

@@ -1,9 +1,11 @@
 import { fleetPages } from './fleet-pages.ts'
-import { signingPages, network, secret } from './signing-pages.ts'
+import { releasePages } from './release-pages.ts'
+import { signingPages, addresses, network, secret } from './signing-pages.ts'
 
 /** Help pages by command name. */
 export const pages: Readonly<Record<string, string>> = {
   ...signingPages,
+  ...releasePages,
   ...fleetPages,
   join: `Usage: ota-publish join [JOIN]
 
@@ -23,6 +25,8 @@ Writes an invite for N nodes, signed by a key of role enrol. The file is a secre
   --vote                     each of its slots may vote on releases that ask for votes
   --key LABEL                the key to sign with
   -o, --output FILE          default NAME.invite${secret}
+The invite carries the addresses saved by "init", or these:${addresses}
+  --no-addresses             leave them out, so that nodes of version 0.2.0 can read it
 
 Example:
     $ ota-publish invite --slots 20 --label operator=demo -o demo.invite
@@ -64,7 +68,7 @@ Drafts the next release of a channel and writes a signing request. Pass one pack
 node downloads only its own. With SOURCE, builders can attest with --recipe.
   --kind K                   code, params (settings only) or stateful (changes the state format)
   --channel C                default stable
-  --plan P                   standard, short, small, urgent, or a policy FILE (JSON or TOML)
+  --plan P                   standard, short, small, urgent, fast, or a policy FILE (JSON or TOML)
   --nodes N                  fleet size; default the count from the last online command, or else the
                              size the last release was planned for
   --label VERSION            default the version in ota.json
@@ -84,7 +88,7 @@ Example:
 
 Runs a rollout on a simulated fleet that decides as real nodes do. Nothing is signed or sent; the
 same seed gives the same result.
-  --plan P                   standard, short, small, urgent, or a policy FILE; default by size
+  --plan P                   standard, short, small, urgent, fast, or a policy FILE; default by size
   --nodes N                  1 to 1000000, default 10000
   --base SHARE               baseline failure rate per bake, on either version; default 1%
   --effect none|crash=5x|latency=+20%|restart=+1%

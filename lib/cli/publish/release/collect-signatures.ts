@@ -1,4 +1,31 @@
 import { basename, dirname, join, relative, resolve } from 'node:path'
+import { equal } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { writeLine } from '../io.ts'
+import { Passphrases, openKey } from '../open-key.ts'
+import { tallyData } from '../output/tally.ts'
+import { showReview } from '../review/show-review.ts'
+import { formatHomeFlags } from '../../shared/command-hints.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import {
+  draftName,
+  encodeDraftRequest,
+  readAnswers,
+  type Draft
+} from '../../../publish/drafts/request.ts'
+import { refuseTakenNumber } from '../../../publish/drafts/taken-number.ts'
+import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
+import { listKeys } from '../../../publish/keys/key-store.ts'
+import { releaseOf } from '../../../publish/operations/propose.ts'
+import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publish/operations/sign.ts'
+import { savePending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
+import { selectSigningKeys } from '../../../publish/sign.ts'
+import { tally, type Tally } from '../../../publish/tally.ts'
+import type { Member } from '../../../records/authority/roles.ts'
+import type { Entry } from '../../../records/authority/statement.ts'
+import { toZ32 } from '../../../trust/z32.ts'
 
 /**
  * Shows the review and returns the draft with its quorum, using as few local keys as possible. If
@@ -11,10 +38,14 @@ export async function collectSignatures(
 ): Promise<Draft> {
   const loaded = await loadTrusts(publisher, pending.draft)
   if (loaded.trustState !== null) refuseTakenNumber(loaded.trustState, pending.draft)
-  const entries = [...pending.draft.statement.entries, ...(await answersBesideRequest(context, publisher, pending))]
+  const entries = [
+    ...pending.draft.statement.entries,
+    ...(await answersBesideRequest(context, publisher, pending))
+  ]
   const count = (): Tally => tally(pending.draft, entries, loaded)
   const signed = (): Draft => withEntries(pending.draft, count().entries)
-  const isNeeded = ({ key }: KeyInfo): boolean => neededSigners(count()).some((member) => equal(member.key, key))
+  const isNeeded = ({ key }: KeyInfo): boolean =>
+    neededSigners(count()).some((member) => equal(member.key, key))
   const keys = (await localKeys(context, loaded)).filter(isNeeded)
   const { sentence } = await showReview(context, { ...loaded, draft: signed() }, [])
   if (context.dryRun) return signed()
@@ -27,7 +58,11 @@ export async function collectSignatures(
     for (const info of keys) {
       context.signal.throwIfAborted()
       if (!isNeeded(info)) continue
-      entries.push(await signWithKey(loaded, info, (draws) => openKey(context, publisher, info, { passphrases, draws })))
+      entries.push(
+        await signWithKey(loaded, info, (draws) =>
+          openKey(context, publisher, info, { passphrases, draws })
+        )
+      )
       await savePending(publisher, { ...pending, draft: signed() })
     }
   } finally {
@@ -43,9 +78,14 @@ function neededSigners(count: Tally): readonly Member[] {
   return [...count.drawers, ...open.flatMap(({ missing }) => missing)]
 }
 
-async function localKeys({ flags }: CommandContext, { publisher, draft, trust }: LoadedDraft): Promise<readonly KeyInfo[]> {
+async function localKeys(
+  { flags }: CommandContext,
+  { publisher, draft, trust }: LoadedDraft
+): Promise<readonly KeyInfo[]> {
   const label = flags.text('key')
-  return label === null ? await listKeys(publisher) : await selectSigningKeys(publisher, draft, { trust, label })
+  return label === null
+    ? await listKeys(publisher)
+    : await selectSigningKeys(publisher, draft, { trust, label })
 }
 
 /** Reads the files that `sign` names after the request, such as `stable-2.ben.sig`. */
@@ -77,7 +117,9 @@ async function requestSignatures(
 ): Promise<OtaError> {
   const { draft, request } = pending
   const { channel, seq } = releaseOf(draft)
-  const path = context.flags.text('output') ?? (request === null ? `${channel}-${seq}.req` : relative('.', request))
+  const path =
+    context.flags.text('output') ??
+    (request === null ? `${channel}-${seq}.req` : relative('.', request))
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   await savePending(publisher, { ...pending, request: resolve(path) })
   const missing = [...new Set(neededSigners(count).map(({ label }) => escapeText(label)))]
@@ -91,7 +133,11 @@ async function requestSignatures(
     `  you then run:  ota-publish release ${path} SIG... ${home.trim()}`.trimEnd()
   ])
   const state = isShort ? `has ${have} of ${need} signatures` : `lacks the draw value of ${who}`
-  return new OtaError(isShort ? 'THRESHOLD_NOT_MET' : 'DRAW_INCOMPLETE', `${draftName(draft)} ${state} and is not published yet`, {
-    facts: { have, need, request: path, release: toZ32(draft.id) }
-  })
+  return new OtaError(
+    isShort ? 'THRESHOLD_NOT_MET' : 'DRAW_INCOMPLETE',
+    `${draftName(draft)} ${state} and is not published yet`,
+    {
+      facts: { have, need, request: path, release: toZ32(draft.id) }
+    }
+  )
 }

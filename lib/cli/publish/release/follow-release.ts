@@ -1,4 +1,22 @@
 /** Seeds a published release and reports its rollout. */
+import { escapeText, pluralize } from '../../../base/format-text.ts'
+import { sleep } from '../../../base/sleep.ts'
+import { SECOND } from '../../../base/units.ts'
+import { rolloutData, rolloutLines } from '../output/rollout.ts'
+import { readSeedCount } from '../signing-helpers.ts'
+import type { OutputValue } from '../../shared/output.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { requireRelease } from '../../../publish/drafts/release.ts'
+import type { Draft } from '../../../publish/drafts/request.ts'
+import { describeReason } from '../../../publish/fleet/node-rows.ts'
+import type { PeerSession } from '../../../publish/network/peer-session.ts'
+import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
+import { waitForCopies } from '../../../publish/network/seeding.ts'
+import { rolloutResult, type RolloutResult } from '../../../publish/release/rollout-result.ts'
+import { releaseName } from '../../../publish/release/select.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import { compareOrder } from '../../../trust/state/release-order.ts'
+import { toZ32 } from '../../../trust/z32.ts'
 
 const POLL_MS = SECOND / 2
 /** Time for the failed nodes' reasons to arrive after the verdict. */
@@ -20,13 +38,20 @@ export async function followRelease(
   const { clock } = publisher
   if (flags.has('seeds')) {
     const request = { draft, wait: readSeedCount(context, 1) }
-    const { whole } = await session.withStore('online', () => waitForCopies(context, publisher, peer, request))
+    const { whole } = await session.withStore('online', () =>
+      waitForCopies(context, publisher, peer, request)
+    )
     out.note(`${pluralize(whole, 'peer')} with a full copy`)
     return { data: { ...data, copies: whole } }
   }
   const address = peer.wire?.address() ?? null
   if (!session.isSeeder) out.note('another command of this home is seeding it')
-  else out.result('seed', { address }, `seeding${address === null ? '' : ` at ${address}`}; Ctrl-C stops seeding, not the rollout`)
+  else
+    out.result(
+      'seed',
+      { address },
+      `seeding${address === null ? '' : ` at ${address}`}; Ctrl-C stops seeding, not the rollout`
+    )
   const release = requireRelease(authority.trustState, draft.id)
   const progress = new ReleaseProgress(context, session, release)
   const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
@@ -45,9 +70,14 @@ export async function followRelease(
   if (result === 'completed' || !flags.has('wait')) return final
   const name = `release ${releaseName(release)}`
   if (result === null) {
-    return { ...final, code: 'TIMEOUT', message: `${name} is published, but its rollout has not ended` }
+    return {
+      ...final,
+      code: 'TIMEOUT',
+      message: `${name} is published, but its rollout has not ended`
+    }
   }
-  if (result === 'failed') return { ...final, code: 'HEALTH_FAILED', message: `${name} failed to install` }
+  if (result === 'failed')
+    return { ...final, code: 'HEALTH_FAILED', message: `${name} failed to install` }
   return { ...final, code: 'HALTED', message: `${name} was ${result}` }
 }
 
@@ -59,7 +89,11 @@ class ReleaseProgress {
   readonly #failed = new Set<string>()
   #shown = ''
 
-  constructor(context: CommandContext, { publisher, authority, peer }: PeerSession, release: KnownRelease) {
+  constructor(
+    context: CommandContext,
+    { publisher, authority, peer }: PeerSession,
+    release: KnownRelease
+  ) {
     this.#context = context
     this.#release = release
     this.#observer = new RolloutObserver(publisher, authority, peer)
@@ -88,7 +122,10 @@ class ReleaseProgress {
     for (const { key, name, state, target, detail, reason } of status.nodeRows) {
       if (state !== 'failed' || target !== id || this.#failed.has(key)) continue
       const { size } = this.#failed.add(key)
-      const text = size > FAILURES_SHOWN ? null : `  failed on ${escapeText(name)}: ${escapeText(reason === null ? detail : describeReason(reason))}`
+      const text =
+        size > FAILURES_SHOWN
+          ? null
+          : `  failed on ${escapeText(name)}: ${escapeText(reason === null ? detail : describeReason(reason))}`
       out.result('node-failed', { key, name, detail, code: reason?.code ?? null }, text)
       if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
     }

@@ -1,5 +1,45 @@
 /** The steps that `release`, `promote` and `rollback` share. */
-
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { readReleaseSettings } from '../commands/propose.ts'
+import { createPublisherContext } from '../io.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import { collectSignatures } from './collect-signatures.ts'
+import { followRelease } from './follow-release.ts'
+import { readSeedCount } from '../signing-helpers.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { draftFromStatement, draftName, type Draft } from '../../../publish/drafts/request.ts'
+import { withSession, type PeerSession } from '../../../publish/network/peer-session.ts'
+import { commitWithPeer, verifyCommit, type Commit } from '../../../publish/operations/commit.ts'
+import {
+  draftRelease,
+  releaseOf,
+  type ReleaseContent,
+  type ReleaseSettings
+} from '../../../publish/operations/propose.ts'
+import { startSeeding } from '../../../publish/operations/seed.ts'
+import { loadTrusts } from '../../../publish/operations/sign.ts'
+import { matchingArtifact } from '../../../publish/previous-release.ts'
+import { readPlanHead } from '../../../publish/read-plan.ts'
+import {
+  findPending,
+  findReusable,
+  fingerprintOf,
+  removePending,
+  savePending,
+  type PendingRelease
+} from '../../../publish/release/pending.ts'
+import { publishedOtaJson } from '../../../publish/release/published-trees.ts'
+import { releaseName, treesKey } from '../../../publish/release/select.ts'
+import { syncFleet } from '../../../publish/release/sync-fleet.ts'
+import { tally } from '../../../publish/tally.ts'
+import { reloadStatements, requireAuthority } from '../../../publish/trust-store.ts'
+import type { Artifact } from '../../../records/authority/release.ts'
+import type { OtaJson } from '../../../records/ota-json/types.ts'
+import { admittedReleases } from '../../../trust/state/release-order.ts'
 
 /** What a command wants to publish. */
 export interface Candidate {
@@ -17,14 +57,20 @@ export function createReleaseContext(context: CommandContext): PublisherContext 
   const { disk } = publisher
   let plan: Promise<Bytes | null> | null = null
   const read: Disk['read'] = (path, bytesMax) =>
-    path === context.flags.text('plan') ? (plan ??= disk.read(path, bytesMax)) : disk.read(path, bytesMax)
+    path === context.flags.text('plan')
+      ? (plan ??= disk.read(path, bytesMax))
+      : disk.read(path, bytesMax)
   return { ...publisher, disk: { ...disk, read } }
 }
 
 /** Reads the flags and the plan, so that a mistake is reported before any work is done. */
-export async function readChannelSettings(context: CommandContext, publisher: PublisherContext): Promise<ChannelSettings> {
+export async function readChannelSettings(
+  context: CommandContext,
+  publisher: PublisherContext
+): Promise<ChannelSettings> {
   const ends = ['wait', 'seeds', 'alone'].filter((name) => context.flags.has(name))
-  if (ends.length > 1) throw new OtaError('USAGE', `--${ends.join(' and --')} are mutually exclusive`)
+  if (ends.length > 1)
+    throw new OtaError('USAGE', `--${ends.join(' and --')} are mutually exclusive`)
   readSeedCount(context, 1)
   await requireAuthority(publisher)
   const settings = await readReleaseSettings(context, publisher)
@@ -61,9 +107,14 @@ export async function publishRelease(
     const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
     if (context.dryRun) return { data: { ...data, dryRun: true } }
     // A draft that is both admitted and pending was interrupted before it reached the feeds.
-    if (isNew || (await findPending(publisher, id)) !== null) await commitSigned(context, session, draft)
+    if (isNew || (await findPending(publisher, id)) !== null)
+      await commitSigned(context, session, draft)
     const name = releaseName({ id, body })
-    out.result('release', data, isNew ? `published ${name} on ${channel}` : `${name} is already published on ${channel}`)
+    out.result(
+      'release',
+      data,
+      isNew ? `published ${name} on ${channel}` : `${name} is already published on ${channel}`
+    )
     if (network !== null) return await followRelease(context, session, draft, data)
     out.note('nodes receive it once "ota-publish seed" is running')
     return { data }
@@ -78,7 +129,11 @@ export async function draftCandidate(
 ): Promise<PendingRelease> {
   const { out, flags } = context
   const [newest] = admittedReleases(authority.trustState, settings.channel)
-  if (newest !== undefined && treesKey(newest.body.artifacts) === treesKey(artifacts) && !flags.has('again')) {
+  if (
+    newest !== undefined &&
+    treesKey(newest.body.artifacts) === treesKey(artifacts) &&
+    !flags.has('again')
+  ) {
     out.note('the files are unchanged; --again publishes them as a new release')
     return asPending(draftFromStatement(newest.statement))
   }
@@ -117,11 +172,16 @@ export async function replacedOtaJson(
 }
 
 export function inferKind(before: OtaJson | null, { packs }: ReleaseContent): 'code' | 'stateful' {
-  const migrates = before !== null && packs.some(({ otaJson }) => otaJson.state.schema !== before.state.schema)
+  const migrates =
+    before !== null && packs.some(({ otaJson }) => otaJson.state.schema !== before.state.schema)
   return migrates ? 'stateful' : 'code'
 }
 
-async function commitSigned(context: CommandContext, session: PeerSession, draft: Draft): Promise<void> {
+async function commitSigned(
+  context: CommandContext,
+  session: PeerSession,
+  draft: Draft
+): Promise<void> {
   const { publisher } = session
   const { entries } = draft.statement
   const commit: Commit = {

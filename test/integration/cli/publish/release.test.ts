@@ -6,7 +6,11 @@ import { openContext } from '../../../../lib/publish/open-context.ts'
 import { treesKey } from '../../../../lib/publish/release/select.ts'
 import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
 import { admittedReleases } from '../../../../lib/trust/state/release-order.ts'
-import { InProcessCli, InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import {
+  InProcessCli,
+  InProcessSigners,
+  useFastKeyDerivation
+} from '../../../support/cli/in-process-cli.ts'
 import { reservePort } from '../../../support/ports.ts'
 
 useFastKeyDerivation()
@@ -25,7 +29,9 @@ async function solo(t: TestContext, ...flags: readonly string[]): Promise<InProc
 /** The trees of a channel's releases, oldest first. */
 async function trees(signers: InProcessSigners, channel = 'stable'): Promise<readonly string[]> {
   const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
-  return admittedReleases(trustState, channel).map(({ body }) => treesKey(body.artifacts)).toReversed()
+  return admittedReleases(trustState, channel)
+    .map(({ body }) => treesKey(body.artifacts))
+    .toReversed()
 }
 
 test('release refuses bad input, and a repeat publishes only once', slow, async (t) => {
@@ -80,7 +86,8 @@ test('release waits for a second signer and continues the same draft', slow, asy
 
 test('promote and rollback publish the same files, without their folder', slow, async (t) => {
   const signers = await solo(t)
-  const exitOf = async (...args: readonly string[]) => (await signers.run('a', ...args, '--alone', '-y')).exit
+  const exitOf = async (...args: readonly string[]) =>
+    (await signers.run('a', ...args, '--alone', '-y')).exit
   await signers.must('a', ...release)
   t.is(await exitOf('rollback'), 4)
   signers.writeBuild('build', '2.0.0')
@@ -118,11 +125,32 @@ test('a home publishes while a view and a seeder share its port', slow, async (t
   t.teardown(() => seeder.close(), { order: -1 })
   await t.exception(publisher.seed(), /already seeding/)
   signers.writeBuild('build', '2.0.0')
-  const waited = await signers.run('a', 'release', 'file:build', '-y', '--nodes', '1', '--wait', '--timeout', '1s')
+  const waited = await signers.run(
+    'a',
+    'release',
+    'file:build',
+    '-y',
+    '--nodes',
+    '1',
+    '--wait',
+    '--timeout',
+    '1s'
+  )
   t.is(waited.exit, 75, 'without nodes there is no result')
 
   const peers = ['--peers', seeder.address, ...loopback]
   await signers.must('b', 'join', String((await cli.must('join'))['join']), ...peers)
-  const copy = await signers.run('b', 'promote', '2.0.0', '--to', 'lts', '--nodes', '1', '-o', 'file:p.req', ...peers)
+  const copy = await signers.run(
+    'b',
+    'promote',
+    '2.0.0',
+    '--to',
+    'lts',
+    '--nodes',
+    '1',
+    '-o',
+    'file:p.req',
+    ...peers
+  )
   t.is(copy.exit, 10, `another home downloads the new release from the seeder: ${copy.stderr}`)
 })
