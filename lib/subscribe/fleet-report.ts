@@ -66,7 +66,7 @@ function reportedState(
   if (about === null) return { state: running === null ? 'waiting' : 'running', reason: null }
   if (running !== null && equal(running, about)) return { state: 'running', reason: null }
   if (!quarantine.some(({ release, why }) => why !== 'fleet' && equal(release, about))) {
-    return waitingState(decision.conditions)
+    return waitingState(decision.conditions, running !== null)
   }
   const cause = treatment !== null && equal(treatment.release, about) ? `: ${treatment.cause}` : ''
   return {

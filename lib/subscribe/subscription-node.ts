@@ -20,6 +20,7 @@ import { buildSubscriptionInput } from './decision-input.ts'
 import { currentFreshness, EvidenceEvents } from './evidence-events.ts'
 import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
+import { SubscriptionStatus } from './fleet-report.ts'
 import { peerInfo, PeerEvents } from './peer-events.ts'
 import { requirePermitted } from './fetch-permission.ts'
 import { CoalescingTimer } from './coalescing-timer.ts'
@@ -59,6 +60,7 @@ export class SubscriptionNode extends Resource {
   readonly #decisionEvents: DecisionEvents
   readonly #evidenceEvents: EvidenceEvents
   readonly #peerEvents: PeerEvents
+  readonly #status: SubscriptionStatus
   readonly #eras: SubscriptionEras
   #components: Components | null = null
   #staged: Bytes | null = null
@@ -77,6 +79,7 @@ export class SubscriptionNode extends Resource {
     this.#decisionEvents = new DecisionEvents(deps.events, deps.platform)
     this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
     this.#peerEvents = new PeerEvents(deps.events)
+    this.#status = new SubscriptionStatus(options)
     this.#eras = new SubscriptionEras(deps.events, options.eras ?? [])
     this.#fetcher = new TreeFetcher(io.disk)
     this.#driver = deps.driver
@@ -259,6 +262,7 @@ export class SubscriptionNode extends Resource {
     // Events do not wait for the write: the app must learn of an abort even on a full disk.
     published.catch((error: unknown) => this.#writeFailed(error))
     this.#halted = decision.halted
+    this.#status.update(this.components, input, decision)
     this.#evidenceEvents.update(pool, this.#admitted(), nowMs)
     this.#peerEvents.update(wire.peers())
     search.update(nowMs)

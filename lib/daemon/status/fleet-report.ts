@@ -78,11 +78,11 @@ function faultState(
 
 function idleState({ status, why }: FleetReportInput, target: string | null): ReportedState {
   if (status.fetch) return { state: 'downloading', reason: null }
-  if (status.held) return waitingState([{ id: 'hold', ok: false, text: '' }])
+  if (status.held) return waitingState([{ id: 'hold', ok: false, text: '' }], true)
   if (why.release === null || target === status.running?.release) {
     return status.running === null
       ? { state: 'waiting', reason: plainReason('release', 'there is no release to install') }
       : { state: 'running', reason: null }
   }
-  return waitingState(why.conditions)
+  return waitingState(why.conditions, status.running !== null)
 }

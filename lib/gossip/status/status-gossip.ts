@@ -77,6 +77,8 @@ export class StatusGossip {
       if (!isChanged) return
       for (const peer of this.#sample(fanout)) this.#enqueue(peer, id)
     })
+    const earlier = this.table.get(this.table.idOf(source.pair.key))
+    if (earlier !== null) this.#reporter.observe(earlier)
   }
 
   /** Whether another machine uses this node's key. */

@@ -18,8 +18,7 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { SECOND } from '../../base/units.ts'
 import { channelReleases, type ReleaseFacts } from '../../rollout/decide/release-facts.ts'
-import { buildRolloutView } from '../../rollout/decide/rollout-view.ts'
-import { NextWakeup } from '../../rollout/stages/context.ts'
+import { emptyView } from '../../rollout/decide/rollout-view.ts'
 import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { followFleet } from '../fleet/follow-fleet.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
@@ -137,8 +136,7 @@ export class RolloutObserver {
     const facts = viewed && this.outcomeOf(viewed.known) === null ? viewed : releases.at(-1)
     if (facts === undefined) return null
     if (facts !== viewed) {
-      const empty = buildRolloutView(input, null, { wakeup: new NextWakeup(nowMs), queued: [] })
-      return { facts, view: empty, elapsedMs: 0 }
+      return { facts, view: { ...emptyView, members: view.members }, elapsedMs: 0 }
     }
     const treated = pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
     // A node that failed and awaits its retry has no final result, but counts towards a halt.

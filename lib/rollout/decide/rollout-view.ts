@@ -67,7 +67,7 @@ function blockingReasons(
   return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard
 }
 
-const emptyView: RolloutView = {
+export const emptyView: RolloutView = {
   release: null,
   resume: 0,
   phase: 'none',

@@ -1,0 +1,42 @@
+import type { TestContext } from 'brittle'
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { chromium, type Page } from 'playwright-core'
+
+/** Undefined if Chromium is not installed. */
+export const chromiumPath = (process.env['PATH'] ?? '')
+  .split(delimiter)
+  .flatMap((folder) => ['chromium', 'chromium-browser'].map((name) => join(folder, name)))
+  .find((path) => existsSync(path))
+
+/** Opens `url`. `problems` collects exceptions, console errors and requests to other origins. */
+export async function openPage(t: TestContext, url: string) {
+  const browser = await chromium.launch({
+    executablePath: chromiumPath!,
+    // Playwright already disables background networking, component updates and sync.
+    args: [
+      '--disable-gpu',
+      '--disable-quic',
+      '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'
+    ]
+  })
+  t.teardown(() => browser.close())
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 }, locale: 'en-US' })
+  page.setDefaultTimeout(120_000)
+  const problems: string[] = []
+  page.on('pageerror', ({ message }) => problems.push(message))
+  page.on('console', (message) => {
+    if (message.type() === 'error') problems.push(message.text())
+  })
+  page.on('request', (request) => {
+    if (!request.url().startsWith(url)) problems.push(request.url())
+  })
+  await page.goto(url)
+  return { page, problems }
+}
+
+/** Saves a screenshot if `UPSWELL_SCREENSHOTS` names a folder. */
+export async function screenshot(page: Page, name: string): Promise<void> {
+  const folder = process.env['UPSWELL_SCREENSHOTS']
+  if (folder) await page.screenshot({ path: join(folder, `dashboard-${name}.png`), fullPage: true })
+}

@@ -1,0 +1,112 @@
+import test from 'brittle'
+import { alloc, toHex } from '../../../lib/base/bytes.ts'
+import { countLine, nodeTable } from '../../../lib/cli/publish/output/nodes.ts'
+import { openSeat } from '../../../lib/evidence/membership/pool-seat.ts'
+import { buildNodeRows, combineRates } from '../../../lib/publish/fleet/node-rows.ts'
+import {
+  countedNodes,
+  rolloutState,
+  summarizeRollout,
+  type ObservedRollout
+} from '../../../lib/publish/fleet/rollout-state.ts'
+import { emptyView } from '../../../lib/rollout/decide/rollout-view.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
+import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
+import { makeFleet, makeReport, makeRow } from '../../support/dashboard/samples.ts'
+
+useFastKeyDerivation()
+
+const id = (byte: number) => alloc(32).fill(byte)
+
+function describe(fields: Partial<ObservedRollout>): string {
+  const rollout: ObservedRollout = {
+    release: 'two',
+    label: 'v2',
+    isFirst: false,
+    peers: 1,
+    outcome: null,
+    shadows: null,
+    scale: 1,
+    view: { ...emptyView, phase: 'filling', small: true },
+    nodes: [makeRow('a')],
+    ...fields
+  }
+  return summarizeRollout(rollout, rolloutState(rollout))
+}
+
+test('a first release is complete only when nodes run it', (t) => {
+  const first = (...nodes: ObservedRollout['nodes']) =>
+    describe({ isFirst: true, outcome: 'completed', nodes: countedNodes(nodes) })
+  const done = makeRow('a', { release: 'two', state: 'running' })
+  t.is(first(), 'v2 is published, but no node has reported yet.')
+  t.is(first(makeRow('a', { state: 'failed' })), 'v2 failed on a.')
+  t.is(first(done, makeRow('b')), 'v2 is being installed and runs on 1 of 2 nodes.')
+  t.is(first({ ...done, state: 'offline' }), 'The state of v2 is unknown: no node answered.')
+  t.is(first(done, makeRow('b', { member: false })), 'v2 is complete and runs on 1 of 1 node.')
+})
+
+test('the verdict gives the cause of a halt or a stall', (t) => {
+  t.ok(describe({ outcome: 'halted' }).includes('its reports have not been received'))
+  t.is(
+    describe({ outcome: 'halted', shadows: { ok: 0, failed: 2, unable: 0 } }),
+    'v2 was halted (2 failed shadow runs).'
+  )
+  t.ok(
+    describe({ nodes: [makeRow('a', { rollout: { release: 'two', phase: 'stalled' } })] }).includes(
+      'has stalled'
+    )
+  )
+  t.ok(describe({ nodes: [makeRow('a', { member: false })] }).includes('nodes need an invite'))
+  t.is(describe({ outcome: 'aborted', peers: 0 }), 'v2 was aborted by its signers.')
+})
+
+test('rows show reasons, rates, silent nodes and nodes without status', (t) => {
+  const old = { requests: 100, errors: 0, p50Us: 1_000, p95Us: 4_000 }
+  const failed = makeReport({
+    name: 'a\u202e',
+    state: 'failed',
+    labels: [{ name: 'tier', value: 'leaf' }],
+    reason: { code: 'CRASH_LOOP', text: 'it exited', exitCode: 3, signal: null },
+    rates: { release: id(9), old, new: { ...old, errors: 25 } }
+  })
+  const census = { running: '', about: '', heldBack: false, eraBits: 0, signedMs: 0 }
+  const rows = buildNodeRows({
+    statuses: [
+      { key: id(1), ageMs: 2_000, report: failed },
+      { key: id(2), ageMs: 120_000, report: makeReport({ name: 'b' }) }
+    ],
+    census: [id(1), id(3)].map((key) => ({ ...census, key, hex: toHex(key) })),
+    releases: [],
+    pool: { seatOf: () => ({ ...openSeat, labels: { tier: 'critical' } }) },
+    nowMs: 600_000,
+    ageMaxMs: 30_000
+  })
+  const [, a = '', b = '', c = ''] = nodeTable(rows, false)
+  t.ok(a.startsWith('a\\u{202e}') && a.includes('tier=critical'), a)
+  t.ok(a.includes('it exited (CRASH_LOOP, exit status 3); errors 0.0 % → 25.0 %'))
+  t.ok(/offline +2 min ago +last reported: running/.test(b), b)
+  t.ok(/unknown +10 min ago +no status received/.test(c), c)
+  t.is(combineRates([...rows, ...rows], toZ32(id(9)))?.new.errors, 50)
+  t.is(
+    countLine({ ...makeFleet('baking', rows), sample: true, total: 5_000 }, rows),
+    'a random sample of 3 of about 5000 nodes: 1 failed, 1 offline, 1 unknown'
+  )
+})
+
+test('without peers the views say unknown', { timeout: 120_000 }, async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a'])
+  signers.writeBuild('build', '1.0.0')
+  await signers.propose('a', 'r1')
+  await signers.must('a', 'commit', 'file:r1.req', ...(await signers.sign('r1', 'a')), '--alone')
+  const run = (command: string) =>
+    signers.run('a', ...`${command} --bootstrap none --host 127.0.0.1 --timeout 300ms`.split(' '))
+  const { exit, stdout } = await run('watch --once')
+  t.is(exit, 0)
+  t.ok(stdout.includes('"1.0.0"  unknown\n') && stdout.includes('no peer answered'), stdout)
+  t.is((await run('nodes --json')).lines.at(-1)?.code, 'NO_PEERS')
+  for (const flag of ['--state fialed', '--label rack']) t.is((await run(`nodes ${flag}`)).exit, 2)
+  for (const flag of ['--listen 70000', '--webhook hooks', '--allow-host fleet.test:80']) {
+    t.is((await run(`dashboard ${flag}`)).exit, 2, flag)
+  }
+})
