@@ -69,11 +69,23 @@ function faultState(
     return { state: 'unhealthy', reason: plainReason('HEALTH_FAILED', 'its probes are failing') }
   }
   const entry = status.quarantine.find(({ release, why }) => release === target && why !== 'fleet')
-  if (entry === undefined) return null
+  if (entry === undefined) return analysisState(status, target)
   const text = describeFailureReason(entry.reason ?? entry.why)
   if (entry.reason === 'operator') return { state: 'held', reason: plainReason('operator', text) }
   const cause = entry.why === 'host' ? `host fault: ${text}` : text
   return { state: 'failed', reason: reason(entry.release, entry.code, cause) }
+}
+
+/** The comparison with the old version can outlast the trial, and cannot always roll back. */
+function analysisState(
+  { analysis, running }: StatusView,
+  target: string | null
+): ReportedState | null {
+  if (analysis?.release !== target || target !== running?.release) return null
+  if (analysis.state === 'measuring') return { state: 'trial', reason: null }
+  const reason = plainReason('HEALTH_FAILED', `regression in ${analysis.signal ?? 'traffic'}`)
+  if (analysis.state === 'regressed') return { state: 'unhealthy', reason }
+  return analysis.state === 'failed' ? { state: 'failed', reason } : null
 }
 
 function idleState({ status, why }: FleetReportInput, target: string | null): ReportedState {

@@ -69,7 +69,7 @@ function chartOptions(element: HTMLElement): UPlot.Options {
   const axis = {
     stroke: color('muted'),
     ticks: { show: false },
-    font: '12px system-ui, sans-serif'
+    font: '12px Inter, system-ui, sans-serif'
   }
   const wholeSteps = [1, 10, 100, 1_000, 10_000, 100_000].flatMap((n) => [n, 2 * n, 5 * n])
   return {

@@ -24,7 +24,7 @@ function App(): ComponentChild {
       'top',
       logo,
       el('strong', '', 'Upswell'),
-      el('h1', '', fleet?.name),
+      el('h1', '', fleet?.name ?? fleet?.network.slice(0, 8)),
       connection(state)
     ),
     el(
@@ -58,7 +58,10 @@ function warnings({ fleet, lostForMs }: FleetState): string[] {
       `The dashboard server is not answering. This page is ${formatSpan(lostForMs)} old and will reconnect by itself.`
     )
   } else if (fleet?.peers === 0) {
-    const age = fleet.ageMs === null ? '' : ` The last report arrived ${formatAge(fleet.ageMs)}.`
+    const age =
+      fleet.ageMs === null
+        ? ' If nodes are running, check --peers and --bootstrap.'
+        : ` The last report arrived ${formatAge(fleet.ageMs)}.`
     texts.unshift(`No peer is connected, so the state of the fleet is unknown.${age}`)
   }
   return texts

@@ -1,5 +1,6 @@
 /** Joins status reports, memberships and the census into one row per node. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
+import { HOUR } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import type { KnownStatus } from '../../gossip/status/status-table.ts'
@@ -27,10 +28,15 @@ const prefixOf = (id: Bytes): string => toHex(id.subarray(0, 8))
 /** Sorted by name. */
 export function buildNodeRows(input: NodeRowInput): readonly NodeRow[] {
   const releases = new Map(input.releases.map((known) => [prefixOf(known.id), known]))
-  const reported = new Set(input.statuses.map(({ key }) => toHex(key)))
+  const censusAges = new Map(input.census.map(({ hex, signedMs }) => [hex, input.nowMs - signedMs]))
+  // A node with a much newer census has stopped sending its status, but is not offline.
+  const statuses = input.statuses.filter(
+    ({ key, ageMs }) => ageMs < HOUR + Math.max(0, censusAges.get(toHex(key)) ?? Infinity)
+  )
+  const reported = new Set(statuses.map(({ key }) => toHex(key)))
   const others = input.census.filter(({ hex }) => !reported.has(hex))
   return [
-    ...input.statuses.map((status) => statusRow(input, releases, status)),
+    ...statuses.map((status) => statusRow(input, releases, status)),
     ...others.map((member) => censusRow(input, releases, member))
   ].toSorted((a, b) => collator.compare(a.name, b.name) || collator.compare(a.key, b.key))
 }
@@ -116,7 +122,7 @@ const errorShare = ({ errors, requests }: Rates): string =>
 const latency = ({ p95Ms }: Rates): string =>
   p95Ms === null ? 'unknown' : `${Number(p95Ms.toPrecision(3))} ms`
 
-function describeRates(rates: Comparison): string {
+export function describeRates(rates: Comparison): string {
   const errors = `errors ${errorShare(rates.old)} → ${errorShare(rates.new)}`
   return `${errors}, p95 ${latency(rates.old)} → ${latency(rates.new)}`
 }

@@ -3,8 +3,8 @@ import { pluralize } from '../../base/format-text.ts'
 import type { ApprovalsView } from '../../node/status/views.ts'
 import type { RolloutView } from '../../rollout/decide/decision.ts'
 import type { Phase } from '../../rollout/decide/memory.ts'
-import { describeReason } from './node-rows.ts'
-import type { NodeRow } from './types.ts'
+import { describeRates, describeReason } from './node-rows.ts'
+import type { NodeList, NodeRow } from './types.ts'
 
 /** `installing` and `failed` apply to a channel's first release, which has no stages. */
 export type RolloutState = Phase | 'unknown' | 'aborted' | 'installing' | 'failed' | 'no rollout'
@@ -36,6 +36,12 @@ export function countedNodes(nodes: readonly NodeRow[]): readonly NodeRow[] {
   return members.length > 0 ? members : nodes
 }
 
+/** Members are sampled last, so they are complete in a list that also has other nodes. */
+export function sampleScale({ sample, total, nodes }: NodeList): number {
+  const isSampled = sample && nodes.length > 0 && countedNodes(nodes).length === nodes.length
+  return isSampled ? total / nodes.length : 1
+}
+
 export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeRow[] {
   return nodes.filter(({ state, target }) => state === 'failed' && target === release)
 }
@@ -47,6 +53,7 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
   const online = rollout.nodes.filter(({ state }) => state !== 'offline')
   if (rollout.isFirst && outcome !== 'halted') return firstInstallState(rollout, online)
   if (outcome !== null) return outcome
+  if (online.length === 0 && rollout.nodes.length > 0) return 'unknown'
   // A stall is a timeout, which an observer that joined late has not waited for.
   const stalled = online.filter(
     (node) => node.rollout?.release === release && node.rollout.phase === 'stalled'
@@ -121,5 +128,6 @@ function describeFailures(rollout: ObservedRollout): string | null {
   if (first === undefined) return null
   const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other node')}`
   const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
-  return `failed on ${first.name}${more}${cause}`
+  const rates = first.rates === null ? '' : `; ${describeRates(first.rates)}`
+  return `failed on ${first.name}${more}${cause}${rates}`
 }

@@ -19,7 +19,7 @@ export function takeSnapshot(observer: RolloutObserver, trustState: TrustState):
     label: known.body.label || toShortZ32(known.id),
     channel: known.body.channel,
     issuedMs: known.body.head.issuedMs,
-    signers: signerLabels(trustState, known.signers),
+    signers: signerLabels(trustState, known.signers).toSorted(),
     resume: resumeNumber(trustState, known.id),
     state: releaseState(observer, rows, known)
   }))
@@ -42,7 +42,10 @@ export function releaseState(
   if (row === undefined) return 'unknown'
   if (equal(row.release.id, known.id)) return row.state
   const isNewer = compareOrder(known.body, row.release.body) > 0
-  return observer.outcomeOf(known) ?? (isNewer ? 'queued' : 'replaced')
+  const outcome = observer.outcomeOf(known)
+  // Nodes treat a first release as completed even if it never ran.
+  if (outcome === 'completed' && observer.isFirst(known)) return 'replaced'
+  return outcome ?? (isNewer ? 'queued' : 'replaced')
 }
 
 function summarizeTrust({ trust }: TrustState, nowMs: number): TrustSummary | null {
@@ -54,6 +57,6 @@ function summarizeTrust({ trust }: TrustState, nowMs: number): TrustSummary | nu
     expiresMs,
     warning: expiryWarning(trust.body, nowMs),
     threshold: signers?.threshold ?? 0,
-    signers: signers?.members.map(({ label }) => label) ?? []
+    signers: signers?.members.map(({ label }) => label).toSorted() ?? []
   }
 }

@@ -28,6 +28,7 @@ import {
   countedNodes,
   failedNodes,
   rolloutState,
+  sampleScale,
   summarizeRollout,
   type ObservedRollout,
   type RolloutState
@@ -123,6 +124,12 @@ export class RolloutObserver {
     return decision?.completed.some((other) => equal(other, id)) ? 'completed' : null
   }
 
+  isFirst({ id, body }: KnownRelease): boolean {
+    return channelReleases(this.#authority.trustState, body.channel).some(
+      (facts) => facts.first && equal(facts.id, id)
+    )
+  }
+
   /** Evaluates the channel's open rollout, or else its newest release. */
   #evaluate(channel: string, nowMs: number): EvaluatedRollout | null {
     const { pool } = this.#peer
@@ -173,7 +180,7 @@ export class RolloutObserver {
       view,
       shadows: assent.shadows,
       nodes: countedNodes(nodeRows),
-      scale: list.sample ? list.total / list.nodes.length : 1
+      scale: sampleScale(list)
     }
     const state = rolloutState(observed)
     const progress = describeProgress(observed, evaluated, state)

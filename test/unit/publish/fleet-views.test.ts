@@ -9,6 +9,9 @@ import {
   summarizeRollout,
   type ObservedRollout
 } from '../../../lib/publish/fleet/rollout-state.ts'
+import { computeBands } from '../../../lib/evidence/stage-bands.ts'
+import { stageProgress } from '../../../lib/publish/fleet/stage-progress.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { emptyView } from '../../../lib/rollout/decide/rollout-view.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
@@ -34,9 +37,10 @@ function describe(fields: Partial<ObservedRollout>): string {
   return summarizeRollout(rollout, rolloutState(rollout))
 }
 
+const first = (...nodes: ObservedRollout['nodes']) =>
+  describe({ isFirst: true, outcome: 'completed', nodes: countedNodes(nodes) })
+
 test('a first release is complete only when nodes run it', (t) => {
-  const first = (...nodes: ObservedRollout['nodes']) =>
-    describe({ isFirst: true, outcome: 'completed', nodes: countedNodes(nodes) })
   const done = makeRow('a', { release: 'two', state: 'running' })
   t.is(first(), 'v2 is published, but no node has reported yet.')
   t.is(first(makeRow('a', { state: 'failed' })), 'v2 failed on a.')
@@ -46,6 +50,7 @@ test('a first release is complete only when nodes run it', (t) => {
 })
 
 test('the verdict gives the cause of a halt or a stall', (t) => {
+  t.ok(describe({ nodes: [makeRow('a', { state: 'offline' })] }).includes('no node answered'))
   t.ok(describe({ outcome: 'halted' }).includes('its reports have not been received'))
   t.is(
     describe({ outcome: 'halted', shadows: { ok: 0, failed: 2, unable: 0 } }),
@@ -58,6 +63,32 @@ test('the verdict gives the cause of a halt or a stall', (t) => {
   )
   t.ok(describe({ nodes: [makeRow('a', { member: false })] }).includes('nodes need an invite'))
   t.is(describe({ outcome: 'aborted', peers: 0 }), 'v2 was aborted by its signers.')
+})
+
+test('time left counts down through the stages, and is absent during a hold', (t) => {
+  for (const [plan, nodes] of [
+    ['small', 12],
+    ['standard', 5_000]
+  ] as const) {
+    const { policy } = readPolicyFile({ plan }, { nodes })
+    const rollout = { policy, bands: computeBands(policy) }
+    const input = {
+      rollout,
+      nodes,
+      state: 'baking',
+      elapsedMs: 0,
+      view: { stage: 1, good: 0 }
+    } as const
+    const start = stageProgress(input)
+    const later = stageProgress({ ...input, elapsedMs: 1_000, view: { stage: 2, good: 1 } })
+    t.alike(
+      later.stages.slice(0, 3).map(({ state }) => state),
+      ['done', 'current', 'pending']
+    )
+    t.is(later.leftMs, start.leftMs! - start.stages[0]!.durationMs - 1_000)
+    t.is(start.stages.at(-1)?.reach, plan === 'small' ? '12 nodes' : '100.0 %')
+    t.is(stageProgress({ ...input, state: 'hold' }).leftMs, null)
+  }
 })
 
 test('rows show reasons, rates, silent nodes and nodes without status', (t) => {

@@ -41,6 +41,7 @@ function flagsToLayer({ flags }: CommandContext): ConfigLayer {
     invite: invite === null ? undefined : resolve(invite),
     slot: flags.count('slot', 0, 65_535) ?? undefined,
     level: flags.choice('level', ['auto', 'stage', 'notify']) ?? undefined,
+    name: flags.text('name') ?? undefined,
     channel: flags.text('channel') ?? undefined,
     app: { listen: listen.length === 0 ? undefined : listen },
     mirrors: { urls: mirrors.length === 0 ? undefined : mirrors },

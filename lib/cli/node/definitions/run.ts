@@ -13,6 +13,7 @@ const runFlags: FlagTable = {
   host: { type: 'text' },
   port: { type: 'text' },
   level: { type: 'text' },
+  name: { type: 'text' },
   channel: { type: 'text' },
   listen: { type: 'list' },
   mirror: { type: 'list' }
@@ -39,6 +40,7 @@ Runs a network's app and keeps it up to date. The launcher owns the public ports
 that manages upgrades. COMMAND overrides the release's start command. Flags override the home's
 configuration.${networkFlagsHelp}
   --listen NAME=tcp:ADDR:PORT  address for a listener named under "listen" in ota.json
+  --name NAME                shown by "ota-publish nodes"; default: the host name, if enrolled
   --channel C                default stable
   --level L                  auto; stage: download, then wait for "apply"; notify: only report
 
