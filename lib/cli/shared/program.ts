@@ -225,7 +225,7 @@ function createContext(
     config: flags.text('config'),
     confirm: async (question) => {
       out.clear()
-      return yes || askConfirmation(terminal.stdin, terminal.stderr, question)
+      return yes || askConfirmation(terminal.stdin, terminal.stderr, question, terminal.signal)
     },
     secret: async (question, flag) => {
       if (terminal.stdin.isTTY !== true) {
@@ -234,7 +234,7 @@ function createContext(
         })
       }
       out.clear()
-      return askSecret(terminal.stdin, terminal.stderr, question)
+      return askSecret(terminal.stdin, terminal.stderr, question, terminal.signal)
     }
   }
 }

@@ -24,7 +24,8 @@ const BACKSPACE = [0x08, 0x7f]
 export async function askConfirmation(
   input: InputStream,
   err: OutputStream,
-  question: string
+  question: string,
+  signal?: AbortSignal
 ): Promise<boolean> {
   if (input.isTTY !== true) {
     throw new OtaError('USAGE', 'confirmation is required but there is no terminal', {
@@ -32,7 +33,7 @@ export async function askConfirmation(
     })
   }
   err.write(`${question} [y/N] `)
-  const answer = String.fromCharCode(...(await readLine(input, null)))
+  const answer = String.fromCharCode(...(await readLine(input, null, signal)))
   return /^y(es)?$/i.test(answer.trim())
 }
 
@@ -40,24 +41,31 @@ export async function askConfirmation(
 export async function askSecret(
   input: InputStream,
   err: OutputStream,
-  question: string
+  question: string,
+  signal?: AbortSignal
 ): Promise<Bytes> {
   err.write(question)
   try {
-    return await readLine(input, () => err.write(''))
+    return await readLine(input, () => err.write(''), signal)
   } finally {
     err.write('\n')
   }
 }
 
 /** Reads one line. A non-null `hidden` turns echo off. */
-function readLine(input: InputStream, hidden: (() => void) | null): Promise<Bytes> {
+function readLine(
+  input: InputStream,
+  hidden: (() => void) | null,
+  signal?: AbortSignal
+): Promise<Bytes> {
   return new Promise((resolve, reject) => {
+    if (signal?.aborted === true) throw cancelledError()
     let line = alloc(0)
     if (hidden !== null) input.setRawMode?.(true)
     const end = (error: Error | null): void => {
       input.off('data', onData)
       input.off('end', onEnd)
+      signal?.removeEventListener('abort', onEnd)
       if (hidden !== null) input.setRawMode?.(false)
       input.pause()
       if (error === null) return resolve(line)
@@ -84,6 +92,7 @@ function readLine(input: InputStream, hidden: (() => void) | null): Promise<Byte
     }
     input.on('data', onData)
     input.on('end', onEnd)
+    signal?.addEventListener('abort', onEnd)
     input.resume()
   })
 }

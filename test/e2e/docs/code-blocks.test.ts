@@ -83,9 +83,9 @@ test('documented code compiles against the package', async (t) => {
   const folder = await t.tmp()
   install(folder)
   let checked = 0
-  for (const page of ['README.md', 'docs/guides/embedding.md']) {
+  for (const page of ['README.md', 'docs/guides/embedding.md', 'docs/guides/ci.md']) {
     for (const part of readExamples(page)) {
-      if (part.tag !== 'block' || !part.text.includes("from 'upswell'")) continue
+      if (part.tag !== 'block' || !/from 'upswell(?:\/publish)?'/.test(part.text)) continue
       const { output } = compile(
         folder,
         `declare const console: { log(...all: unknown[]): void }\n${part.text}`

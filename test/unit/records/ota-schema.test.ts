@@ -45,7 +45,11 @@ const samples: readonly object[] = [
     'x-upswell-metrics': {
       http: 'http:/m',
       interval: 1,
-      read: { a: { counter: 'a{b="c"}', per: 'b' }, b: { gauge: 'b' }, c: { histogram: 'c' } }
+      read: {
+        a: { counter: 'a{b="c"}', per: 'b' },
+        b: { gauge: 'b', scale: 2 },
+        c: { histogram: 'c' }
+      }
     }
   },
   {
