@@ -46,7 +46,7 @@ import { readSeederRecord, refuseRunningSeeder } from '../network/seeder-record.
 import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
 import { selectSigningKeys } from '../sign.ts'
 import { startSeeding } from '../operations/seed.ts'
-import { syncFleet } from '../release/sync-fleet.ts'
+import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { tally } from '../tally.ts'
 import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { unpackInput } from '../../builder/unpack-input.ts'
@@ -132,28 +132,32 @@ async function propose(
   options: ProposeOptions
 ): Promise<ReleaseRequest> {
   const { operation, publisher } = home
-  const { channel = null, plan = null, nodes = null, label = null, notes = '' } = options
+  const { plan = null, nodes = null, label = null, notes = '' } = options
   const { supersedes = null, fixes = null, floor = null, draw: drawers = [] } = options
   if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
-  const kind = options.kind ?? (await readPlanHead(publisher, plan)).kind ?? 'code'
+  const head = await readPlanHead(publisher, plan)
+  const channel = options.channel ?? head.channel ?? 'stable'
+  const kind = options.kind ?? head.kind ?? 'code'
   const files = packs.map((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
   const content = {
     packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))),
     source: null
   }
-  const { trustState } = await withSession(
+  const { trustState, size } = await withSession(
     operation,
     await sessionOptions(home),
     async (session) => {
       await session.connect(null)
-      await syncFleet(operation, session, { count: nodes === null })
-      return session.authority
+      await syncFleet(operation, session)
+      const count = nodes ?? (await countChannel(operation, session, channel))
+      return { trustState: session.authority.trustState, size: count }
     }
   )
-  const settings = { channel, kind, plan, nodes, label, notes, supersedes, fixes, floor, drawers }
+  const settings = { channel, kind, plan, label, notes, supersedes, fixes, floor, drawers }
   const { draft, release } = await draftRelease(operation, publisher, trustState, {
     ...settings,
     ...content,
+    nodes: size,
     seq: null
   })
   const text = toText(toLine(encodeDraftRequest(draft)))

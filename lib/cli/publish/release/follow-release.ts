@@ -21,6 +21,8 @@ import { toZ32 } from '../../../trust/z32.ts'
 const POLL_MS = SECOND / 2
 /** Time for the failed nodes' reasons to arrive after the verdict. */
 const REASONS_MS = 2 * SECOND
+/** Time for nodes to redial a seeder that has paused. */
+const CONNECT_MS = 15 * SECOND
 const FAILURES_SHOWN = 10
 
 /**
@@ -104,7 +106,9 @@ class ReleaseProgress {
     const release = this.#release
     const status = this.#observer.poll().find(({ channel }) => channel === release.body.channel)
     if (status === undefined) return 'replaced'
-    if (status.state === 'unknown') out.progress('waiting for nodes', '')
+    const isConnecting =
+      status.nodeRows.length === 0 && this.#observer.nodes.connectedForMs < CONNECT_MS
+    if (status.state === 'unknown' || isConnecting) out.progress('waiting for nodes', '')
     else this.#print(status)
     return rolloutResult(release, status, this.#observer.outcomeOf(release))
   }

@@ -34,7 +34,7 @@ import {
 } from '../../../publish/release/pending.ts'
 import { publishedOtaJson } from '../../../publish/release/published-trees.ts'
 import { releaseName, treesKey } from '../../../publish/release/select.ts'
-import { syncFleet } from '../../../publish/release/sync-fleet.ts'
+import { syncFleet, countChannel } from '../../../publish/release/sync-fleet.ts'
 import { tally } from '../../../publish/tally.ts'
 import { reloadStatements, requireAuthority } from '../../../publish/trust-store.ts'
 import type { Artifact } from '../../../records/authority/release.ts'
@@ -97,7 +97,7 @@ export async function publishRelease(
   const network = flags.has('alone') ? null : await readNetworkOptions(context, publisher)
   return await withSession(context, { publisher, authority, network }, async (session) => {
     await startSeeding(context, session)
-    await syncFleet(context, session, { count: !flags.has('nodes') })
+    await syncFleet(context, session)
     const pending = await select(session)
     const { id } = pending.draft
     const body = releaseOf(pending.draft)
@@ -124,10 +124,11 @@ export async function publishRelease(
 /** Returns the channel's newest release if it has these files, an earlier run's draft, or a new one. */
 export async function draftCandidate(
   context: CommandContext,
-  { publisher, authority }: PeerSession,
+  session: PeerSession,
   { artifacts, settings, prepare }: Candidate
 ): Promise<PendingRelease> {
   const { out, flags } = context
+  const { publisher, authority } = session
   const [newest] = admittedReleases(authority.trustState, settings.channel)
   if (
     newest !== undefined &&
@@ -147,7 +148,8 @@ export async function draftCandidate(
     if (artifacts.some((artifact) => [platform, 'any'].includes(artifact.platform))) continue
     out.warn(`unlike the previous release, this one has no build for ${platform}`)
   }
-  const request = { ...settings, ...(await prepare()) }
+  const nodes = settings.nodes ?? (await countChannel(context, session, settings.channel))
+  const request = { ...settings, nodes, ...(await prepare()) }
   await reloadStatements(publisher, authority)
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
