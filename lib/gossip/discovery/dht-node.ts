@@ -15,6 +15,16 @@ export class DirectDialDht extends HyperDHT {
     this.#addresses.set(toHex(key), { host: resolved.host, port })
   }
 
+  /**
+   * Tests whether the port is reachable. dht-rpc does so only if a probe returns before its first
+   * query ends, which never happens with one DHT node. Hole punching needs several too.
+   */
+  async detectOpenPort(): Promise<void> {
+    await this.fullyBootstrapped()
+    if (this.destroyed || !(await this._updateNetworkState(true))) return
+    for (const server of this.listening) server.refresh()
+  }
+
   override connect(key: Uint8Array, options: ConnectOptions = {}): unknown {
     const address = this.#addresses.get(toHex(key))
     // Using the peer as its own relay makes it answer the handshake directly.
@@ -51,13 +61,17 @@ export class RendezvousDht extends DirectDialDht {
   protected override _onrequest(request: DhtRequest, isExternal: boolean): void {
     if (this.ephemeral) return super._onrequest(request, isExternal)
     const { table } = this.io
+    const { target } = request
+    const route = target === null ? null : this._router.get(target)
     const id = (this.#requestId = nodeId(request.to))
-    this.io.table = { id, closest: (target) => table.closest(target) }
+    this.io.table = { id, closest: (key) => table.closest(key) }
     try {
       super._onrequest(request, isExternal)
     } finally {
       this.io.table = table
       this.#requestId = null
+      // Unannouncing from itself, once closer nodes exist, would delete the route to its own server.
+      if (target !== null && route?.onpeerhandshake !== undefined) this._router.set(target, route)
     }
   }
 }

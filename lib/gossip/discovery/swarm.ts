@@ -120,6 +120,11 @@ export class OwnedSwarm implements SwarmAdapter {
   /** Repeats the topic lookup. */
   refresh(onError: (error: unknown) => void): void {
     this.#instance.topics.refresh(onError)
+    this.#detectOpenPort(this.#instance, onError)
+  }
+
+  #detectOpenPort({ dht }: SwarmInstance, onError: (error: unknown) => void): void {
+    if (Array.isArray(this.#options.bootstrap)) dht.detectOpenPort().catch(onError)
   }
 
   meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
@@ -255,6 +260,7 @@ export class OwnedSwarm implements SwarmAdapter {
     for (const peer of this.#options.peers) this.#dialStaticPeer(instance, peer, onError)
     this.#join(instance, onError)
     for (const relay of this.#relays) instance.dht.addAddress(relay).catch(onError)
+    this.#detectOpenPort(instance, onError)
     this.#startServices(instance, onError).catch(onError)
   }
 

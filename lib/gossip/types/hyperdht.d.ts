@@ -18,6 +18,7 @@ declare module 'hyperdht' {
   export interface DhtRequest {
     /** The address that the sender dialled. */
     readonly to: DhtAddress
+    readonly target: Uint8Array | null
   }
   export default class HyperDHT {
     constructor(options?: DhtOptions)
@@ -32,12 +33,18 @@ declare module 'hyperdht' {
     /** An ephemeral node makes queries, but stores nothing and has no id. */
     readonly ephemeral: boolean
     get id(): Uint8Array | null
+    protected readonly listening: Iterable<{ refresh(): void }>
     protected readonly bootstrapNodes: DhtAddress[]
     protected readonly io: {
       table: { readonly id: Uint8Array; closest(target: Uint8Array): unknown }
     }
+    /** Routes by key hash. Only those of local servers have a handler. */
+    protected readonly _router: {
+      get(target: Uint8Array): { readonly onpeerhandshake?: unknown } | null
+      set(target: Uint8Array, route: object): void
+    }
     protected _natAdd(host: string, port: number): void
-    protected _updateNetworkState(): Promise<boolean>
+    protected _updateNetworkState(onlyFirewall?: boolean): Promise<boolean>
     protected _onrequest(request: DhtRequest, isExternal: boolean): void
     fullyBootstrapped(): Promise<void>
     createRawStream(options: object): object
