@@ -8,6 +8,7 @@ import { fromZ32 } from '../trust/z32.ts'
 import { refusals } from '../trust/queries/release-permission.ts'
 import type { NodeDeps } from './dependencies.ts'
 import type { EventPublisher } from './event-publisher.ts'
+import { ExpiryReminder } from '../trust/queries/expiry.ts'
 
 export interface AlarmMonitorDeps {
   readonly pool: Pick<PoolView, 'freshness' | 'claim' | 'attestations'>
@@ -24,6 +25,7 @@ export interface AlarmMonitorDeps {
 export class AlarmMonitor {
   readonly #deps: AlarmMonitorDeps
   #active = new Map<Code, string>()
+  readonly #expiry = new ExpiryReminder()
   readonly #search: SearchTrigger
 
   constructor(deps: AlarmMonitorDeps) {
@@ -51,6 +53,8 @@ export class AlarmMonitor {
     }
     for (const code of this.#active.keys()) if (!active.has(code)) events.publish('over', { code })
     this.#active = active
+    const expiry = this.#expiry.next(trustState, nowMs)
+    if (expiry !== null) events.publish('trust-expiry', { text: expiry })
     this.#search.update(nowMs)
   }
 

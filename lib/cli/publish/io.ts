@@ -13,6 +13,7 @@ import { firstLine } from '../shared/prompt.ts'
 import { escapeText } from '../../base/format-text.ts'
 import { parseSize } from '../../base/quantities.ts'
 import { openContext } from '../../publish/open-context.ts'
+import { detectEncoding, stripBom } from '../../base/user-text.ts'
 
 const PASSPHRASE_BYTES_MAX = 4_096
 const STDIN_BYTES_MAX = 256 * 1024
@@ -23,8 +24,8 @@ export function createPublisherContext(context: CommandContext): PublisherContex
   const { disk } = publisher
   const withStdin: Disk = {
     ...disk,
-    read: async (path) =>
-      path === '-' ? await readDescriptor(0, STDIN_BYTES_MAX) : await disk.read(path)
+    read: async (path, bytesMax) =>
+      path === '-' ? await readDescriptor(0, STDIN_BYTES_MAX) : await disk.read(path, bytesMax)
   }
   return { ...publisher, disk: withStdin }
 }
@@ -63,7 +64,9 @@ async function askPassphrase(context: CommandContext, question: string): Promise
   if (fd === null) return await context.secret(question, 'passphrase-fd')
   const bytes = await readDescriptor(fd, PASSPHRASE_BYTES_MAX)
   try {
-    return copy(firstLine(bytes))
+    // The same rules apply when the key is opened.
+    if (detectEncoding(bytes) === 'utf-8') return copy(firstLine(stripBom(bytes)))
+    throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
   } finally {
     bytes.fill(0)
   }

@@ -25,6 +25,7 @@ import type { PublisherContext } from '../context.ts'
 import type { SigningKey } from '../keys/key-store.ts'
 import { readLineFile, toLine } from '../z32-file.ts'
 import { checkFileKind } from './request.ts'
+import { normalizeLine } from '../../base/user-text.ts'
 
 const LABELS_MAX = 16
 const SIGNATURE_BYTES = 64
@@ -180,11 +181,11 @@ function checkMembershipSize(
 export function parseLabel(text: string): Label {
   const at = text.indexOf('=')
   const name = text.slice(0, at)
-  const value = text.slice(at + 1)
+  const value = normalizeLine(text.slice(at + 1))
   const isName = at > 0 && /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)
-  const isText = /^[^\p{Cc}]*$/u.test(value) && value === value.normalize('NFC')
+  const isText = /^[^\p{Cc}]*$/u.test(value)
   if (isName && isText && fromText(value).byteLength <= 64) return { name, value }
   throw new OtaError('USAGE', `"${text}" is not a valid label`, {
-    hint: 'expected NAME=VALUE, such as operator=demo'
+    hint: 'expected NAME=VALUE, such as operator=demo: a lower-case name and at most 64 bytes'
   })
 }

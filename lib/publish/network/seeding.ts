@@ -8,6 +8,7 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { OperationOptions } from '../operation.ts'
 import { pluralize } from '../../base/format-text.ts'
 import {
+  isTreeAvailable,
   tryBuildTree,
   buildPatches,
   buildSourceCore,
@@ -27,6 +28,7 @@ export async function buildCores(
 ): Promise<void> {
   if (draft.body.tag !== 'release') return
   const isPublished = trustState.held.has(toHex(draft.id))
+  const isSettled = trustState.held.get(toHex(draft.id))?.settled === true
   const { source } = draft.body.release
   if (!(await buildSourceCore(publisher, peer, source)) && !isPublished) {
     throw new OtaError('INCOMPLETE', 'the source is not on this machine', {
@@ -36,7 +38,8 @@ export async function buildCores(
   for (const artifact of draft.body.release.artifacts) {
     const { platform } = artifact
     context.out.progress('building cores', platform)
-    if (trustState.held.get(toHex(draft.id))?.settled === true)
+    // Adding signatures to a published release does not need its folder to be unchanged.
+    if (isSettled && (await isTreeAvailable(publisher, peer, artifact)))
       await tryBuildTree(publisher, peer, artifact)
     else await buildTree(publisher, peer, artifact)
     if ((await buildPatches(publisher, peer, artifact)) || isPublished) continue

@@ -15,6 +15,7 @@ import type { SeederRecord } from './seeder-record.ts'
 import { formatParseError } from '../../base/user-text.ts'
 import { fromText } from '../../base/bytes.ts'
 import { readToml } from '../../config/toml.ts'
+import { userFileBytesMax } from '../../base/limits.ts'
 
 export interface SwarmConfig {
   readonly peers?: readonly string[] | undefined
@@ -142,7 +143,7 @@ function parseBootstrap(text: string): PublisherNetworkOptions['bootstrap'] {
 
 /** Reads `[swarm]`. Unknown keys throw `CONFIG_INVALID`. */
 async function readSwarm(publisher: PublisherContext, path: string): Promise<SwarmConfig> {
-  const bytes = await publisher.disk.read(path)
+  const bytes = await publisher.disk.read(path, userFileBytesMax)
   if (bytes === null) throw new OtaError('CONFIG_INVALID', `file not found: ${path}`)
   const read = readToml(bytes)
   if ('reason' in read) {

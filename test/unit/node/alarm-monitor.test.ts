@@ -13,7 +13,8 @@ import {
   idOfStatement,
   makeArtifact,
   makeRelease,
-  signRelease
+  signRelease,
+  testNowMs
 } from '../../support/statements.ts'
 import { NodeHarness } from '../../support/node/node-harness.ts'
 
@@ -186,3 +187,17 @@ const toText = (bytes: Bytes): string => bytes.join('.')
 function toHexOf(statement: Statement): string {
   return Buffer.from(idOfStatement(statement)).toString('hex')
 }
+
+test('a node warns once before the trust expires and once after', async (t) => {
+  const expiring = foundNetwork({ expiresMs: testNowMs + 2 * HOUR })
+  const harness = await NodeHarness.open(expiring)
+  t.teardown(() => harness.close())
+  await harness.deliver(expiring.first)
+  await harness.node.attach()
+  await harness.run(3 * HOUR)
+  const warnings = harness.logged.filter(({ event }) => event === 'trust-expiry')
+  t.alike(
+    warnings.map(({ facts }) => /expires in|expired/.exec(String(facts['text']))?.[0]),
+    ['expires in', 'expired']
+  )
+})

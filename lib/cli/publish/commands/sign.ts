@@ -25,6 +25,7 @@ import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
 import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publish/operations/sign.ts'
+import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
 
 /** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
@@ -38,6 +39,8 @@ export async function sign(context: CommandContext): Promise<CommandResult> {
   const loaded = await loadDraft(context)
   const { publisher, draft, trust } = loaded
   const reviewed = await showReview(context, loaded)
+  if (loaded.trustState !== null && draft.body.tag !== 'trust')
+    warnOfExpiry(context, publisher, loaded.trustState)
   const keys = await selectSigningKeys(publisher, draft, { trust, label: flags.text('key') })
   const output = flags.text('output')
   if (output !== null && keys.length > 1) {

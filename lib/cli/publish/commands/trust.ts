@@ -23,13 +23,16 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'
+import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
 
 const EXPIRES_MS = 365 * DAY
 const FEEDS_MAX = 4
 
 /** `trust show`: prints the current roles and thresholds. */
 export async function trustShow(context: CommandContext): Promise<CommandResult> {
-  const { trustState } = await requireAuthority(createPublisherContext(context))
+  const publisher = createPublisherContext(context)
+  const { trustState } = await requireAuthority(publisher)
+  warnOfExpiry(context, publisher, trustState)
   const { body, id } = currentTrust(trustState)
   const join = formatJoin(trustState.network, { version: body.version, id })
   const roles = body.roles.map(({ role, threshold, members }) => ({

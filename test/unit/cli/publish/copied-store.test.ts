@@ -1,4 +1,4 @@
-// A copy of a publisher's store must not be used, because it would fork the feeds.
+// A copied publisher home works, but does not append to a feed that may be outdated.
 import test from 'brittle'
 import { cpSync, rmSync } from 'node:fs'
 import {
@@ -6,11 +6,10 @@ import {
   InProcessSigners,
   useFastKeyDerivation
 } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 
-test('a copied store fails with STORE_MOVED, and the original still works', async (t) => {
+test('a copied home commits offline without forking the feed', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   await signers.createNetwork(['a'], '--open')
   signers.writeBuild('build', '1.0.0')
@@ -21,19 +20,16 @@ test('a copied store fails with STORE_MOVED, and the original still works', asyn
   const answers = await signers.sign('r1', 'a')
   const commit = ['commit', signers.file('r1.req'), ...answers, '--alone', '-y']
   await copy.must('pack', signers.file('build'), '-o', signers.file('copy.pack'))
-  const refused = await copy.run(...commit, '--json')
-  t.is(refused.exit, 30)
-  t.is(refused.lines.at(-1)?.code, 'STORE_MOVED')
-  t.is(
-    errorOf(refused),
-    'open the core store: it was copied or moved, and a copy would fork its feeds'
-  )
-  t.ok(hintOf(refused).startsWith('use the original location'))
-  t.is((await signers.run('a', ...commit)).exit, 0, 'the original is not touched')
+  const feedsOf = async (cli: InProcessCli) => (await cli.must(...commit))['feeds']
+  t.ok((await copy.run(...commit)).stderr.includes('no peer confirmed that stable epoch 1 seq 1'))
+  t.is(await feedsOf(copy), 0)
+  t.is(await feedsOf(signers.person('a')), 1, 'the original is not touched')
 
-  // Without its cores, the copy must learn its feed length from peers before appending.
-  rmSync(signers.file('copy/store/cores'), { recursive: true })
-  const behind = await copy.run(...commit, '--json')
-  t.is(behind.lines.at(-1)?.code, 'EQUIVOCATION', errorOf(behind))
-  t.ok(errorOf(behind).includes('an append would fork it'))
+  rmSync(signers.file('build'), { recursive: true })
+  cpSync(home, signers.file('moved'), { recursive: true })
+  const moved = new InProcessCli(signers.file('moved'), 'pass phrase of a')
+  t.is((await moved.run('export', '-o', signers.file('r1.bundle'))).exit, 0, 'trees are kept')
+
+  rmSync(`${home}/store`, { recursive: true })
+  t.is(await feedsOf(signers.person('a')), 0, 'a lost store does not restart the feed')
 })
