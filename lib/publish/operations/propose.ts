@@ -32,6 +32,8 @@ export interface ReleaseSettings {
   readonly notes: string
   readonly supersedes: string | null
   readonly fixes: string | null
+  /** The release that a rollback ends. It replaces `supersedes` and `fixes`. */
+  readonly rollsBack?: string
   readonly floor: string | null
   readonly drawers: readonly string[]
   readonly seq: number | null
@@ -89,8 +91,12 @@ async function toProposal(
   if (kind === null) {
     throw new OtaError('USAGE', '--kind is missing', { hint: 'params, code or stateful' })
   }
-  const supersedes = resolveOptionalRelease(trustState, request.supersedes ?? plan.supersedes)
-  const fixes = resolveOptionalRelease(trustState, request.fixes ?? plan.fixes)
+  // In a small plan, nodes of version 0.2.0 never report on a release that fixes theirs.
+  const field = plan.policy.plan.small ? 'supersedes' : 'fixes'
+  const ended =
+    request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
+  const supersedes = resolveOptionalRelease(trustState, ended.supersedes ?? plan.supersedes)
+  const fixes = resolveOptionalRelease(trustState, ended.fixes ?? plan.fixes)
   if (supersedes !== null && fixes !== null) {
     throw new OtaError('USAGE', '--supersedes and --fixes are mutually exclusive', {
       hint: '--fixes also ends the other rollout, and upgrades its nodes first'

@@ -1,12 +1,12 @@
 /** Chooses the published release that `promote` or `rollback` issues again. */
-import { equal, toHex } from '../../base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { escapeText } from '../../base/format-text.ts'
 import { resolveRelease } from '../trust-store.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
-import { admittedReleases } from '../../trust/state/release-order.ts'
+import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
 
@@ -38,9 +38,10 @@ export function findObjection(
   if (paused.length > 0) return 'is paused'
   if (floor !== null) return `is below the floor of ${release.body.channel}`
   if (isHalted(release)) return 'was halted'
-  const fix = trustState.releases.find(
-    ({ body }) => body.fixes !== null && equal(body.fixes, release.id)
-  )
+  const fix = trustState.releases.find((other) => {
+    const faulty = other.body.fixes ?? rolledBackBy(trustState, other)
+    return faulty !== null && equal(faulty, release.id)
+  })
   return fix === undefined ? null : `was replaced as faulty by ${releaseName(fix)}`
 }
 
@@ -69,7 +70,7 @@ export function selectRollback(
     throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no release`)
   const isSame = ({ body }: KnownRelease): boolean =>
     treesKey(body.artifacts) === treesKey(current.body.artifacts)
-  const isRollback = current.body.fixes !== null && earlier.some(isSame)
+  const isRollback = rolledBackBy(trustState, current) !== null
   if (name === null) {
     const target = isRollback
       ? current
@@ -88,6 +89,18 @@ export function selectRollback(
   throw new OtaError('USAGE', `release ${releaseName(target)} is the current one of ${channel}`, {
     hint: 'name the release to return to, or none for the previous one'
   })
+}
+
+/** A rollback ends a release and returns to older files. Returns the id of the ended release. */
+function rolledBackBy(trustState: TrustState, { body }: KnownRelease): Bytes | null {
+  const ended = body.fixes ?? body.supersedes
+  if (ended === null) return null
+  const copies = admittedReleases(trustState, body.channel).filter(
+    (other) =>
+      compareOrder(other.body, body) < 0 &&
+      treesKey(other.body.artifacts) === treesKey(body.artifacts)
+  )
+  return copies.length > 0 && !copies.some(({ id }) => equal(id, ended)) ? ended : null
 }
 
 /** A label may name several of the `preferred` releases if they have the same files. */

@@ -258,7 +258,8 @@ function versionBefore({ input, facts }: RolloutContext): number {
   const { running } = input.node
   if (running === null) return 0
   const { fixes, supersedes } = facts.known.body
-  if (fixes !== null && equal(running, fixes)) return 2
+  // A small plan has no stage for the nodes on a fixed release, so they could not report as such.
+  if (fixes !== null && equal(running, fixes)) return facts.rollout.bands.small ? 3 : 2
   if (supersedes !== null && equal(running, supersedes)) return 3
   const last = channelReleases(input.trustState, input.self.channel).findLast(
     (other) =>

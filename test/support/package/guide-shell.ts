@@ -131,6 +131,7 @@ function split(text: string): { readonly now: string; readonly stays: string | n
 function nonInteractive(text: string): string {
   const prompting = /^(?:npx )?ota-publish (?:init|release|rollback) .*$/gm
   return text
+    .replace('--wait', '$& --timeout 150s')
     .replace('--solo', '$& --memory 64MiB')
     .replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
 }

@@ -59,6 +59,11 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
   const given = await readChannelSettings(context, publisher)
   if (flags.has('to') && args.length > 0)
     throw new OtaError('USAGE', 'name only the release to return to')
+  if ((given.fixes ?? given.supersedes) !== null)
+    throw new OtaError(
+      'USAGE',
+      'rollback always ends the current release: omit --fixes and --supersedes'
+    )
   const { channel } = given
   return await publishRelease(context, publisher, async (session) => {
     const { current, target } = selectRollback(
@@ -81,7 +86,7 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
         plan: given.plan ?? (wasFast ? 'fast' : 'urgent'),
         label: given.label ?? target.body.label,
         notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
-        fixes: toZ32(current.id)
+        rollsBack: toZ32(current.id)
       },
       async prepare() {
         const content = await publishedContent(context, session, target)

@@ -1,22 +1,24 @@
 /** Seeds a published release and reports its rollout. */
 import { escapeText, pluralize } from '../../../base/format-text.ts'
 import { sleep } from '../../../base/sleep.ts'
-import { SECOND } from '../../../base/units.ts'
+import { SECOND, MINUTE } from '../../../base/units.ts'
 import { rolloutData, rolloutLines } from '../output/rollout.ts'
-import { readSeedCount } from '../signing-helpers.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireRelease } from '../../../publish/drafts/release.ts'
-import type { Draft } from '../../../publish/drafts/request.ts'
+import { draftName, type Draft } from '../../../publish/drafts/request.ts'
 import { describeReason } from '../../../publish/fleet/node-rows.ts'
 import type { PeerSession } from '../../../publish/network/peer-session.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
-import { waitForCopies } from '../../../publish/network/seeding.ts'
 import { rolloutResult, type RolloutResult } from '../../../publish/release/rollout-result.ts'
 import { releaseName } from '../../../publish/release/select.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { compareOrder } from '../../../trust/state/release-order.ts'
 import { toZ32 } from '../../../trust/z32.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { countCoreCopies } from '../../../publish/network/release-cores.ts'
+import { isLockWanted } from '../../../publish/home-locks.ts'
+import { releaseOf } from '../../../publish/operations/propose.ts'
 
 const POLL_MS = SECOND / 2
 /** Time for the failed nodes' reasons to arrive after the verdict. */
@@ -39,10 +41,7 @@ export async function followRelease(
   const { publisher, authority, peer } = session
   const { clock } = publisher
   if (flags.has('seeds')) {
-    const request = { draft, wait: readSeedCount(context, 1) }
-    const { whole } = await session.withStore('online', () =>
-      waitForCopies(context, publisher, peer, request)
-    )
+    const whole = await seedUntilCopied(context, session, draft)
     out.note(`${pluralize(whole, 'peer')} with a full copy`)
     return { data: { ...data, copies: whole } }
   }
@@ -81,6 +80,42 @@ export async function followRelease(
   if (result === 'failed')
     return { ...final, code: 'HEALTH_FAILED', message: `${name} failed to install` }
   return { ...final, code: 'HALTED', message: `${name} was ${result}` }
+}
+
+/** Waits for `--seeds` copies. Counting needs the store, which it gives up when asked. */
+async function seedUntilCopied(
+  context: CommandContext,
+  session: PeerSession,
+  draft: Draft
+): Promise<number> {
+  const { out, signal, flags, timeoutMs } = context
+  const { publisher, peer } = session
+  const { clock } = publisher
+  const need = flags.count('seeds', 1, 64) ?? 1
+  const endMs = clock.steadyMs() + (timeoutMs ?? 10 * MINUTE)
+  let have = 0
+  const isDone = (): boolean => have >= need || clock.steadyMs() >= endMs
+  const count = async (): Promise<void> => {
+    do {
+      await sleep(clock, POLL_MS, signal)
+      signal.throwIfAborted()
+      have = countCoreCopies(peer, releaseOf(draft).artifacts).trees
+      out.progress('waiting for copies', `${have} of ${need}`)
+    } while (!isDone() && !(await isLockWanted(publisher, 'store')))
+  }
+  while (!isDone()) {
+    await session.withStore('online', count)
+    if (!isDone()) await sleep(clock, 15 * SECOND, signal)
+  }
+  if (have >= need) return have
+  throw new OtaError(
+    'NOT_SEEDED',
+    `${draftName(draft)} is published, but has ${have} of ${need} full copies elsewhere`,
+    {
+      hint: 'run the command again, or keep "ota-publish seed" running',
+      facts: { have, need }
+    }
+  )
 }
 
 /** Prints the channel's state when it changes, and each node's failure once. */

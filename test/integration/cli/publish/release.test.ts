@@ -153,4 +153,7 @@ test('a home publishes while a view and a seeder share its port', slow, async (t
     ...peers
   )
   t.is(copy.exit, 10, `another home downloads the new release from the seeder: ${copy.stderr}`)
+  await signers.must('b', 'keys', 'import', 'file:home-a/keys/me.key')
+  const other = new InProcessCli(signers.person('b').home, cli.passphrase)
+  t.is((await other.must('release', signers.file('p.req'), '--seeds', '1', ...peers))['copies'], 1)
 })
