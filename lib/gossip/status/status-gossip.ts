@@ -28,6 +28,9 @@ const flushDelayMs = 100
 const requestTimeoutMs = 2 * SECOND
 /** Peers that receive a change of this node's status at once. */
 const fanout = 4
+/** Small fleets announce a new node to all peers, so that `why` can name it. */
+const announceNodesMax = 200
+const announceDelayMs = 2 * SECOND
 const knownPollsMax = 256
 
 interface Link {
@@ -124,6 +127,7 @@ export class StatusGossip {
   /** Throws `BAD_SIGNATURE`, because relays verify what they send. */
   handleRecords(peer: Peer, records: readonly StatusRecord[]): void {
     if (this.#links.get(peer)?.records.take(records.length) !== true) return
+    const sizeBefore = this.table.size
     for (const record of records) {
       const id = this.table.idOf(record.key)
       if (!this.table.wants(id, record.seq) || !this.#verifyLimit.take()) continue
@@ -133,6 +137,10 @@ export class StatusGossip {
       this.#reporter?.observe(record)
       this.#forward(id, peer)
     }
+    if (this.table.size === sizeBefore || this.table.size > announceNodesMax) return
+    this.#timers.once('announce', announceDelayMs, () => {
+      for (const other of this.#links.keys()) this.#offer(other)
+    })
   }
 
   handleHave(peer: Peer, offers: readonly StatusOffer[]): void {

@@ -27,8 +27,10 @@ test('status reaches an observer through a relay, whatever the clocks', timeout,
   let state = 'waiting'
   const read = () => makeReport({ state })
   ahead.wire.status.report({ pair, read })
+  await until('the announcement', () => seenBy(observer)?.report.state === 'waiting')
+  state = 'upgrading'
   observer.wire.status.poll()
-  await until('the answer', () => seenBy(observer)?.report.state === 'waiting')
+  await until('the answer', () => seenBy(observer)?.report.state === 'upgrading')
   t.ok(seenBy(observer)!.ageMs < MINUTE)
   state = 'trial'
   ahead.wire.status.refresh()

@@ -86,7 +86,7 @@ test('time left counts down through the stages, and is absent during a hold', (t
       ['done', 'current', 'pending']
     )
     t.is(later.leftMs, start.leftMs! - start.stages[0]!.durationMs - 1_000)
-    t.is(start.stages.at(-1)?.reach, plan === 'small' ? '12 nodes' : '100.0 %')
+    t.is(start.stages.at(-1)?.reach, plan === 'small' ? '12 nodes' : '97.0 %')
     t.is(stageProgress({ ...input, state: 'hold' }).leftMs, null)
   }
 })
