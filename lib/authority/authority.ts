@@ -102,6 +102,11 @@ export class Authority {
     return this.#history.hadDigest(digest)
   }
 
+  /** Whether received statements are still being validated or written. */
+  get isBusy(): boolean {
+    return this.#isBusy
+  }
+
   /** The highest (epoch, seq) ever admitted in a channel. Never decreases. */
   height(channel: string): ChannelHeight | null {
     return this.#history.height(channel)

@@ -1,6 +1,7 @@
 /** The dependencies, options and peer snapshot of `GossipNetwork`. */
 import type { Bytes } from '../base/bytes.ts'
 import type { EvidencePool } from '../evidence/gossip-interface.ts'
+import type { AuthId } from '../records/frames/authority.ts'
 import type { Running } from '../records/frames/hello.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import type { HostPort } from './discovery/peer-address.ts'
@@ -69,6 +70,8 @@ export interface PeerView {
   readonly trustVersion: number
   /** The peer's authority digest, or null before HELLO. Equal digests mean equal trust states. */
   readonly digest: Bytes | null
+  /** The statements the peer last listed, if any. */
+  readonly offers?: readonly AuthId[]
   /** The peer's clock minus ours, as of its last frame. 0 before HELLO. */
   readonly skewMs: number
   /** The peer's verified reporting key. */

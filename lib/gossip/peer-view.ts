@@ -13,6 +13,7 @@ export function toPeerView(peer: Peer): PeerView {
     protoHigh: hello?.high ?? 0,
     trustVersion: heads?.trustVersion ?? 0,
     digest: heads?.digest ?? null,
+    offers: peer.offers,
     skewMs,
     member,
     ready

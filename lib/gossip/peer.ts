@@ -1,6 +1,6 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import type { Clock } from '../base/ports.ts'
-import type { Heads } from '../records/frames/authority.ts'
+import type { AuthId, Heads } from '../records/frames/authority.ts'
 import type { Hello, Running } from '../records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../records/frames/frame-numbers.ts'
 import { encodeBye } from '../records/frames/connection.ts'
@@ -54,6 +54,8 @@ export class Peer {
   isOutdated = false
   /** The trust version and authority digest the peer last reported. */
   heads: Heads | null = null
+  /** The statements the peer last listed. It sends a list only if the digests differ. */
+  offers: readonly AuthId[] = []
   /** The peer's clock minus ours, as of its last frame. */
   skewMs = 0
   /** The peer's clock minus our monotonic clock, which is unaffected by clock changes. */

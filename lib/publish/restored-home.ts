@@ -1,6 +1,6 @@
 /** Detects a moved or restored home, and records what it has yet to confirm with peers. */
 import { alloc } from '../base/bytes.ts'
-import { adoptCopiedStore, isCopiedStore } from '../feed/copied-store.ts'
+import { adoptCopiedStore, isCopiedStore } from './copied-store.ts'
 import type { PublisherContext } from './context.ts'
 
 /** Outdated statements would reuse a sequence number, and an outdated feed would fork. */

@@ -64,6 +64,7 @@ export class StatementRequester {
     const state = this.#states.get(peer)
     if (state === undefined) return
     state.offers = ids.map((offer) => ({ ...offer, name: toHex(offer.id) }))
+    if (ids.length > 0) peer.offers = state.offers
     if (state.undelivered === 0) this.#requestFrom([[peer, state]])
     else this.requestMissing()
   }

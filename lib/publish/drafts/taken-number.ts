@@ -15,7 +15,11 @@ export function refuseTakenNumber(trustState: TrustState, draft: Draft): void {
   if (wanted === undefined) return
   for (const { parsed, status } of trustState.held.values()) {
     const { id, statement } = parsed.known
-    if (parsed.tag !== draft.body.tag || status.tag !== 'admitted' || equal(id, draft.id)) continue
+    // A home cannot admit a statement from before its checkpoint, but older nodes have.
+    const isInForce =
+      status.tag === 'admitted' ||
+      (status.tag === 'pending' && status.code === 'TRUST_GAP' && status.have >= status.need)
+    if (parsed.tag !== draft.body.tag || !isInForce || equal(id, draft.id)) continue
     const [taken] = signingSlots(draft.network, draftFromStatement(statement).body)
     if (taken?.slot !== wanted.slot) continue
     const label = parsed.tag === 'release' ? ` "${escapeText(parsed.known.body.label)}"` : ''

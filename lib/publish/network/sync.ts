@@ -13,6 +13,8 @@ import { isUnsynced, markSynced, markUnsynced } from '../restored-home.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from './publisher-peer.ts'
 import { withPeer } from './with-peer.ts'
+import { equal } from '../../base/bytes.ts'
+import { authorityDigest } from '../../trust/queries/state-digest.ts'
 
 /** Longer than the interval at which nodes redial a static peer. */
 const SYNC_MS = 15 * SECOND
@@ -28,8 +30,8 @@ interface OpenHome {
 }
 
 /**
- * Waits until peers have the same authority digest, which covers the trust and the newest release
- * of each channel. Returns false if none does in time. Each new statement restarts the timeout.
+ * Waits until the home has caught up with its peers. Returns false if it has caught up with none in
+ * time. Each new statement restarts the timeout.
  */
 export async function syncStatements(
   { out, signal, timeoutMs }: OperationOptions,
@@ -50,7 +52,7 @@ export async function syncStatements(
       agreedMs = null
     }
     const connected = peer.wire.peers().filter(({ ready }) => ready).length
-    const agreeing = peer.countSyncedPeers()
+    const agreeing = countCaughtUp({ peer, authority })
     agreedMs = agreeing === 0 ? null : (agreedMs ?? nowMs)
     const isLate = nowMs - changedMs >= (timeoutMs ?? SYNC_MS)
     const waitMs = agreeing < connected ? DISAGREEMENT_MS : MORE_PEERS_MS
@@ -58,10 +60,23 @@ export async function syncStatements(
       await markSynced(publisher, 'statements')
       return true
     }
-    if (isLate) return false
+    if (isLate && !authority.isBusy) return false
     out.progress('syncing with peers', pluralize(connected, 'peer'))
     await sleep(clock, POLL_MS, signal)
   }
+}
+
+/**
+ * Counts peers that have the same digest, which covers each channel's newest release, or nothing
+ * more to offer. Digests stay different if a release predates the home's checkpoint.
+ */
+function countCaughtUp({ peer, authority }: OpenHome): number {
+  if (authority.trustState.trust === null || authority.isBusy) return 0
+  const own = authorityDigest(authority.trustState)
+  return (peer.wire?.peers() ?? []).filter(({ digest, offers = [] }) => {
+    if (digest !== null && equal(digest, own)) return true
+    return offers.length > 0 && authority.wants(offers).length === 0
+  }).length
 }
 
 /** Connects and syncs. With `feeds` it also opens the store, which speeds up a long history. */
