@@ -33,6 +33,7 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   const build = (version: string, prefix = ''): void => {
     signers.writeBuild('build', version, {
       listen: [{ name: 'http', default: `127.0.0.1:${appPort}` }],
+      shadow: { window: 1 },
       handover: { class: 'overlap', proxy: 'bytes', warm: 1, observe: 1 }
     })
     const server = `require('http').createServer((_, r) => r.end('${version}')).listen(process.env.PORT, '127.0.0.1')`
