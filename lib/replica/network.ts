@@ -6,13 +6,14 @@ import type { GossipOptions } from '../gossip/options.ts'
 import { GossipNetwork } from '../gossip/gossip-network.ts'
 import { newestCompleted } from '../rollout/decide/completed-release.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
 import type { Identity } from './identity.ts'
 
 interface ReplicaState {
   readonly authority: Authority
   readonly pool: Pool
   readonly identity: Identity | null
-  /** The channel whose newest release sets the gossip intervals; null uses the defaults. */
+  /** The channel whose newest release sets the gossip intervals; null for all channels. */
   readonly channel: string | null
 }
 
@@ -33,13 +34,20 @@ export function createNetwork(
       network: authority.trustState.network,
       membership: member?.membership ?? null,
       nodePair: member?.pair ?? null,
-      settleMs: () => {
-        const [newest] = channel === null ? [] : admittedReleases(authority.trustState, channel)
-        return newest?.body.policy.gate.settleMs ?? MINUTE
-      },
+      settleMs: () => gossipSettleMs(authority.trustState, channel),
       fleetSize: () => pool.census(clock.wallMs()).nodes,
       newest: (name) =>
         newestCompleted({ trustState: authority.trustState, pool, nowMs: clock.wallMs() }, name)
     }
   })
+}
+
+/** A publisher may be its nodes' only peer, so its rate limits must suit the fastest channel. */
+export function gossipSettleMs(trustState: TrustState, channel: string | null): number {
+  const channels =
+    channel === null ? trustState.releases.map(({ body }) => body.channel) : [channel]
+  const times = [...new Set(channels)].map(
+    (name) => admittedReleases(trustState, name)[0]?.body.policy.gate.settleMs ?? MINUTE
+  )
+  return Math.min(MINUTE, ...times)
 }
