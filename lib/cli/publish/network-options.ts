@@ -18,7 +18,7 @@ export async function readNetworkOptions(
   return await toNetworkOptions(publisher, settings, context.flags.text('invite'))
 }
 
-export function readSwarmFlags({ flags }: CommandContext): SwarmConfig {
+function readSwarmFlags({ flags }: CommandContext): SwarmConfig {
   const peers = flags.list('peers').flatMap((list) => list.split(','))
   return {
     peers: peers.length > 0 ? peers : undefined,
