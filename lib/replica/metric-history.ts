@@ -37,6 +37,12 @@ const spansMax = 64
 const scale = 1_000
 const maxReading = 2 ** 42
 
+/** A reading in its stored unit; null if it is negative or too large. */
+export function scaleReading(value: number): number | null {
+  const scaled = Math.round(value * scale)
+  return scaled >= 0 && scaled <= maxReading ? scaled : null
+}
+
 /**
  * The app's metrics before and after an upgrade, as sketches per time span. They are saved to a
  * file so that the baseline survives a daemon restart. Only one bucket number per metric listed in
@@ -75,13 +81,25 @@ export class MetricHistory {
 
   /** Records a reading. Negative or excessively large values are ignored. */
   add({ release, name, value }: Reading, nowMs: number): void {
-    const scaled = Math.round(value * scale)
-    if (!(scaled >= 0 && scaled <= maxReading)) return
-    const span = this.#openSpan(release, nowMs)
-    const tally = span.tallies.get(name) ?? { sketch: new Sketch(), sum: 0 }
+    const scaled = scaleReading(value)
+    if (scaled === null) return
+    const tally = this.#tally(release, name, nowMs)
     tally.sketch.add(scaled)
     tally.sum += scaled
+  }
+
+  /** Records many readings: a sketch of their scaled values, and their unscaled sum. */
+  merge({ release, name, sketch, sum }: Omit<Reading, 'value'> & Tally, nowMs: number): void {
+    const tally = this.#tally(release, name, nowMs)
+    tally.sketch.merge(sketch)
+    tally.sum += Math.round(sum * scale)
+  }
+
+  #tally(release: string, name: string, nowMs: number): Tally {
+    const span = this.#openSpan(release, nowMs)
+    const tally = span.tallies.get(name) ?? { sketch: new Sketch(), sum: 0 }
     span.tallies.set(name, tally)
+    return tally
   }
 
   /** Starts a new span at enrolment and saves the baseline. */

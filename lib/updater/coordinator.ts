@@ -157,8 +157,7 @@ export class Coordinator {
       try {
         // The network stack is slow to load, and most starts do not wait for it.
         const { Session } = await import('./session.ts')
-        const session = new Session(this.#deps)
-        await session.ready()
+        const session = await Session.open(this.#deps)
         this.#online = { session, lock }
         return session
       } catch (error) {

@@ -13,6 +13,8 @@ import { refusals } from '../trust/queries/release-permission.ts'
 import { fromZ32 } from '../trust/z32.ts'
 import { isBlocked, isWithdrawn, toCheckResult } from './check-result.ts'
 import { downloadVersion } from './download.ts'
+import { applyVerdict } from './canary.ts'
+import { MetricMonitor } from './metric-monitor.ts'
 import { peerAgreement, syncWithPeers } from './peer-sync.ts'
 import { offline, statusFile, statusFormat } from './shared-status.ts'
 import { afterFailure, afterRollback, lastConfirmed, type UpdaterState } from './state.ts'
@@ -28,6 +30,7 @@ const briefMs = 2 * MINUTE
 export class Session extends Resource {
   readonly #deps: SessionDeps
   readonly #node: SubscriptionNode
+  readonly #metrics: MetricMonitor
   readonly #platform: string
   readonly #startedMs = performance.now()
   /** No decision is made before the first sync: an empty pool would misplace this node. */
@@ -36,8 +39,15 @@ export class Session extends Resource {
   #decidedFor = ''
   #result = offline
 
-  constructor(deps: SessionDeps) {
+  static async open(deps: SessionDeps): Promise<Session> {
+    const session = new Session(deps, await MetricMonitor.open(deps.store))
+    await session.ready()
+    return session
+  }
+
+  private constructor(deps: SessionDeps, metrics: MetricMonitor) {
     super()
+    this.#metrics = metrics
     const { options, store, emit } = deps
     this.#deps = deps
     this.#platform = options.platform ?? `${process.platform}-${process.arch}`
@@ -77,7 +87,8 @@ export class Session extends Resource {
 
   /** The background step. Decides again if the network or the shared state has changed. */
   async poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult> {
-    if (!this.#isDecisionDue && this.#decidedFor === JSON.stringify(state)) return this.#result
+    const isDue = this.#isDecisionDue || this.#metrics.isObserving
+    if (!isDue && this.#decidedFor === JSON.stringify(state)) return this.#result
     const agreement = peerAgreement(this.#node.components)
     if (agreement.includes(true) && this.#result.status === 'offline') {
       return await this.check(signal)
@@ -113,11 +124,12 @@ export class Session extends Resource {
   async #decide(transition = (state: UpdaterState) => state): Promise<CheckResult> {
     let result = offline
     const decided = await this.#deps.store.change(async (stored) => {
-      let state = transition(stored)
-      let reconciled = this.#reconcile(state)
-      const followed = this.#follow(state, reconciled)
-      if (followed !== state) reconciled = this.#reconcile(followed)
-      state = followed
+      const changed = transition(stored)
+      const canary = await this.#metrics.update(changed, this.#node.components.authority.trustState)
+      const analysed = applyVerdict(changed, canary, this.#deps.options.bundled !== undefined)
+      let reconciled = await this.#reconcile(analysed)
+      const state = this.#follow(analysed, reconciled)
+      if (state !== analysed) reconciled = await this.#reconcile(state)
       result = toCheckResult(reconciled)
       if (result.release !== null && result.release.id === state.current?.id) {
         result = { status: 'up-to-date', release: null, reason: 'the release awaits confirmation' }
@@ -130,7 +142,7 @@ export class Session extends Resource {
   }
 
   /** Tells the node what happened since it was last online, and lets it decide. */
-  #reconcile(state: UpdaterState): Reconciled {
+  async #reconcile(state: UpdaterState): Promise<Reconciled> {
     const node = this.#node
     const { memory } = node.components
     const reported = state.failures.findIndex(({ id }) => id === memory.value.lastFailure)
@@ -142,8 +154,12 @@ export class Session extends Resource {
     const confirmed = lastConfirmed(state)
     node.running(confirmed?.id ?? this.#installedFrom(), confirmed?.confirmedMs ?? undefined)
     this.#isDecisionDue = false
-    const reconciled = node.reconcile()
-    return reconciled.decision.act.tag === 'fetch' ? node.reconcile() : reconciled
+    const first = node.reconcile()
+    await this.#metrics.afterDecision(first)
+    if (first.decision.act.tag !== 'fetch') return first
+    const second = node.reconcile()
+    await this.#metrics.afterDecision(second)
+    return second
   }
 
   #installedFrom(): string | null {
@@ -178,7 +194,7 @@ export class Session extends Resource {
     const { memory, pool } = this.#node.components
     memory.set({ receipts: restoreReceipts(pool, input.memory, memory.value.receipts ?? {}) })
     const self = { ...input.self, shortLived: performance.now() < this.#startedMs + briefMs }
-    return { ...input, self }
+    return { ...input, self, node: this.#metrics.facts(input) }
   }
 
   async #share(result: CheckResult): Promise<CheckResult> {

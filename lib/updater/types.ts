@@ -67,6 +67,8 @@ export interface Updater {
   fail(cause?: FailureCause): Promise<void>
   /** Switches to `next` without a restart, or returns false. Load it, then call `confirm`. */
   apply(): Promise<boolean>
+  /** Records a reading for the plan's `gate.metrics`. Throws `USAGE` for an invalid name. */
+  metric(name: string, value: number): void
   /** Asks peers for an update, without downloading it. */
   check(options?: Pick<UpdateOptions, 'timeoutMs'>): Promise<CheckResult>
   /** Like `check`, but also downloads an available release, which then becomes `next`. */

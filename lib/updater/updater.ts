@@ -3,13 +3,15 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { assert } from '../base/assert.ts'
-import { isOtaError, OtaError } from '../base/errors.ts'
+import { errorMessage, isOtaError, OtaError } from '../base/errors.ts'
 import { noop } from '../base/noop.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
 import type { FileLock } from '../host/system/file-lock.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import type { FailureCause } from '../subscribe/subscribe-types.ts'
 import { Coordinator, toError } from './coordinator.ts'
+import { updateLink } from './current-link.ts'
+import { MetricRecorder } from './metric-recorder.ts'
 import { checkTimeouts } from './options.ts'
 import {
   afterConfirm,
@@ -39,6 +41,7 @@ export class AppUpdater implements Updater {
   readonly #store: VersionStore
   readonly #options: UpdaterOptions
   readonly #coordinator: Coordinator
+  readonly #metrics: MetricRecorder
   readonly #events = new EventStream<UpdaterEvent>()
   readonly #closed = new AbortController()
   readonly #errorListeners = new Set<unknown>()
@@ -57,6 +60,7 @@ export class AppUpdater implements Updater {
     this.#store = store
     this.#options = options
     this.#coordinator = new Coordinator({ store, options, emit: (event) => this.#emit(event) })
+    this.#metrics = new MetricRecorder(store, this.#report)
     const close = (): void => void this.close().catch(this.#report)
     options.signal?.addEventListener('abort', close, { signal: this.#closed.signal })
   }
@@ -108,6 +112,10 @@ export class AppUpdater implements Updater {
     return await this.#select()
   }
 
+  metric(name: string, value: number): void {
+    if (!this.#closed.signal.aborted) this.#metrics.add(this.current.id, name, value)
+  }
+
   async check(options: UpdateOptions = {}): Promise<CheckResult> {
     return await this.#ask('check', options)
   }
@@ -138,6 +146,7 @@ export class AppUpdater implements Updater {
   async #close(): Promise<void> {
     this.#closed.abort()
     try {
+      await this.#metrics.flush()
       await this.#coordinator.close()
       await this.#background
       await this.#store.cleanUp().catch(this.#report)
@@ -151,6 +160,7 @@ export class AppUpdater implements Updater {
   async #ask(method: 'check' | 'update', options: UpdateOptions): Promise<CheckResult> {
     this.#requireOpen()
     checkTimeouts(options)
+    await this.#metrics.flush()
     const result = await this.#coordinator[method](options)
     await this.#refresh()
     return result
@@ -201,6 +211,10 @@ export class AppUpdater implements Updater {
       if (selected?.confirmedMs === null && after.starts === 1) {
         this.#trialLock = await store.hold(`${selected.id}.trial`)
       }
+      const target = version.id === null ? version.path : join('versions', version.id)
+      await updateLink(store.path('current'), target).catch((error: unknown) => {
+        store.log('updater.link-failed', { text: errorMessage(error) })
+      })
       this.#current = version
       this.#next = null
       this.#announced = null

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fromText, toText } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
@@ -137,7 +137,10 @@ export class VersionStore {
   /** Only renames, so that the lock is held briefly and no version is ever half removed. */
   async #discardUnused(): Promise<void> {
     const { current, previous, staged } = await this.read()
-    const kept = [current?.id, previous?.id, staged?.id]
+    const link = this.path('current')
+    const linked =
+      (await this.disk.stat(link))?.type === 'link' ? await this.disk.readLink(link) : ''
+    const kept = [current?.id, previous?.id, staged?.id, basename(linked)]
     for (const folder of ['versions', 'locks']) {
       // In reverse, because testing for use creates the version's lock file.
       for (const name of (await this.disk.list(this.path(folder))).toReversed()) {
