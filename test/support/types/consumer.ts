@@ -8,6 +8,7 @@ export function install(folder: string): void {
   const target = join(folder, 'node_modules', 'upswell')
   mkdirSync(join(target, 'dist'), { recursive: true })
   cpSync('package.json', join(target, 'package.json'))
+  cpSync('cjs', join(target, 'cjs'), { recursive: true })
   cpSync(distPath('lib'), join(target, 'dist', 'lib'), {
     recursive: true,
     filter: (path) => !path.endsWith('.js') && !path.endsWith('.map')
