@@ -10,7 +10,7 @@ import type { AuthoritySource } from './context.ts'
 /** The members of the authority that gossip uses. */
 export interface GossipAuthority extends Omit<
   AuthoritySource,
-  'heads' | 'access' | 'protoLow' | 'member'
+  'heads' | 'access' | 'isOpen' | 'protoLow' | 'member'
 > {
   readonly trustState: TrustState
 }
@@ -33,6 +33,7 @@ export function createAuthoritySource(authority: GossipAuthority): AuthoritySour
   return {
     heads: currentHeads,
     access: () => authority.trustState.trust?.body.access ?? 'any',
+    isOpen: () => authority.trustState.trust?.body.membership === 'open',
     protoLow: () => authority.trustState.trust?.body.protoLow ?? 0,
     member(wire, nowMs) {
       try {

@@ -12,6 +12,8 @@ export interface AuthoritySource {
   heads(): Heads
   /** The trust's access policy. `any` until there is a trust. */
   access(): 'any' | 'members'
+  /** Whether nodes report without an invite. */
+  isOpen(): boolean
   /** Minimum protocol version required by the trust. 0 until there is a trust. */
   protoLow(): number
   /** Returns the reporting key of an encoded membership, or null if the trust rejects it. */

@@ -203,10 +203,8 @@ export class GossipNetwork extends Resource {
    */
   settled(sinceSteadyMs: number): boolean {
     const nowMs = this.#context.clock.steadyMs()
-    return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, {
-      sinceSteadyMs,
-      nowMs
-    })
+    const query = { sinceSteadyMs, nowMs, isOpen: this.#context.authority.isOpen() }
+    return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, query)
   }
 
   /**

@@ -17,13 +17,20 @@ const stageType = 32
 
 /** Whether enough anti-entropy rounds began after `sinceSteadyMs` and have had time to deliver. */
 export function hasSettled(
-  peers: readonly Peer[],
+  peers: readonly Pick<Peer, 'counted' | 'heard'>[],
   rounds: readonly SyncRound[],
-  { sinceSteadyMs, nowMs }: { readonly sinceSteadyMs: number; readonly nowMs: number }
+  {
+    sinceSteadyMs,
+    nowMs,
+    isOpen
+  }: { readonly sinceSteadyMs: number; readonly nowMs: number; readonly isOpen: boolean }
 ): boolean {
-  const counted = peers.filter((peer) => peer.counted).length
+  // An open network has no certificates, so a node that every peer dialled would count none.
+  const countsInbound = isOpen && !peers.some((peer) => peer.counted)
+  const counted = peers.filter((peer) => (countsInbound ? peer.heard : peer.counted)).length
   const completed = rounds.filter(
-    (round) => round.counted && round.startedMs >= sinceSteadyMs && round.doneMs <= nowMs
+    (round) =>
+      (round.counted || countsInbound) && round.startedMs >= sinceSteadyMs && round.doneMs <= nowMs
   )
   const partners = new Set(completed.map(({ peer }) => peer))
   return completed.length >= settledRounds && partners.size >= Math.min(settledPeers, counted)

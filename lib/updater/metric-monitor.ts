@@ -1,9 +1,11 @@
+import type { Bytes } from '../base/bytes.ts'
+import type { Policy } from '../records/authority/policy.ts'
 import { countEnrolments, measuredSinceMs, MetricHistory } from '../replica/metric-history.ts'
 import { baselineOf } from '../rollout/analysis/baseline.ts'
 import { emptySample } from '../rollout/analysis/sample.ts'
 import { analysisSettings, type AnalysisSettings } from '../rollout/analysis/settings.ts'
 import { isMeasurable, isObserving } from '../rollout/analysis/state-machine.ts'
-import type { DecideInput, NodeFacts } from '../rollout/decide/input.ts'
+import type { DecideInput } from '../rollout/decide/input.ts'
 import { Sketch } from '../rollout/gate/quantile-sketch.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
 import type { Reconciled } from '../subscribe/subscription-node.ts'
@@ -39,6 +41,14 @@ export class MetricMonitor {
 
   get isObserving(): boolean {
     return this.#canary.attempt !== null && isObserving(this.#canary.attempt.analysis)
+  }
+
+  /** A release that regressed is not staged again until the old version has been measured. */
+  get suspended(): readonly Bytes[] {
+    const { attempt } = this.#canary
+    const isSuspended =
+      attempt !== null && this.isObserving && attempt.analysis.state !== 'measuring'
+    return isSuspended ? [fromZ32(attempt.release)] : []
   }
 
   /** Takes the spooled windows. Call with the store locked. */
@@ -81,15 +91,16 @@ export class MetricMonitor {
   }
 
   /** Adds the measurements to a decision's facts. */
-  facts({ node, self, trustState, memory, nowMs }: DecideInput): NodeFacts {
+  facts({ node, self, trustState, memory, nowMs }: DecideInput) {
     const { history, attempt } = this.#canary
     const running = this.#running
     const [newest] = admittedReleases(trustState, self.channel)
     const specs = (newest && metricsOf(newest.body.policy)) ?? []
-    const measured: NodeFacts = {
+    const measured = {
       ...node,
       metrics: this.#readings.measure(specs, { running, sinceMs: measuredSinceMs(memory) }),
-      hasBaseline: (policy) => isMeasurable(baselineOf(history, running), analysisSettings(policy))
+      hasBaseline: (policy: Policy) =>
+        isMeasurable(baselineOf(history, running), analysisSettings(policy))
     }
     const settings = attempt && settingsOf(trustState, attempt.release)
     if (attempt === null || settings === null) return measured

@@ -3,6 +3,7 @@ import { Resource } from '../base/resource.ts'
 import { MINUTE } from '../base/units.ts'
 import * as json from '../records/json-format.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
+import type { ProgramFacts } from '../rollout/decide/short-lived.ts'
 import { rolloutMemoryFormat } from '../rollout/decide/memory-format.ts'
 import { createIo } from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
@@ -193,7 +194,11 @@ export class Session extends Resource {
   #prepareInput(input: DecideInput): DecideInput {
     const { memory, pool } = this.#node.components
     memory.set({ receipts: restoreReceipts(pool, input.memory, memory.value.receipts ?? {}) })
-    const self = { ...input.self, shortLived: performance.now() < this.#startedMs + briefMs }
+    const self: ProgramFacts = {
+      ...input.self,
+      skipped: this.#metrics.suspended,
+      shortLived: performance.now() < this.#startedMs + briefMs
+    }
     return { ...input, self, node: this.#metrics.facts(input) }
   }
 

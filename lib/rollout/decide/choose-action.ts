@@ -1,6 +1,7 @@
 import { equal } from '../../base/bytes.ts'
 import { jitterMs, rollbackDelayMs } from '../../evidence/draws.ts'
 import { authorityCheckInput, haltRollsBack, type RolloutContext } from '../stages/context.ts'
+import { minPlanDurationMs } from '../plan/validate-policy.ts'
 import type { Turn } from '../stages/upgrade-turn.ts'
 import { passesReleaseChecks } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
@@ -100,7 +101,9 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
       !input.node.quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
   )
   const checkInput = authorityCheckInput(input)
-  const completed = candidates.filter((facts) => rolloutStatus(input, facts) === 'completed')
+  const completed = candidates.filter(
+    (facts) => rolloutStatus(input, facts) === 'completed' || isUnopposed(state, facts)
+  )
   const others = candidates.filter((facts) => {
     const status = rolloutStatus(input, facts)
     return status !== 'halted' && status !== 'ended'
@@ -112,6 +115,21 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
   return facts === undefined
     ? waitOnNewest(state)
     : actionForRelease(state, facts, { mode: 'first', turn: null })
+}
+
+/**
+ * Subscribers that only fetch never report, so an open network of them completes no rollout. They
+ * take a release once its plan and `openHold` have passed without a failure.
+ */
+function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): boolean {
+  const { hex, rollout } = facts
+  if (facts.aborted || facts.superseded) return false
+  const { pool } = builder.input
+  const run = builder.getRun(hex)
+  if (!pool.isOpen || run === null || run.stage === 0) return false
+  if (pool.reporters(hex).some(({ live }) => live.tries > 0)) return false
+  const { policy } = rollout
+  return wakeup.reached(run.seenMs + minPlanDurationMs(policy) + policy.gate.openHoldMs)
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */

@@ -10,6 +10,7 @@ import {
   tenMinutes,
   censusTtlMs
 } from '../../evidence/census/census-set.ts'
+import { isShortLived } from '../decide/short-lived.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { draw64 } from '../../trust/draw.ts'
@@ -70,7 +71,8 @@ export function takeCensus(
         ...absenceStateAt(input, interval)
       }
   // Wait until this node's membership is known; the entry would not count without it.
-  const isReady = wakeup.reached(due.dueMs) && input.pool.seatOf(self.nodeKey) !== null
+  const isReady =
+    (isShortLived(self) || wakeup.reached(due.dueMs)) && input.pool.seatOf(self.nodeKey) !== null
   if (due.said || !isReady) return { memory: due, evidence: [] }
   // Small fleets are counted in full, including nodes that have just returned.
   const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax

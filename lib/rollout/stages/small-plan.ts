@@ -17,6 +17,7 @@ import {
   suspensionReason,
   type RolloutContext
 } from './context.ts'
+import { isShortLived } from '../decide/short-lived.ts'
 import type { Run } from '../decide/memory.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */
@@ -70,9 +71,8 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, 1))) return false
   const { settleMs } = facts.rollout.policy.gate
-  return (
-    wakeup.reached(run.nextMs + settleMs) && isSettled(context, run.nextMs) && input.self.member
-  )
+  const hasWaited = isShortLived(input.self) || wakeup.reached(run.nextMs + settleMs)
+  return hasWaited && isSettled(context, run.nextMs) && input.self.member
 }
 
 function leaveWaiting(context: RolloutContext, run: Run): Run {

@@ -172,6 +172,11 @@ export class LoopbackPublisher {
     return toZ32(encodeInviteFile({ invite, seed, join: { version: 1, trustId: id } }))
   }
 
+  /** The latest report of each reporter. */
+  reports(release: Bytes): readonly Reporter['live'][] {
+    return this.#pool.reporters(toHex(release)).map(({ live }) => live)
+  }
+
   /** Resolves once the report of the release's only reporter matches. */
   async waitForReport(release: Bytes, matches: (live: Reporter['live']) => boolean): Promise<void> {
     await new Promise<void>((resolve) => {

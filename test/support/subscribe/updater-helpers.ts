@@ -1,8 +1,30 @@
 import type { TestContext } from 'brittle'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
+import { defaultPolicy } from '../../../lib/rollout/plan/defaults.ts'
+import { smallPolicy } from '../../../lib/rollout/plan/presets.ts'
 import { openUpdater } from '../../../lib/updater/open.ts'
 import type { Updater, UpdaterOptions } from '../../../lib/updater/types.ts'
 import { immediatePolicy, type LoopbackPublisher, type Published } from './loopback-publisher.ts'
 import { platform } from './subscription-helpers.ts'
+
+/** Starts at once, and bakes long enough that a slow restart does not stall it before a retry. */
+export const longBakePolicy: Policy = {
+  ...immediatePolicy,
+  plan: {
+    ...immediatePolicy.plan,
+    stages: immediatePolicy.plan.stages.map((stage) => ({ ...stage, bakeMs: 3_600_000 }))
+  }
+}
+
+/** Plan `small` with timers of a few seconds. */
+export function quickSmallPolicy(
+  nodes: number,
+  openHoldMs = defaultPolicy.gate.openHoldMs
+): Policy {
+  const checkpointsMs = [1_000, 2_000, 3_000, 30_000, 60_000]
+  const gate = { ...defaultPolicy.gate, checkpointsMs, settleMs: 1_000, openHoldMs }
+  return smallPolicy(nodes, { ...defaultPolicy, gate })
+}
 
 /** The options of a short-lived app on the publisher's network. */
 export function appOptions(publisher: LoopbackPublisher, name = 'app'): UpdaterOptions {
