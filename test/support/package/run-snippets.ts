@@ -1,0 +1,153 @@
+// Runs the manual's library snippets from the installed tarball, as an ordinary user.
+import { execFileSync } from 'node:child_process'
+import { chmodSync, existsSync, readdirSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import type { TestContext } from 'brittle'
+import type { TreeSpec } from '../artifact/trees.ts'
+import { serveNode } from '../cli/served-node.ts'
+import { readExamples } from '../docs/markdown-examples.ts'
+import { manualPages } from '../docs/pages.ts'
+import { installPacked } from './install-packed.ts'
+import { fillPlaceholders, ordinaryUser, SnippetProcess } from './snippet-process.ts'
+import { immediatePolicy, LoopbackPublisher } from '../subscribe/loopback-publisher.ts'
+import { longBakePolicy, quickSmallPolicy } from '../subscribe/updater-helpers.ts'
+
+function codeBlocks(pages: readonly string[]): readonly string[] {
+  return pages.flatMap((page) =>
+    readExamples(page).flatMap((part) => (part.tag === 'block' ? [part.text] : []))
+  )
+}
+
+/** From the README of 0.2.0. */
+const releasedSnippet = `import { subscribe } from 'upswell'
+
+const subscription = subscribe({ network: 'NETWORK', folder: './upswell' })
+
+for await (const event of subscription) {
+  if (event.tag === 'turn') await subscription.fetch(event.release.id, './next')
+}
+`
+
+const dataFiles = 100
+const immediate = { policy: immediatePolicy }
+
+/** Version 2 has the `data` folder that triggers the kill. Version 3 is bad. */
+function appTree(version: number, exitsForUpdates = false): TreeSpec {
+  const main = `export function start(updater) {
+    if (${version} === 3) throw new Error('bad release')
+    console.log('runs ${version}')
+    if (${exitsForUpdates}) updater.on('update', () => updater.close())
+  }`
+  const data = Array.from(
+    { length: version === 2 ? dataFiles : 0 },
+    (_, i) => [`data/${i}`, `${i}`] as const
+  )
+  return { 'main.mjs': main, ...Object.fromEntries(data) }
+}
+
+function leftovers({ folder }: SnippetProcess): readonly string[] {
+  const parents = ['.', 'releases', 'updates/versions'].map((name) => join(folder, name))
+  const names = parents.filter((path) => existsSync(path)).flatMap((path) => readdirSync(path))
+  return names.filter((name) => name.endsWith('.partial'))
+}
+
+async function runLauncher(t: TestContext, folder: string, snippet: string): Promise<void> {
+  const publisher = await LoopbackPublisher.create(t)
+  const app = new SnippetProcess(t, folder, fillPlaceholders(snippet, publisher))
+  const exits = !/subscribe|apply|close/.test(snippet)
+  await publisher.release(1, appTree(1, exits), immediate)
+  await app.runUntil(() => app.output.includes('runs 1'))
+  const second = await publisher.release(2, appTree(2, exits), immediate)
+  await app.runUntil(() => app.output.includes('runs 2'))
+  t.alike(
+    app.exits.filter((exit) => exit !== 0),
+    ['SIGKILL'],
+    'it recovered from the kill'
+  )
+  t.alike(leftovers(app), [])
+
+  const bad = await publisher.release(3, appTree(3), {
+    policy: longBakePolicy,
+    supersedes: second.id
+  })
+  await app.runUntil(() => publisher.reports(bad.id).some(({ result }) => result === 'fail'))
+  await app.stop()
+  // The restart also tests the bundler recipe.
+  const [, ...command] =
+    codeBlocks(manualPages())
+      .find((text) => text.startsWith('npx esbuild'))
+      ?.trim()
+      .split(' ') ?? []
+  if (exits) {
+    execFileSync(resolve('node_modules/.bin', command[0] ?? ''), command.slice(1), {
+      cwd: folder,
+      stdio: 'pipe'
+    })
+    app.script = 'out/launcher.mjs'
+  }
+  app.output = ''
+  await app.runUntil(() => app.output.includes('\n'))
+  t.is(app.output, 'runs 2\n', 'the bad release was reported and rolled back')
+  await app.stop()
+}
+
+async function runCheck(t: TestContext, folder: string, snippet: string): Promise<void> {
+  const publisher = await LoopbackPublisher.create(t)
+  const app = new SnippetProcess(t, folder, fillPlaceholders(snippet, publisher))
+  await publisher.release(1, appTree(1), immediate)
+  t.is(await app.runOnce(), 'up-to-date undefined there is no newer release\n')
+  await publisher.release(2, appTree(2), immediate)
+  await publisher.abort((await publisher.release(3, appTree(3), immediate)).id)
+  t.is(await app.runOnce(), 'available 1.0.2 the release may be installed now\n')
+}
+
+async function runConnect(t: TestContext, folder: string, snippet: string): Promise<void> {
+  const home = await t.tmp()
+  await serveNode(t, home)
+  if (ordinaryUser.uid !== undefined) execFileSync('chown', ['-R', `${ordinaryUser.uid}`, home])
+  const app = new SnippetProcess(t, folder, snippet.replace('/srv/demo', home))
+  await app.runUntil(() => app.output.includes('waiting: '))
+  t.ok(app.output.startsWith('1.0.0 runs'), app.output)
+  await app.stop()
+}
+
+async function runReleased(t: TestContext, folder: string): Promise<void> {
+  const publisher = await LoopbackPublisher.create(t, 'none', 'open')
+  const app = new SnippetProcess(t, folder, fillPlaceholders(releasedSnippet, publisher))
+  const main = join(folder, 'next/main.mjs')
+  await publisher.release(1, appTree(1))
+  await app.runUntil(() => existsSync(main))
+  await publisher.release(2, appTree(2), { policy: quickSmallPolicy(1, 500) })
+  await app.runUntil(() => app.exits.length > 0)
+  t.alike(readdirSync(join(folder, 'next')), ['main.mjs'], 'the kill left the first release whole')
+  await app.runUntil(() => readFileSync(main, 'utf8').includes('runs 2'))
+  t.is(readdirSync(join(folder, 'next/data')).length, dataFiles)
+  t.alike(app.exits, ['SIGKILL'])
+  await app.stop()
+}
+
+/** Runs the snippets of `pages`, and with `released` that of 0.2.0. Returns their number. */
+export async function runSnippets(
+  t: TestContext,
+  pages: readonly string[],
+  { released = false } = {}
+): Promise<number> {
+  const project = await t.tmp()
+  chmodSync(project, 0o755)
+  t.comment(`installed by ${installPacked(project)}`)
+  const snippets = new Set(
+    codeBlocks(pages).filter((text) => /from 'upswell(\/updater)?'/.test(text))
+  )
+  const runs = [...snippets].map(async (snippet, i) => {
+    const run = snippet.includes('{ connect }')
+      ? runConnect
+      : snippet.includes('{ check }')
+        ? runCheck
+        : runLauncher
+    await run(t, join(project, `snippet-${i}`), snippet)
+  })
+  if (released) runs.push(runReleased(t, join(project, 'released')))
+  for (const result of await Promise.allSettled(runs))
+    if (result.status === 'rejected') t.fail(String(result.reason))
+  return runs.length
+}
