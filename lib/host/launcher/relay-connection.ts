@@ -4,6 +4,7 @@ import { ConnectionObserver } from './http/connection-observer.ts'
 import type { RequestMeter } from './http/request-meter.ts'
 import { proxyHeader } from './proxy-protocol.ts'
 import { sharedReads, writeNow } from './socket-io.ts'
+import { flushSoon } from './write-batch.ts'
 
 /** A process that receives relayed connections. */
 export interface RelayTarget {
@@ -36,6 +37,8 @@ export interface LinkOptions {
 }
 
 const retryMs = 20
+/** Larger reads are written at once, which saves a copy. */
+const batchedBytesMax = 4_096
 /** For this long, a connection without a request counts as new rather than idle. */
 const firstMs = 5_000
 /** Bytes within this time mean that an answer is still flowing. */
@@ -52,6 +55,8 @@ export class RelayConnection {
   #upstream: Socket | null = null
   #target: RelayTarget | null = null
   #observer: ConnectionObserver | null = null
+  /** The latest read, if it waits for the next batch of writes. */
+  #pending: { from: Socket; to: Socket; bytes: Buffer } | null = null
   #bytesUp = 0
   #bytesDown = 0
   #lastMs = 0
@@ -110,6 +115,7 @@ export class RelayConnection {
    * active process instead, because its request may be in transit.
    */
   cut(): void {
+    this.flush()
     if (this.#target !== null && this.#isUnused && this.#canMove) {
       this.#client.pause()
       this.#upstream?.destroy()
@@ -122,6 +128,32 @@ export class RelayConnection {
     this.#requestOpen = false
     this.#client.end()
     this.#finish()
+  }
+
+  /** Writes the pending bytes. It must precede any other write and any close. */
+  flush(): void {
+    const pending = this.#pending
+    this.#pending = null
+    if (pending !== null) this.#write(pending.from, pending.to, pending.bytes)
+  }
+
+  #forward(from: Socket, to: Socket, bytes: Buffer): void {
+    this.flush()
+    if (bytes.length >= batchedBytesMax) this.#write(from, to, bytes)
+    else {
+      // Reads from the app share one buffer.
+      this.#pending = { from, to, bytes: from === this.#client ? bytes : Buffer.from(bytes) }
+      flushSoon(this)
+    }
+  }
+
+  #write(from: Socket, to: Socket, bytes: Buffer): void {
+    if (writeNow(to, bytes) || from.isPaused()) return
+    from.pause()
+    to.once('drain', () => {
+      this.#lastMs = performance.now()
+      from.resume()
+    })
   }
 
   #attempt(): void {
@@ -173,6 +205,7 @@ export class RelayConnection {
     this.#observer = observer
     this.#lastMs = performance.now()
     upstream.on('end', () => {
+      this.flush()
       observer.appEnded(performance.now())
       // A close before any byte can still be retried.
       if (this.#bytesUp + this.#bytesDown > 0) this.#client.end()
@@ -186,13 +219,7 @@ export class RelayConnection {
     this.#bytesDown += bytes.byteLength
     this.#lastMs = performance.now()
     this.#requestOpen = false
-    if (!writeNow(this.#client, bytes)) {
-      upstream.pause()
-      this.#client.once('drain', () => {
-        this.#lastMs = performance.now()
-        upstream.resume()
-      })
-    }
+    this.#forward(upstream, this.#client, bytes)
     this.#observer?.fromApp(bytes, this.#lastMs)
   }
 
@@ -211,13 +238,11 @@ export class RelayConnection {
         this.cut()
         return
       }
-      const isFull = upstream !== null && !writeNow(upstream, bytes)
+      if (upstream !== null) this.#forward(this.#client, upstream, bytes)
       this.#observer?.fromClient(bytes, this.#lastMs)
-      if (!isFull) return
-      this.#client.pause()
-      upstream.once('drain', () => this.#client.resume())
     })
     this.#client.on('end', () => {
+      this.flush()
       this.#observer?.clientEnded(performance.now())
       this.#upstream?.end()
     })
@@ -225,6 +250,7 @@ export class RelayConnection {
 
   #failed(upstream: Socket): void {
     if (this.#finished || this.#upstream !== upstream) return
+    this.flush()
     this.#observer?.appFailed(performance.now())
     const target = this.#target
     this.#target = null
@@ -254,6 +280,7 @@ export class RelayConnection {
   #finish(): void {
     if (this.#finished) return
     this.#finished = true
+    this.flush()
     this.#observer?.clientClosed(performance.now())
     this.#target?.links.delete(this)
     this.#upstream?.destroy()

@@ -65,7 +65,7 @@ for (const proxy of ['bytes', 'hold']) {
     t.absent(await traffic.split(half), 'needs two versions')
 
     await rig.overlap('b', two)
-    const many = async (from = (_: number) => '127.0.0.1') =>
+    const many = async (from = (_index: number) => '127.0.0.1') =>
       await Promise.all(Array.from({ length: 40 }, async (_, i) => await ask('/', from(i))))
     t.ok(await traffic.split(half))
     const toNew = (await many()).filter((version) => version === '2').length

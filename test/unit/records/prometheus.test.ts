@@ -50,12 +50,12 @@ test('counters give rates and ratios, and nothing after a reset', (t) => {
   t.is(read({ histogram: 'h', scale: 1_000 }, 'h_sum 1\nh_count 1', 'h_sum 2\nh_count 5'), 250)
 })
 
-test('mistakes in the declaration are named', (t) => {
-  t.exception(() => declare({ gauge: 'a' }, 'admin:/metrics'), /no listen entry "admin"/)
-  t.exception(() => declare({ gauge: 'a' }, '/metrics'), /LISTEN:\/path/)
-  t.exception(() => declare({ gauge: 'a' }, 'http://a.test/metrics'), /LISTEN:\/path/)
-  t.exception(() => declare({ gauge: 'a', counter: 'b' }), /exactly one/)
-  t.exception(() => declare({ gauge: 'a', per: 'b' }), /only valid for a counter/)
+test('mistakes in the declaration are named', async (t) => {
+  await t.exception(() => declare({ gauge: 'a' }, 'admin:/metrics'), /no listen entry "admin"/)
+  await t.exception(() => declare({ gauge: 'a' }, '/metrics'), /LISTEN:\/path/)
+  await t.exception(() => declare({ gauge: 'a' }, 'http://a.test/metrics'), /LISTEN:\/path/)
+  await t.exception(() => declare({ gauge: 'a', counter: 'b' }), /exactly one/)
+  await t.exception(() => declare({ gauge: 'a', per: 'b' }), /only valid for a counter/)
   for (const gauge of ['rate(a[5m])', 'a{b=~"c"}', 'a{b="c"', ''])
-    t.exception(() => declare({ gauge }), /read.m.gauge: expected NAME/)
+    await t.exception(() => declare({ gauge }), /read.m.gauge: expected NAME/)
 })

@@ -4,7 +4,8 @@ import type { Backend, Outcome, Transfer } from './backend.ts'
 import type { ClientConnection, ClientListener } from './client-connection.ts'
 import { Fields, interimHead, responseHead } from './headers.ts'
 import { isCongested, Output } from './output.ts'
-import type { Request } from './request.ts'
+import { bufferedBytesMax, type Request } from './request.ts'
+import { flushSoon } from '../write-batch.ts'
 
 interface ExchangeOptions {
   readonly backend: Backend
@@ -70,19 +71,19 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   cut(): void {
+    if (this.#isComplete) this.flush()
     this.#fail(503, upgraded)
   }
 
+  flush(): void {
+    if (this.#isEnded) return
+    this.#writeRequest()
+    this.#client.updateReading()
+    if (this.#app !== null) this.#writeResponse()
+  }
+
   onClientData(): void {
-    const { output, isComplete } = this.#request
-    const app = this.#app
-    if (app === null) output.clear()
-    else if (app.isConnected) {
-      if (!this.#isSent) this.#sentMs = performance.now()
-      this.#isSent = isComplete
-      output.writeTo(app.socket)
-      if (this.#status === 101 && this.#client.socket.readableEnded) app.socket.end()
-    }
+    this.#write(this.#request.output)
   }
 
   onClientDrain(): void {
@@ -95,13 +96,17 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   onAppWritable(): void {
-    this.onClientData()
-    this.#client.updateReading()
+    flushSoon(this)
   }
 
   onHead(head: Head): boolean {
     const { status } = head
     const request = this.#request
+    if (this.#sentMs === null) {
+      // A response before the request, such as 408 on a pooled connection.
+      this.#end('unsent')
+      return false
+    }
     if (status >= 200) return this.#onResponse(head)
     if (status === 101 && request.isUpgrade && head.isUpgrade) {
       this.#onAnswered(status)
@@ -123,6 +128,41 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   onAppRead(): void {
+    this.#write(this.#output)
+  }
+
+  onAppGone(): void {
+    const { meter } = this.#options.backend
+    this.#isComplete ||= this.#status === 101
+    if (this.#isComplete) this.#writeResponse()
+    else if (this.#sentMs === null) this.#end('unsent')
+    else {
+      if (this.#status === 0) meter.dropped(this.#isSent, this.#waitedMs)
+      else meter.truncated(this.#status)
+      this.#writeResponse()
+      this.#fail(502)
+    }
+  }
+
+  /** Bulk data is written at once, so that it does not pile up in memory. */
+  #write(output: Output): void {
+    if (output.bodyBytes >= bufferedBytesMax) this.flush()
+    else flushSoon(this)
+  }
+
+  #writeRequest(): void {
+    const { output, isComplete } = this.#request
+    const app = this.#app
+    if (app === null || this.#isComplete) output.clear()
+    else if (app.isConnected) {
+      if (!this.#isSent && !output.isEmpty) this.#sentMs = performance.now()
+      this.#isSent = isComplete
+      output.writeTo(app.socket)
+      if (this.#status === 101 && this.#client.socket.readableEnded) app.socket.end()
+    }
+  }
+
+  #writeResponse(): void {
     const { socket } = this.#client
     this.#output.writeTo(socket)
     this.hasResponded = this.#status !== 0
@@ -135,18 +175,6 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     // A drain, and the client's next request, wait until the kernel has the whole response.
     if (socket.writableLength === 0) this.#pass(nowMs)
     else socket.write('', (error) => error ?? this.#pass(performance.now()))
-  }
-
-  onAppGone(): void {
-    const { meter } = this.#options.backend
-    this.#isComplete ||= this.#status === 101
-    if (this.#isComplete) this.onAppRead()
-    else if (this.#sentMs === null) this.#end('unsent')
-    else {
-      if (this.#status === 0) meter.dropped(this.#isSent, this.#waitedMs)
-      else meter.truncated(this.#status)
-      this.#fail(502)
-    }
   }
 
   #onResponse(head: Head): boolean {

@@ -13,6 +13,10 @@ export class Output {
   /** Body bytes that wait to be written. */
   bodyBytes = 0
 
+  get isEmpty(): boolean {
+    return this.#parts === null && this.#text === ''
+  }
+
   addText(text: string): void {
     this.#text += text
   }

@@ -23,7 +23,7 @@ test('sticky clients stay when the share grows, and are drawn again for each see
   t.ok(Math.abs(chosen(0.2, 'two', first).length - 400) < 80)
 })
 
-test('the launcher rejects an invalid share', (t) => {
+test('the launcher rejects an invalid share', async (t) => {
   for (const share of [-1, 2, '0.5', null])
-    t.exception(() => parseSplit({ slot: 'a', share }), /invalid share/)
+    await t.exception(() => parseSplit({ slot: 'a', share }), /invalid share/)
 })
