@@ -15,6 +15,7 @@ export function shiftCutoverTimes(
     op: mapTimes(op, shift, ['deadline']),
     gap: mapTimes(gap, shift, ['endMs']),
     undo: mapTimes(undo, shift, ['atMs']),
+    lateFailure: mapTimes(before.lateFailure, shift, ['sinceMs', 'phaseMs', 'healthyMs']),
     quarantine: quarantine.map((entry) => mapTimes(entry, shift, ['nextMs'])),
     slots: { a: shiftSlot(slots.a), b: shiftSlot(slots.b) }
   }

@@ -15,6 +15,7 @@ import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { toZ32 } from '../trust/z32.ts'
 import type { GuardResult } from './release-guards.ts'
 import type { FetchView } from './status/views.ts'
+import { inBackground } from '../base/resource.ts'
 
 const progressIntervalMs = SECOND
 /** Build errors after which the prebuilt tree is downloaded instead (S52). */
@@ -143,7 +144,8 @@ export class ReleaseFetcher {
     for (const ref of coresOf(releases)) {
       if (kept.some(({ key }) => equal(key, ref.key))) continue
       this.#work = this.#work.then(async () => {
-        if (!this.#stop.signal.aborted) await this.#deps.store.drop(ref)
+        // Freeing a cache must not stop the daemon, for example when the store closes meanwhile.
+        if (!this.#stop.signal.aborted) await this.#deps.store.drop(ref).catch(inBackground)
       })
     }
   }

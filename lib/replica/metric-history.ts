@@ -79,6 +79,11 @@ export class MetricHistory {
     }
   }
 
+  /** Moves the spans along with the enrolments after a clock jump. */
+  shiftTimes(shift: (ms: number) => number): void {
+    this.#spans = this.#spans.map((span) => ({ ...span, fromMs: shift(span.fromMs) }))
+  }
+
   /** Records a reading. Negative or excessively large values are ignored. */
   add({ release, name, value }: Reading, nowMs: number): void {
     const scaled = scaleReading(value)

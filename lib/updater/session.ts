@@ -181,7 +181,8 @@ export class Session extends Resource {
     if (target !== null && refusalsOf(target).floor !== null) return state
     const hasBundled = this.#deps.options.bundled !== undefined
     if (act.tag === 'undo' && equal(act.release, fromZ32(current.id))) {
-      return afterRollback(state, hasBundled, act.atMs)
+      // Other instances read the system clock, which may be behind the node's time.
+      return afterRollback(state, hasBundled, Date.now() + act.atMs - reconciled.input.nowMs)
     }
     // The node knows neither a trial nor a bundled version without a release.
     const isStopped =

@@ -49,6 +49,7 @@ export class AppUpdater implements Updater {
   #next: Version | null = null
   /** The path of the version in the last `update` event. */
   #announced: string | null = null
+  #rollbackTime = { atMs: 0, steadyMs: 0 }
   #useLock: FileLock | null = null
   /** Held by the instance that began a trial. Once it is free, the trial is over. */
   #trialLock: FileLock | null = null
@@ -268,6 +269,14 @@ export class AppUpdater implements Updater {
   }
 
   /** Updates `next` from the shared state, and announces it once. */
+  #isRollbackDue(atMs: number): boolean {
+    // Converted once, so that setting the clock does not change the delay.
+    if (atMs !== this.#rollbackTime.atMs) {
+      this.#rollbackTime = { atMs, steadyMs: performance.now() + atMs - Date.now() }
+    }
+    return performance.now() >= this.#rollbackTime.steadyMs
+  }
+
   #observe(state: UpdaterState): void {
     if (state.current?.confirmedMs !== null || !this.#isCurrent(state.current)) {
       this.#trialLock?.close()
@@ -278,7 +287,7 @@ export class AppUpdater implements Updater {
     if (version === null) this.#announced = null
     if (version === null || version.path === this.#announced) return
     const rollback = state.staged === null && state.rollback?.from === this.current.id
-    if (rollback && Date.now() < (state.rollback?.atMs ?? 0)) return
+    if (rollback && !this.#isRollbackDue(state.rollback?.atMs ?? 0)) return
     this.#announced = version.path
     this.#emit({ tag: 'update', version, rollback })
   }

@@ -27,9 +27,9 @@ export class OfflinePublisher {
     this.joinString = joinString
   }
 
-  static async create(folder: string): Promise<OfflinePublisher> {
+  static async create(folder: string, flags = ['--open']): Promise<OfflinePublisher> {
     const signers = new InProcessSigners(folder)
-    return new OfflinePublisher(signers, await signers.createNetwork(['a'], '--open'))
+    return new OfflinePublisher(signers, await signers.createNetwork(['a'], ...flags))
   }
 
   /** Commits a version of the fixture app and returns the release id. */

@@ -1,0 +1,10 @@
+import test from 'brittle'
+import { damageEachFile } from '../../support/damage/each-file.ts'
+
+test(
+  'a node recovers from damage to a seeded sample of its files',
+  { timeout: 300_000 },
+  async (t) => {
+    await damageEachFile(t, 6)
+  }
+)
