@@ -106,7 +106,17 @@ export type Event =
   | { readonly tag: 'apply'; readonly release: ReleaseName }
   /** The plan allows one retry of a first failure, or (`room`) the host has been repaired. */
   | { readonly tag: 'retry'; readonly release: ReleaseName; readonly room?: boolean }
+  | ({ readonly tag: 'analysis'; readonly release: ReleaseName } & AnalysisAction)
   | { readonly tag: 'tick' }
+
+/** A request of the canary analysis. */
+type AnalysisAction =
+  /** Keep the old version running for a traffic split. */
+  | { readonly action: 'keep-warm'; readonly forMs: number }
+  /** Roll back without blaming the release. */
+  | { readonly action: 'roll-back' }
+  /** Record the result for a release that has been rolled back. */
+  | { readonly action: 'quarantine'; readonly reason: 'regression' | 'inconclusive' }
 
 /** Events from an app process. */
 export type SlotEvent = Extract<Event, { slot: SlotName }>

@@ -1,4 +1,5 @@
 import { assert, unreachable } from '../base/assert.ts'
+import { onAnalysis } from './edges/analysis.ts'
 import { beginRestart } from './edges/control-restart.ts'
 import {
   advanceStaging,
@@ -45,6 +46,7 @@ export function step(state: CutoverState, event: Event, nowMs: number): Step {
   const builder = new StepBuilder(state, nowMs)
   // Era restrictions apply even when the journal is unusable.
   if (event.tag === 'park') return builder.result(!park(builder, event.releases))
+  if (event.tag === 'analysis') return builder.result(!onAnalysis(builder, event))
   return builder.result(!(event.tag === 'forget' ? forget(builder) : dispatch(builder, event)))
 }
 
@@ -55,7 +57,7 @@ function forget(builder: StepBuilder): boolean {
   return isFree && pointer !== null && pointer.prev !== null && dropPrevious(builder)
 }
 
-type DispatchedEvent = Exclude<Event, { tag: 'park' | 'forget' }>
+type DispatchedEvent = Exclude<Event, { tag: 'park' | 'forget' | 'analysis' }>
 
 function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
   switch (event.tag) {

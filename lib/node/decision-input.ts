@@ -3,7 +3,12 @@ import { isControlRestart, isBefore } from '../cutover/edges/operation.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
 import { absentFor } from '../rollout/reporting/absence.ts'
-import type { DecideInput, EraFacts, MetricMeasurements } from '../rollout/decide/input.ts'
+import type {
+  DecideInput,
+  EraFacts,
+  MetricMeasurements,
+  NodeFacts
+} from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
@@ -32,6 +37,7 @@ export interface DecisionState {
   readonly overrides: OperatorOverrides
   readonly unfit: readonly IneligibleRelease[]
   readonly eras: EraFacts
+  readonly analysis?: Pick<NodeFacts, 'analysis' | 'hasBaseline'>
 }
 
 /** Builds the input for a rollout decision. */
@@ -75,21 +81,13 @@ export function buildDecisionInput(
       running: isParked ? null : toId(pointer?.release),
       previous: toId(pointer?.prev?.release),
       schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
-      quarantine: state.quarantine
-        .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
-        .map(({ release, why, code, nextMs, active, tries }) => ({
-          release: fromZ32(release),
-          why,
-          // The retry is due; the release's plan decides whether it is allowed.
-          retryAtMs: active ? nextMs : time.nowMs,
-          tries,
-          cannotBuild: code === 'cannot-build'
-        })),
+      quarantine: quarantineFacts(state, time.nowMs),
       staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
       busy: isBusy(state) ? toId(op?.release) : null,
       treatment: treatment && { ...treatment, release: fromZ32(treatment.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,
+      ...current.analysis,
       health: appHealth(state, time.nowMs),
       // Computed lazily: needed only at enrolment and at the end of a bake.
       get metrics() {
@@ -104,6 +102,19 @@ export function buildDecisionInput(
       trustSettled: current.trustSettled
     }
   }
+}
+
+function quarantineFacts(state: CutoverState, nowMs: number): NodeFacts['quarantine'] {
+  return state.quarantine
+    .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
+    .map(({ release, why, code, nextMs, active, tries }) => ({
+      release: fromZ32(release),
+      why,
+      // The retry is due; the release's plan decides whether it is allowed.
+      retryAtMs: active ? nextMs : nowMs,
+      tries,
+      cannotBuild: code === 'cannot-build'
+    }))
 }
 
 /** Local measurements of the metrics that the channel's newest release lists. */

@@ -134,6 +134,7 @@ export class Node extends Resource {
         this.#controller.close()
         this.#eras.close()
         await this.#queue.close()
+        await this.#controller.analysis.close()
         await this.#executor.close()
       }
     })
@@ -143,6 +144,7 @@ export class Node extends Resource {
     authority.protect(() => this.#inUse())
     this.own(trackAuthority(pool, authority))
     await this.#executor.recover()
+    await this.#controller.analysis.open()
     // An era may have begun while the daemon was down.
     await this.#queue.add(async () => await this.#eras.reconcile())
   }
@@ -373,6 +375,7 @@ export class Node extends Resource {
       overrides: this.#operator.overrides,
       unfit: [...this.#operator.unfit, ...this.#eras.unfit],
       eras: this.#eras.view,
+      analysis: this.#controller.analysis.view,
       decision: this.#controller.decision,
       launcher: await machine.view(),
       download: this.#executor.download,
@@ -380,7 +383,12 @@ export class Node extends Resource {
       wire,
       member: pool.seatOf(this.#options.pair.key) !== null,
       slotClashes: pool.doubledSlots(),
-      alarms: [...this.#events.alarms, ...this.#alarms.codes, ...this.#eras.codes]
+      alarms: [
+        ...this.#events.alarms,
+        ...this.#alarms.codes,
+        ...this.#eras.codes,
+        ...this.#controller.analysis.codes
+      ]
     }
   }
 }

@@ -148,7 +148,8 @@ function afterReport(
       startedMs: existing?.startedMs ?? now.ms,
       state: 'failed',
       cause: evidenceCause(reason),
-      tries: failedTries(before, release) + 1
+      // A regression is reported only after it has occurred twice.
+      tries: failedTries(before, release) + (reason === 'regression' ? 2 : 1)
     }
   }
 }
@@ -198,6 +199,7 @@ function countAttempt(
 const CRASHES: readonly Reason[] = ['exit', 'crash-loop', 'rehearsal-loop']
 const HEALTH_FAILURES: readonly Reason[] = [
   'health',
+  'regression',
   'start-timeout',
   'stop-timeout',
   'watchdog',

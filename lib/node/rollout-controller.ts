@@ -9,6 +9,7 @@ import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import { mayExceedMaxPause, findOperatorBlock } from '../rollout/decide/operator-conditions.ts'
 import { findRestartBlock } from '../rollout/stages/control-restart.ts'
 import { toZ32 } from '../trust/z32.ts'
+import { AnalysisController } from './analysis/analysis-controller.ts'
 import { decisionEvents } from './rollout-events.ts'
 import type { EraController } from './eras/era-controller.ts'
 import type { GuardResult } from './release-guards.ts'
@@ -50,6 +51,7 @@ export interface RolloutControllerDeps {
  * decision is persisted, its evidence is published, and only then is it executed.
  */
 export class RolloutController {
+  readonly analysis: AnalysisController
   readonly #deps: RolloutControllerDeps
   readonly #firstInstall = new FirstInstallCheck()
   readonly #participant: Participant
@@ -68,6 +70,7 @@ export class RolloutController {
       nodeKey: deps.options.pair.key,
       persist: (memory, nowMs) => this.#persist(memory, nowMs)
     })
+    this.analysis = new AnalysisController({ ...deps, onChange: () => this.scheduleReconcile() })
     this.#diskSpace = new DiskSpaceMonitor({
       executor,
       describeShortfall: services.describeDiskShortfall ?? noShortfall
@@ -169,6 +172,7 @@ export class RolloutController {
     alarms.update(trustState, nowMs, installed)
     await this.#deps.operator.reconcile(nowMs)
     await this.#deps.eras.reconcile()
+    await this.analysis.reconcile()
     await this.#diskSpace.poll(steadyMs)
     await this.#deps.saveEvidence()
     const input = buildDecisionInput(services, options, this.#decisionState(leftMs === 0), {
@@ -211,6 +215,7 @@ export class RolloutController {
       trustSettled,
       overrides: operator.overrides,
       unfit: [...operator.unfit, ...eras.unfit],
+      analysis: this.analysis.facts,
       eras: eras.facts
     }
   }

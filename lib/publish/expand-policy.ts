@@ -1,5 +1,6 @@
 import { unknownInPolicy } from '../records/authority/statement-body.ts'
 import type { Policy } from '../records/authority/policy.ts'
+import { analysisTermsOf } from '../records/authority/analysis-extension.ts'
 import { strataOf } from '../records/authority/strata-extension.ts'
 import { metricsOf, stopsOf } from '../rollout/plan/gate-extensions.ts'
 
@@ -11,6 +12,7 @@ export function expandPolicy(policy: Policy): object {
   return {
     ...policy,
     metrics: metricsOf(policy) ?? unreadable,
+    analysis: analysisTermsOf(policy.ext) ?? unreadable,
     extraStop: stopsOf(policy) ?? unreadable,
     strata: strata === 'none' ? [] : strata === 'unreadable' ? unreadable : strata.join('; '),
     ext: unknownInPolicy(policy.ext)

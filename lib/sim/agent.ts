@@ -8,6 +8,7 @@ import type {
   Treatment
 } from '../rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
+import type { AgentAnalysis } from './agent-analysis.ts'
 import {
   earlierFailure,
   noFailure,
@@ -47,6 +48,7 @@ export class Agent {
   #oldFailure: ScheduledFailure = noFailure
   #loopedMs: number | null = null
   #untilMs = Infinity
+  #analysis: AgentAnalysis | null = null
 
   constructor(index: number, key: Bytes, running: Bytes) {
     this.index = index
@@ -56,7 +58,9 @@ export class Agent {
 
   /** Advances the machine to `nowMs` and returns its state. */
   facts(nowMs: number, model: FailureModel): NodeFacts {
+    this.#analysis ??= model.createAnalysis(this.index)
     this.#advance(nowMs, model)
+    this.#followAnalysis(nowMs)
     if (this.#oldFailure.atMs <= nowMs) {
       // The supervisor restarts the old version.
       if (model.happens(this.#oldFailure)) this.#loopedMs = nowMs
@@ -71,6 +75,8 @@ export class Agent {
       treatment: this.#treatment,
       shadowed: this.#shadowed,
       restarted: this.#restarted,
+      analysis: this.#analysis?.current ?? null,
+      hasBaseline: () => this.#analysis?.model.hasBaseline(nowMs) ?? false,
       health: { loopedMs: this.#loopedMs, isBad: false },
       metrics: model.measured(this.index, this.#treatment?.state === 'running')
     }
@@ -96,7 +102,17 @@ export class Agent {
   /** The time of the next start or failure. A finished download needs no wake-up. */
   get nextEventMs(): number {
     const atMs = (this.#starting ?? this.#shadowing)?.atMs ?? Infinity
-    return Math.min(atMs, this.#restartMs, this.#newFailure.atMs, this.#oldFailure.atMs)
+    return Math.min(
+      atMs,
+      this.#restartMs,
+      this.#newFailure.atMs,
+      this.#oldFailure.atMs,
+      this.#analysis?.nextMs ?? Infinity
+    )
+  }
+
+  get isAnalysing(): boolean {
+    return this.#analysis?.isPending ?? false
   }
 
   get isBusy(): boolean {
@@ -151,6 +167,7 @@ export class Agent {
         return
       case 'undo':
         if (action.atMs > nowMs) return
+        this.#analysis?.cancel()
         this.#rollBack()
         this.#treatment = null
         // Decide again immediately, as another action may follow.
@@ -214,6 +231,28 @@ export class Agent {
       tries
     }
     this.#newFailure = model.newFails(this.index, { stage, tries, nowMs })
+    this.#analysis?.begin(release, nowMs)
+  }
+
+  /** Rolls back on a regression, which counts as a failure only once it is confirmed. */
+  #followAnalysis(nowMs: number): void {
+    const analysis = this.#analysis
+    const release = analysis?.current?.release
+    if (analysis === null || release === undefined) return
+    for (let state = analysis.advance(nowMs); state !== null; state = analysis.advance(nowMs)) {
+      if (state === 'regressed') {
+        this.#rollBack()
+        const treatment = this.#treatment
+        this.#treatment = treatment?.tries ? { ...treatment, state: 'failed' } : null
+      } else if (state === 'inconclusive') {
+        this.#quarantine = [...this.#quarantine, { release, why: 'host', retryAtMs: null }]
+      } else if (state === 'failed') {
+        const resume = this.memory.runs[toHex(release)]?.resume ?? 0
+        this.#treatment = { release, resume, startedMs: nowMs, state, cause: 'health', tries: 2 }
+        this.failures++
+        this.#addToQuarantine(release)
+      }
+    }
   }
 
   /** Records a shadow's result. A failure quarantines the release on this node. */
@@ -236,6 +275,7 @@ export class Agent {
     if (treatment === null || treatment.startedMs > nowMs) return
     const { release, tries } = treatment
     this.failures++
+    this.#analysis?.cancel()
     this.#rollBack()
     this.#treatment = { ...treatment, state: 'failed', cause: 'crash-loop', tries: tries + 1 }
     this.#addToQuarantine(release)

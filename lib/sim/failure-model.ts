@@ -4,7 +4,11 @@ import { checkpointsInBake } from '../evidence/reports/rollout-evidence.ts'
 import type { MetricMeasurements } from '../rollout/decide/input.ts'
 import { marginBuckets } from '../rollout/gate/quantile-test.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
+import { analysisSettings } from '../rollout/analysis/settings.ts'
+import { AgentAnalysis } from './agent-analysis.ts'
 import { randomFor, randomStreams } from './random.ts'
+import { SimulatedAnalysis } from './simulated-analysis.ts'
+import { TrafficModel, type TrafficEffect } from './traffic-model.ts'
 
 /** The share of nodes whose shadow (and real start) fails, or that cannot run a shadow. */
 export interface ShadowFaults {
@@ -19,6 +23,8 @@ export type Effect =
   | { readonly tag: 'crash'; readonly times: number; readonly group?: number }
   /** Raises latency by `percent` without changing the failure rate. */
   | { readonly tag: 'latency'; readonly percent: number }
+  /** Multiplies the share of requests that fail. */
+  | { readonly tag: 'errors'; readonly times: number }
   /** The release is healthy, but starting either version adds `addPpm` to the failure rate. */
   | { readonly tag: 'restart'; readonly addPpm: number }
 
@@ -70,6 +76,8 @@ export class FailureModel {
   readonly #latencyBuckets: number
   readonly #isCurrentStage: (stage: number) => boolean
   readonly #shadows: ShadowFaults | null
+  readonly #requestRate: number
+  readonly #trafficEffect: TrafficEffect
 
   constructor(
     seed: number,
@@ -77,6 +85,7 @@ export class FailureModel {
     options: {
       readonly basePpm: number
       readonly effect: Effect
+      readonly requestRate?: number
       readonly shadows?: ShadowFaults | null
       /** Whether the stage is currently baking or held. */
       readonly isCurrentStage: (stage: number) => boolean
@@ -93,8 +102,23 @@ export class FailureModel {
     this.#shadows = options.shadows ?? null
     this.#metricCount = metricsOf(rollout.policy)?.length ?? 0
     const { effect } = options
+    this.#requestRate = options.requestRate ?? 0
+    this.#trafficEffect = {
+      errors: effect.tag === 'errors' ? effect.times : 1,
+      latency: effect.tag === 'latency' ? 1 + effect.percent / 100 : 1
+    }
     this.#latencyBuckets =
       effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
+  }
+
+  /** A node's canary analysis; null without traffic or if the plan turns it off. */
+  createAnalysis(node: number): AgentAnalysis | null {
+    if (this.#requestRate === 0) return null
+    // Named metrics are modelled for the fleet's gate only.
+    const settings = { ...analysisSettings(this.#rollout.policy), metrics: [] }
+    if (settings.policy === 'off') return null
+    const traffic = new TrafficModel(this.#seed, node, this.#requestRate)
+    return new AgentAnalysis(new SimulatedAnalysis(traffic, this.#trafficEffect, settings))
   }
 
   /** When the new version fails on a node. Each attempt is drawn independently. */

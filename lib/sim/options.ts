@@ -13,6 +13,8 @@ export interface SimulationOptions {
   /** Share of nodes that fail during a bake even with a healthy release, in ppm. */
   readonly basePpm: number
   readonly effect: Effect
+  /** Requests per second and node, for the canary analysis. Default: no traffic. */
+  readonly requestRate?: number
   /** Share of the nodes that are switched off for half of each day, in ppm. */
   readonly offlinePpm?: number
   /** Nodes that have been offline for a month and return after the release. */

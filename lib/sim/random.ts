@@ -56,7 +56,9 @@ export const randomStreams = {
   group: 13,
   restart: 14,
   restartAt: 15,
-  away: 16
+  away: 16,
+  traffic: 17,
+  outage: 18
 } as const
 
 /**

@@ -141,6 +141,7 @@ export class WakePlanner {
   /** Whether the node has upgraded and has nothing left to report. */
   isQuiet(agent: Agent): boolean {
     const { index, starts } = agent
+    if (agent.isAnalysing) return false
     if (starts === 0 || this.#votes[index] === 1 || this.#inCensus[index] === 1) return false
     const enrolments = this.#enrolments(agent)
     return (
@@ -151,7 +152,7 @@ export class WakePlanner {
   /** Whether the node must run `decide` on every event. */
   isAwake(agent: Agent, run: Run, nowMs: number): boolean {
     const { index, starts, failures } = agent
-    if (this.#votes[index] === 1) return true
+    if (this.#votes[index] === 1 || agent.isAnalysing) return true
     const { census } = agent.memory
     const hasReported = census !== null && census.said && census.interval * HOUR + HOUR > nowMs
     if (this.#inCensus[index] === 1 && !hasReported) return true

@@ -2,10 +2,11 @@
  * Compares the gate with other canary analyses on seeded random rollouts: false halts of good
  * releases, and detection and exposure of bad ones.
  *
- *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE]
+ *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N]
  *
  * `--cell` filters rows by name; `operators` selects the collusion table and `history` the
- * historical-controls table. `--rows` saves finished rows so that a run can resume.
+ * historical-controls table. `--rows` saves finished rows so that a run can resume. `--cell traffic`
+ * selects the table of per-node analyses under modelled traffic, whose first seed is `--seed`.
  */
 import {
   cells,
@@ -17,6 +18,7 @@ import {
 import { days, runHistoryScenario } from './gate/historical-controls.ts'
 import { runCollusion, collusions } from './gate/collusion.ts'
 import { Rows } from './gate/saved-rows.ts'
+import { printTrafficTable } from './gate/traffic-table.ts'
 import { verdictMs } from './gate/verdict-time.ts'
 import { readFlags } from '../support/flags.ts'
 
@@ -24,13 +26,17 @@ const { values } = readFlags({
   options: {
     runs: { type: 'string', default: '1000' },
     cell: { type: 'string', default: '' },
+    seed: { type: 'string', default: '100000' },
     rows: { type: 'string' }
   }
 })
 const runs = Number(values.runs)
 if (!Number.isSafeInteger(runs) || runs < 1)
   throw new Error(`--runs must be a positive integer, got ${values.runs}`)
-const others: readonly string[] = ['operators', 'history']
+const seed = Number(values.seed)
+if (!Number.isSafeInteger(seed) || seed < 0)
+  throw new Error(`--seed must be a non-negative integer, got ${values.seed}`)
+const others: readonly string[] = ['operators', 'history', 'traffic']
 const chosen = cells.filter(({ id }) => id.includes(values.cell))
 if (chosen.length === 0 && !others.includes(values.cell))
   throw new Error(`no row matches "${values.cell}"`)
@@ -64,7 +70,7 @@ function formatRow(cell: GateScenario, outcomes: Readonly<Record<string, Outcome
 }
 
 const rows = await Rows.open(values.rows ?? null, runs)
-print(`${runs} runs per row; default settings; plan short below 2,000 nodes, else standard`)
+print(`${runs} runs per row; default settings and the default plan for each size`)
 let table = ''
 for (const cell of chosen) {
   const [kind = ''] = cell.id.split('/')
@@ -109,6 +115,9 @@ if (values.cell === '' || values.cell === 'history') {
     print(`| ${nodes} | ${texts.join(' | ')} |`)
   }
 }
+
+if (values.cell === '' || values.cell === 'traffic')
+  missed.push(...printTrafficTable(runs, seed, print))
 
 const tookMs = verdictMs()
 if (tookMs >= 1) missed.push(`one verdict took ${tookMs.toFixed(3)} ms`)

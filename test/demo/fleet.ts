@@ -1,3 +1,4 @@
+import type { AnalysisView } from '../../lib/rollout/analysis/types.ts'
 import { readFile, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ChildProcess } from 'node:child_process'
@@ -24,6 +25,7 @@ export interface NodeStatus {
   readonly app: { readonly pid: number | null; readonly restarts: number } | null
   readonly pids: { readonly daemon: number; readonly launcher: number }
   readonly attempts: readonly { readonly release: string; readonly count: number }[]
+  readonly analysis?: AnalysisView
   readonly quarantine: readonly {
     readonly release: string
     readonly why: string

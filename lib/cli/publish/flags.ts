@@ -155,6 +155,7 @@ export const rehearseFlags: FlagTable = {
   partition: { type: 'text' },
   offline: { type: 'text' },
   liars: { type: 'text' },
+  traffic: { type: 'text' },
   tiers: { type: 'text' },
   shadows: { type: 'text' },
   runs: { type: 'text' },

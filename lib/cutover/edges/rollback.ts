@@ -60,7 +60,10 @@ export function rollbackTargetForOp(
 export function beginRollback(step: StepBuilder, edge: 31 | 32 | 35, reason: Reason): void {
   const { op, pointer } = step.state
   assert(op !== null && pointer !== null, 'a rollback requires an op and a pointer')
-  const recordedReason = edge === 31 && op.reason === 'baseline-bad' ? 'baseline-bad' : reason
+  const recordedReason =
+    edge === 31 && op.reason === 'baseline-bad' && reason !== 'suspected-regression'
+      ? 'baseline-bad'
+      : reason
   const destination = rollbackTargetForOp(step, op, reason)
   const slot = outgoingSlot(step, op)
   step.command({ tag: 'disarm' })
@@ -126,7 +129,8 @@ function migrateDownIfStopped(step: StepBuilder): void {
 export function onDownMigrated(step: StepBuilder, op: Op, gen: string): boolean {
   const { pointer } = step.state
   if (op.from === null || pointer === null || pointer.release === op.from.release) return false
-  const mayLose = op.loss || pointer.phase === 'trial'
+  // A regression may be an outage, so it never justifies losing writes.
+  const mayLose = op.loss || (pointer.phase === 'trial' && op.reason !== 'suspected-regression')
   if (gen === op.from.gen && !mayLose) return onDownMigrationFailed(step, op)
   const from = { release: op.from.release, gen }
   const next = rollbackPointer(step, op, from)
@@ -253,7 +257,9 @@ function markStuck(
   const prev = pointer?.prev?.release ?? ''
   const isClosed = dead.includes(prev) || barred.includes(prev)
   step.command({ tag: 'alarm', what: isClosed ? 'kept' : 'stuck', release: op.release })
-  if (deadline === null) step.report(op, 'failed', op.reason)
+  // The analysis reports a regression itself, if it lasts.
+  if (deadline === null && op.reason !== 'suspected-regression')
+    step.report(op, 'failed', op.reason)
   const { slots, live } = step.state
   const status = slots[live]?.status
   if (pointer !== null && (status === 'down' || status === undefined)) {

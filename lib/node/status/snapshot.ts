@@ -3,6 +3,7 @@ import { rolloutsOf } from '../../evidence/rollouts.ts'
 import type { CutoverState } from '../../cutover/state.ts'
 import type { LauncherView } from '../../host/launcher/types.ts'
 import type { AuthorityCheckInput } from '../../rollout/decide/authority-checks.ts'
+import type { AnalysisView } from '../../rollout/analysis/types.ts'
 import type { Decision } from '../../rollout/decide/decision.ts'
 import type { NodeOptions, NodeDeps } from '../dependencies.ts'
 import type { PersistedState } from '../persisted-state.ts'
@@ -28,6 +29,7 @@ export interface NodeSnapshot {
   readonly download: FetchView | null
   /** Descriptions of disk space shortfalls, by release id. */
   readonly shortfalls: ReadonlyMap<string, string>
+  readonly analysis?: AnalysisView | null
   readonly eras?: readonly EraView[]
   /** Digest of the live state generation, if it was read. */
   readonly stateDigest?: string | null

@@ -59,6 +59,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     rehearsal: op?.verdicts ?? null,
     app: appView(launcher, state, authorityInput.nowMs),
     treatment: treatmentView(persisted),
+    ...(snapshot.analysis && { analysis: snapshot.analysis }),
     restarted: restartedView(persisted),
     rollout: decision === null ? null : rolloutView(authorityInput, decision),
     queued: queuedView(snapshot),

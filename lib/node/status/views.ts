@@ -226,6 +226,8 @@ export interface QueuedView {
 }
 
 export interface WhyView {
+  /** This node's canary analysis of the release, if any. */
+  readonly analysis?: AnalysisView
   readonly release: string | null
   readonly label: string
   readonly state: string

@@ -51,6 +51,7 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
     place: known === null ? null : positionView(snapshot, known),
     nextAtMs: isNext ? decision.untilMs : null,
     ...(queued !== null && queued.release !== release && { queued }),
+    ...(snapshot.analysis?.release === release && { analysis: snapshot.analysis }),
     ...(status === 'waiting' && hintFor(snapshot, first))
   }
 }

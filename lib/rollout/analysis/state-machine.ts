@@ -118,6 +118,8 @@ export function afterRollback(analysis: Analysis): Analysis {
 
 function measure(before: Analysis, window: AnalysisWindow, settings: AnalysisSettings): Analysis {
   const isSplit = before.method === 'split'
+  // Keep-alive connections stay on the old version until it is drained, so the period starts then.
+  if (!isSplit && window.old.requests > 0 && isEmpty(window.new)) return before
   const signals = currentSignals(before, settings)
   const evidence = { ...before.evidence }
   const hasData = !isEmpty(window.new) && !(isSplit && isEmpty(window.old))

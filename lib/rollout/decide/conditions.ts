@@ -4,6 +4,7 @@ import { isAtLeast } from '../../base/parse.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
+import { analysisBlock } from '../analysis/gate-input.ts'
 import { runAuthorityChecks } from './authority-checks.ts'
 import { selectArtifact } from './select-artifact.ts'
 import {
@@ -57,8 +58,15 @@ export function evaluateConditions(
     ...evaluateOperatorConditions(context, query.mode === 'first'),
     weight: weightCondition(context, query),
     tier: result(true, `tier ${context.input.self.tier}`),
-    ...fleetConditions(context, query)
+    ...fleetConditions(context, query),
+    ...analysisCondition(context)
   }
+}
+
+/** The local analysis can close the gate for this node alone. */
+function analysisCondition(context: RolloutContext): ConditionResults {
+  const reason = analysisBlock(context)
+  return reason === null ? {} : { gate: result(false, reason) }
 }
 
 /** Whether all conditions are met, ignoring `except` and those checked at install time. */

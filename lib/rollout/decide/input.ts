@@ -3,9 +3,10 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import type { Cause } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { AnalysisState } from '../analysis/types.ts'
 import type { Labels } from '../plan/selector.ts'
 import type { RolloutMemory } from './memory.ts'
-import type { Window } from '../../records/authority/policy.ts'
+import type { Policy, Window } from '../../records/authority/policy.ts'
 import type { ZoneOffset } from './maintenance-windows.ts'
 
 /** Operator settings other than level, hold and pin. */
@@ -101,6 +102,10 @@ export interface NodeFacts {
   readonly health?: Health | null
   /** Local values of the policy's metrics, in policy order. */
   readonly metrics?: MetricMeasurements | null
+  /** The latest canary analysis on this node. */
+  readonly analysis?: { readonly release: Bytes; readonly state: AnalysisState } | null
+  /** Whether the running version has been measured enough for a policy's analysis. */
+  readonly hasBaseline?: (policy: Policy) => boolean
 }
 
 /** A restart of the running version, which gives a control the same disruption as an upgrade. */

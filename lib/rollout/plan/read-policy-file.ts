@@ -1,9 +1,11 @@
 /** Converts a parsed policy file into the policy that is signed with a release. */
 import type { Policy } from '../../records/authority/policy.ts'
+import { withAnalysisTerms } from '../../records/authority/analysis-extension.ts'
 import { withStrata } from '../../records/authority/strata-extension.ts'
 import { readApprovalTerms, withApprovalTerms } from '../approval/read-terms.ts'
 import { defaultPolicy } from './defaults.ts'
 import { withGateExtensions } from './gate-extensions.ts'
+import { readAnalysis } from './read-analysis.ts'
 import { readMetrics, readStops, readStrata } from './read-gate-extensions.ts'
 import { readPlan } from './read-stages.ts'
 import { readTime, type TimeParser } from './read-timing.ts'
@@ -65,6 +67,7 @@ export function readPolicyFile(
   const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census)
   const gateFile = file.section('gate')
   const metrics = gateFile.get('metrics', [], readMetrics)
+  const analysis = readAnalysis(file.section('analysis'), metrics)
   const strata = gateFile.get('strata', [], readStrata)
   const control = gateFile.get('control', base.how.control, oneOf(['observe', 'sham-restart']))
   const gate = readGate(gateFile, base)
@@ -94,11 +97,11 @@ export function readPolicyFile(
   if (plain.plan.small) {
     const reason = 'plan small has no controls: use plan short, or leave them out'
     if (strata.length > 0) rejectField('gate.strata', reason)
-    if (metrics.length > 0) rejectField('gate.metrics', reason)
+    if (metrics.length > 0 && analysis.policy === 'off') rejectField('gate.metrics', reason)
     if (stops.length > 0)
       rejectField('extraStop', 'plan small halts at the second failure: leave it out')
   }
-  const stratified = { ...plain, ext: withStrata(plain.ext, strata) }
+  const stratified = { ...plain, ext: withAnalysisTerms(withStrata(plain.ext, strata), analysis) }
   const complete = withApprovalTerms(withGateExtensions(stratified, { metrics, stops }), approval)
   readReserved(file)
   file.end()

@@ -5,6 +5,7 @@ import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
+import { analysisOutcome } from '../analysis/gate-input.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { restartsControls } from '../stages/control-restart.ts'
 import { checkpointMs, type RolloutContext, type RolloutPosition } from '../stages/context.ts'
@@ -297,7 +298,10 @@ function checkpointOutcome(
   for (let c = seq; c < 5; c++) wakeup.reached(sinceMs + checkpointMs(context, c))
   // Small plans reserve checkpoint 0 for announcing a retry.
   if (seq <= enrolled.seq || (facts.rollout.bands.small && seq < 2)) return null
-  if (isBad) return recordFailure(context, enrolled, { seq, cause: 'health', tries: tries + 1 })
+  const analysis = enrolled.arm === 'treated' ? analysisOutcome(context) : 'ok'
+  if (isBad || analysis === 'fail')
+    return recordFailure(context, enrolled, { seq, cause: 'health', tries: tries + 1 })
+  if (analysis === 'pending') return null
   const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
   const evidence = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
   return { mine: { ...current, seq, over: seq >= 5 }, evidence }

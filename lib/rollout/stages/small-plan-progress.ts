@@ -3,6 +3,7 @@ import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { requiresData } from '../analysis/gate-input.ts'
 import type { Run } from '../decide/memory.ts'
 import { smallWidth } from '../plan/validate-policy.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
@@ -54,6 +55,8 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   // A retry has no deadline: a node that could not roll back never starts it.
   if (reporter.live.tries > 0) return 'retrying'
   if (isWithdrawn(reporter)) return 'withdrawn'
+  // A node reports only once it has enough data, and skipping it would spread an unmeasured release.
+  if (requiresData(context)) return 'inFlight'
   const allowedMs = reportDueMs(context, 1) * (run.doubled ? 2 : 1)
   return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : 'inFlight'
 }

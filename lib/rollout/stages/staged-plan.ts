@@ -1,8 +1,9 @@
 /** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
 import { unreachable } from '../../base/assert.ts'
 import { PPM } from '../../base/units.ts'
-import type { Band } from '../../evidence/stage-bands.ts'
+import type { Band, Bands } from '../../evidence/stage-bands.ts'
 import { jitterMs } from '../../evidence/draws.ts'
+import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { treatedQuota } from '../plan/presets.ts'
 import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
@@ -117,19 +118,18 @@ function hasHaltEvidence(context: RolloutContext): boolean {
 function failFast({ input, facts }: RolloutContext): boolean {
   const { policy, bands } = facts.rollout
   if (policy.gate.failFast === 'off') return false
-  const isTiny = (stage: number) => {
-    const band = bands.list[stage - 1]
-    return (
-      band !== undefined &&
-      Math.min(band.kT * PPM, bands.nodes * band.widthPpm) <= failFastMax * PPM
-    )
-  }
+  const isTiny = (stage: number) => isFailFastStage(bands, stage)
   if (!isTiny(1)) return false
   const tries = input.pool
     .reporters(facts.hex)
     .filter(({ arm, stage }) => arm === 'treated' && isTiny(stage))
     .reduce((sum, { live }) => sum + live.tries, 0)
   return tries >= 2
+}
+
+export function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
+  const band = list[stage - 1]
+  return band !== undefined && Math.min(band.kT * PPM, nodes * band.widthPpm) <= failFastMax * PPM
 }
 
 /**
@@ -223,6 +223,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     : { ...run, ...open, phase: 'hold', heldSinceMs: since, calledUp }
   if (input.pool.isOpen && !isOpenHoldOver(context, onHold)) return onHold
   if (!wakeup.reached(since + stallBakes * band.bakeMs)) return onHold
+  if (hard.length === 0 && awaitsAnalyses(context, run.stage)) return onHold
   const hasNoFailures = hard.length === 0 && input.pool.fold(facts.hex).failed === 0
   const next = bandAt(context, run.stage + 1)
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.

@@ -98,7 +98,8 @@ test('approvals are assumed, and a stall prints its reason', async (t) => {
   t.ok(lines[4]?.startsWith('next steps: '), lines[4])
 })
 
-const effects = '--effect must be none or a value like crash=5x, latency=+20% or restart=+1%'
+const effects =
+  '--effect must be none or a value like crash=5x, errors=5x, latency=3x, latency=+20% or restart=+1%'
 
 test('each usage error prints its message and exits with 2', async (t) => {
   const cases: readonly [readonly string[], string][] = [

@@ -61,6 +61,9 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
     for (const reason of reasons) rows.push(['', escapeText(reason)])
     rows.push(...approvalRows(view.rollout))
   }
+  for (const [index, text] of (view.analysis?.text.split('; ') ?? []).entries()) {
+    rows.push([index === 0 ? 'analysis' : '', escapeText(text)])
+  }
   if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
   if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])

@@ -20,6 +20,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
     `${shortId(release)} was not built locally; using the signed build: ${message}`,
   shadowed: ({ release, shadow, inconclusive, why }) =>
     `${shortId(release)} shadow ${shadowOutcome(String(shadow), inconclusive === true)}${why ? `: ${why}` : ''}`,
+  analysis: ({ release, text }) => `${shortId(release)} analysis: ${text}`,
   alarm: ({ code, text }) => `${code}: ${text}`,
   over: ({ code }) => `${code} cleared`,
   'app-exited': ({ code, signal }) => `the app exited ${signal ? `on ${signal}` : `with ${code}`}`,

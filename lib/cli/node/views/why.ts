@@ -26,6 +26,7 @@ export function formatWhy(view: NodeWhy, { long }: { readonly long: boolean }): 
   const next = queued === undefined ? [] : [`next: ${formatQueuedRelease(queued)}`]
   const head = [
     escapeText(view.sentence),
+    ...(view.analysis ? [`analysis: ${escapeText(view.analysis.text)}`] : []),
     ...next,
     ...(params == null ? [] : formatParamChanges(params))
   ]

@@ -3,10 +3,12 @@ import { OtaError } from '../../../base/errors.ts'
 import { PPM } from '../../../base/units.ts'
 import type { Policy } from '../../../records/authority/policy.ts'
 import { metricsOf, withGateExtensions } from '../../../rollout/plan/gate-extensions.ts'
+import { analysisSettings } from '../../../rollout/analysis/settings.ts'
 import { presetFor } from '../../../rollout/plan/presets.ts'
 import type { SimulationOptions } from '../../../sim/options.ts'
 import type { SimulationResult } from '../../../sim/result.ts'
 import { summariseRuns } from '../../../sim/summary.ts'
+import { defaultRequestRate } from '../../../sim/traffic-model.ts'
 import { shellJoin, withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, formatTable } from '../../../base/format-text.ts'
@@ -36,6 +38,7 @@ import {
 
 const NODES_MAX = 1_000_000
 const RUNS_MAX = 10_000
+const REQUEST_RATE_MAX = 1_000
 const SEED_MAX = 2 ** 32 - 1
 
 /** `rehearse`: runs a rollout plan on a simulated fleet. */
@@ -44,7 +47,6 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const requestedNodes = flags.count('nodes', 1, NODES_MAX) ?? 10_000
   const runs = flags.count('runs', 1, RUNS_MAX) ?? 1
   const seed = flags.count('seed', 0, SEED_MAX) ?? 1
-  const basePpm = flags.share('base') ?? PPM / 100
   const faults = readFaults(flags)
   const { effect } = faults
   if (seed + runs - 1 > SEED_MAX) {
@@ -52,7 +54,10 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   }
   const signed = await readSignedPolicy(context, requestedNodes)
   const { policy: simulated, given } = toSimulatedPolicy(signed)
-  const policy = withLatencyMetric(simulated, faults)
+  const requestRate = readRequestRate(context, signed)
+  // Modelled traffic has its own background failures.
+  const basePpm = flags.share('base') ?? (requestRate > 0 && effect.tag !== 'crash' ? 0 : PPM / 100)
+  const policy = requestRate > 0 ? simulated : withLatencyMetric(simulated, faults)
   // With a selector, simulate only the selected nodes.
   const nodes = signed.who.selector === '' ? requestedNodes : signed.plan.nodes
   const plan = flags.text('plan') ?? presetFor(nodes)
@@ -60,29 +65,28 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const cut = partition === null ? null : { ...partition }
   const lies = lie === null ? null : { ...lie }
   const shadowFaults = shadows === null ? null : { ...shadows }
-  const others = { offlinePpm, cut, lies, shadows: shadowFaults }
+  const others = {
+    offlinePpm,
+    cut,
+    lies,
+    shadows: shadowFaults,
+    ...(requestRate > 0 && { requestRate })
+  }
   const facts = { nodes, plan, basePpm, effect: formatEffect(effect), runs, seed, given, ...others }
   const stages = policy.plan.small ? 'by rank' : pluralize(policy.plan.stages.length, 'stage')
   const headings = [
     pluralize(nodes, 'node'),
     `plan ${plan} (${stages})`,
     `base ${formatShare(basePpm)}`,
+    ...(requestRate > 0 ? [`traffic ${requestRate}/s`] : []),
     ...describeFaults(faults),
     ...(given.length === 0 ? [] : [`assuming ${given.join(', ')}`])
   ]
   out.result('rehearse', facts, headings.join('  '))
-  if (policy.plan.small && effect.tag === 'latency') {
-    out.warn('plan small has no control group and cannot detect higher latency')
-  }
+  const options = { ...faults, nodes, policy, basePpm, requestRate }
   const results: SimulationResult[] = []
   for (let i = 0; i < runs; i++) {
-    const result = await simulate(context, {
-      ...faults,
-      seed: seed + i,
-      nodes,
-      policy,
-      basePpm
-    })
+    const result = await simulate(context, { ...options, seed: seed + i })
     if (result === null) return {}
     results.push(result)
     reportRun(context, result, runs)
@@ -141,6 +145,19 @@ function reportRun({ out }: CommandContext, result: SimulationResult, runs: numb
   )
   if (runs > 1) return
   for (const moment of moments) out.result('moment', { ...moment }, null)
+}
+
+function readRequestRate({ flags, out }: CommandContext, policy: Policy): number {
+  const isNeeded = needsTraffic(policy, flags.text('effect') ?? '')
+  const rate = flags.count('traffic', 0, REQUEST_RATE_MAX) ?? (isNeeded ? defaultRequestRate : 0)
+  if (isNeeded && rate === 0) out.warn('without traffic, nodes have nothing to measure')
+  return rate
+}
+
+/** `latency=+N%` exercises the fleet's metric test instead, if the plan has controls. */
+function needsTraffic(policy: Policy, effect: string): boolean {
+  if (analysisSettings(policy).policy === 'require' || effect.startsWith('errors=')) return true
+  return effect.startsWith('latency=') && (policy.plan.small || effect.endsWith('x'))
 }
 
 /** Adds a p95 metric for a latency effect if the plan has no metrics. */

@@ -90,10 +90,14 @@ Runs a rollout on a simulated fleet that decides as real nodes do. Nothing is si
 same seed gives the same result.
   --plan P                   standard, short, small, urgent, fast, or a policy FILE; default by size
   --nodes N                  1 to 1000000, default 10000
-  --base SHARE               baseline failure rate per bake, on either version; default 1%
-  --effect none|crash=5x|latency=+20%|restart=+1%
-                             crash multiplies the new version's failure rate; latency slows its
-                             responses; restart adds failures to any restart, on either version;
+  --base SHARE               baseline failure rate per bake, on either version; default 1%,
+                             or 0 with traffic unless the effect is crash
+  --traffic N                requests per second and node, 0 to 1000, with 1% errors and four
+                             outages a day; default 10 if the effect or plan needs it, else 0
+  --effect none|crash=5x|errors=5x|latency=3x|latency=+20%|restart=+1%
+                             crash multiplies the new version's failure rate, and errors its failed
+                             requests; latency slows its responses; restart adds failures to any
+                             restart, on either version;
                              default none. crash=50x@3 affects only group 3 of eight
   --partition 30%@2h+6h      disconnect 30% of nodes, 2h after the release, for 6h
   --offline SHARE            share of nodes that are offline for half of each day

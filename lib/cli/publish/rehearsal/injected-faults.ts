@@ -51,6 +51,8 @@ export function formatEffect(effect: Effect): string {
       return 'none'
     case 'crash':
       return `crash=${effect.times}x${effect.group === undefined ? '' : `@${effect.group}`}`
+    case 'errors':
+      return `errors=${effect.times}x`
     case 'latency':
       return `latency=+${effect.percent}%`
     case 'restart':
@@ -60,7 +62,7 @@ export function formatEffect(effect: Effect): string {
   }
 }
 
-/** Parses `none`, `crash=FACTOR`, `latency=+PERCENT` or `restart=+SHARE`. */
+/** Parses `none`, `crash=FACTOR`, `errors=FACTOR`, `latency=FACTOR|+PERCENT` or `restart=+SHARE`. */
 function parseEffect(arg: string): Effect {
   if (arg === 'none') return { tag: 'none' }
   const [, factor, part] = /^crash=(\d+(?:\.\d+)?)x(?:@([1-8]))?$/.exec(arg) ?? []
@@ -70,11 +72,14 @@ function parseEffect(arg: string): Effect {
       ? { tag: 'crash', times }
       : { tag: 'crash', times, group: Number(part) }
   }
-  const percent = Number(/^latency=\+(\d+(?:\.\d+)?)%$/.exec(arg)?.[1] ?? NaN)
+  const errors = Number(/^errors=(\d+(?:\.\d+)?)x$/.exec(arg)?.[1] ?? NaN)
+  if (errors > 0 && errors <= PPM) return { tag: 'errors', times: errors }
+  const [, increase, slowdown] = /^latency=(?:\+(\d+(?:\.\d+)?)%|(\d+(?:\.\d+)?)x)$/.exec(arg) ?? []
+  const percent = Number(increase ?? Math.round(100 * (Number(slowdown) - 1)))
   if (percent > 0 && percent <= 10_000) return { tag: 'latency', percent }
   const added = /^restart=\+(.+)$/.exec(arg)?.[1]
   if (added !== undefined) return { tag: 'restart', addPpm: parseShare(added, '--effect') }
-  const forms = 'none or a value like crash=5x, latency=+20% or restart=+1%'
+  const forms = 'none or a value like crash=5x, errors=5x, latency=3x, latency=+20% or restart=+1%'
   throw new OtaError('USAGE', `--effect must be ${forms}, got "${arg}"`)
 }
 

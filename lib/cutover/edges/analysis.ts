@@ -1,0 +1,48 @@
+/** Transitions requested by the canary analysis. */
+import type { Event } from '../events.ts'
+import type { CutoverState } from '../state.ts'
+import { StepBuilder } from '../step-builder.ts'
+import { isBefore, isControlRestart, opDefaults } from './operation.ts'
+import { rollBackCommitted } from './rollback-requests.ts'
+import { beginRollback, findRollbackTarget } from './rollback.ts'
+
+const suspected = 'suspected-regression'
+
+export function onAnalysis(step: StepBuilder, event: Extract<Event, { tag: 'analysis' }>): boolean {
+  const { op, pointer, lastOp, fault } = step.state
+  const { release } = event
+  const isInstalled = pointer?.release === release
+  if (fault !== null) return false
+  if (event.action === 'quarantine') {
+    if (isInstalled) return false
+    if (op?.release === release && isBefore(op.state, 'cutover')) step.drop(24, 'superseded')
+    if (!step.quarantine(release, event.reason)) return true
+    step.report(
+      { ...opDefaults, op: lastOp, release, state: 'back', from: null },
+      'failed',
+      event.reason
+    )
+    return true
+  }
+  if (!isInstalled) return false
+  if (event.action === 'keep-warm') {
+    if (op?.state !== 'trial' || !op.warm) return false
+    const forMs = Math.ceil(event.forMs)
+    const deadline = Math.max(op.deadline ?? 0, step.nowMs + forMs)
+    step.edge(38, { ...op, warmMs: Math.max(op.warmMs, forMs), deadline })
+    return true
+  }
+  if (!canRollBackRegression(step.state)) return false
+  if (op?.state !== 'trial') return rollBackCommitted(step, suspected)
+  beginRollback(step, 31, suspected)
+  return true
+}
+
+/** Whether a rollback target exists and no other transition is under way. */
+export function canRollBackRegression(state: CutoverState): boolean {
+  const { op } = state
+  const isFree =
+    op === null ||
+    (!isControlRestart(op) && (op.state === 'trial' || isBefore(op.state, 'cutover')))
+  return isFree && findRollbackTarget(new StepBuilder(state, 0), suspected) !== null
+}

@@ -1,0 +1,58 @@
+/** How a node's canary analysis affects its reports and its turn. */
+import { equal } from '../../base/bytes.ts'
+import type { RolloutContext } from '../stages/context.ts'
+import { analysisSettings } from './settings.ts'
+import type { AnalysisState } from './types.ts'
+
+/** What a node that runs the release may report about it. */
+export function analysisOutcome(context: RolloutContext): 'ok' | 'pending' | 'fail' {
+  const state = ownState(context)
+  if (state === 'passed') return 'ok'
+  if (state === 'failed') return 'fail'
+  const hasNoData = state === null || state === 'not-measured'
+  return hasNoData && !requiresData(context) ? 'ok' : 'pending'
+}
+
+/** Why the analysis keeps this node from upgrading, or null. */
+export function analysisBlock(context: RolloutContext): string | null {
+  const { input, facts } = context
+  const { running, hasBaseline } = input.node
+  if (running === null || equal(running, facts.id)) return null
+  const state = ownState(context)
+  if (state === 'regressed' || state === 'verifying' || state === 'outage') {
+    return 'rolled back after a regression: it is retried when the old version has recovered'
+  }
+  if (!requiresData(context) || hasBaseline?.(facts.rollout.policy) === true) return null
+  const isCompleted = input.memory.runs[facts.hex]?.phase === 'completed'
+  const isForced = (input.self.appliedNow ?? []).some((id) => equal(id, facts.id))
+  return isCompleted || isForced
+    ? null
+    : 'the plan requires measurements, and the running version has too few'
+}
+
+/**
+ * Whether a stage that has been held for too long should still wait for nodes whose analysis may be
+ * pending: until their first report is overdue, or indefinitely if the plan requires data.
+ */
+export function awaitsAnalyses(context: RolloutContext, stage: number): boolean {
+  const { input, facts, wakeup } = context
+  const { policy } = facts.rollout
+  if (input.pool.isOpen) return false
+  const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
+  return input.pool
+    .reporters(facts.hex)
+    .filter(
+      (reporter) =>
+        reporter.stage === stage && reporter.arm === 'treated' && reporter.live.seq === 0
+    )
+    .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
+}
+
+export function requiresData({ facts }: RolloutContext): boolean {
+  return analysisSettings(facts.rollout.policy).policy === 'require'
+}
+
+function ownState({ input, facts }: RolloutContext): AnalysisState | null {
+  const { analysis = null } = input.node
+  return analysis !== null && equal(analysis.release, facts.id) ? analysis.state : null
+}

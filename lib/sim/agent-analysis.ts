@@ -1,0 +1,42 @@
+import type { Bytes } from '../base/bytes.ts'
+import type { AnalysisState } from '../rollout/analysis/types.ts'
+import type { NodeFacts } from '../rollout/decide/input.ts'
+import type { AnalysisEvent, SimulatedAnalysis } from './simulated-analysis.ts'
+
+/** Replays the events of a machine's canary analysis as simulated time passes. */
+export class AgentAnalysis {
+  current: NonNullable<NodeFacts['analysis']> | null = null
+  readonly model: SimulatedAnalysis
+  #events: AnalysisEvent[] = []
+
+  constructor(model: SimulatedAnalysis) {
+    this.model = model
+  }
+
+  get nextMs(): number {
+    return this.#events[0]?.atMs ?? Infinity
+  }
+
+  /** Whether the machine has yet to reach a result. */
+  get isPending(): boolean {
+    return this.#events.length > 0 || this.current?.state === 'retrying'
+  }
+
+  begin(release: Bytes, nowMs: number): void {
+    this.#events = [...this.model.attempt(nowMs)]
+    this.current = { release, state: 'measuring' }
+  }
+
+  cancel(): void {
+    this.#events = []
+    this.current = null
+  }
+
+  /** Enters and returns the next state that is due, or null. */
+  advance(nowMs: number): AnalysisState | null {
+    const event = this.nextMs <= nowMs ? this.#events.shift() : undefined
+    if (event === undefined || this.current === null) return null
+    this.current = { ...this.current, state: event.state }
+    return event.state
+  }
+}

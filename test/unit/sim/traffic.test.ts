@@ -1,0 +1,31 @@
+import test from 'brittle'
+import { HOUR } from '../../../lib/base/units.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { createSimulation, longTimeout } from '../../support/sim/simulation.ts'
+
+const base = { seed: 1, nodes: 5, basePpm: 0, requestRate: 10 }
+const errors = { tag: 'errors', times: 5 } as const
+const planWith = (analysis: object) => readPolicyFile({ analysis }, base).policy
+
+test('errors and latency halt at the first node or stage', longTimeout, (t) => {
+  for (const effect of [errors, { tag: 'latency', percent: 200 } as const]) {
+    const { ending, exposed, upgraded } = createSimulation({ ...base, effect }).run()
+    t.alike([ending, exposed, upgraded], ['halted', 1, 0])
+  }
+  const { ending, stage, upgraded } = createSimulation({
+    ...base,
+    nodes: 100,
+    effect: errors
+  }).run()
+  t.alike([ending, stage, upgraded], ['halted', 1, 0])
+})
+
+test('a plan can require data or turn the analysis off', longTimeout, (t) => {
+  const policy = planWith({ policy: 'require' })
+  const exposedAt = (requestRate: number) =>
+    createSimulation({ ...base, policy, requestRate, limitMs: 3 * HOUR }).run().exposed
+  t.is(exposedAt(0), 0)
+  t.is(exposedAt(10), 5)
+  const off = { ...base, effect: errors, policy: planWith({ policy: 'off' }) }
+  t.is(createSimulation(off).run().ending, 'completed')
+})
