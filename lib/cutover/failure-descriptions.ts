@@ -22,6 +22,7 @@ const descriptions: Readonly<Record<Reason, string>> = {
   regression: 'it repeatedly measured worse than the previous version',
   'suspected-regression': 'it measured worse than the previous version',
   inconclusive: 'both versions measured worse than the baseline',
+  validation: 'its validation command failed',
   operator: 'an operator rolled it back',
   disk: 'the disk was full',
   denied: 'the disk could not be written',
