@@ -1,8 +1,10 @@
+const damage = /corrupt|checksum mismatch|CRC mismatch|\d+\.(sst|blob)\b/i
+/** These errors also name a storage file, but the file is intact. */
+const hostFault =
+  /No space left|quota exceeded|Too many open files|Permission denied|Read-only file system|Cannot allocate memory/i
+
 /** Whether RocksDB reported damaged or missing files, possibly as the cause of another error. */
 export function isStoreCorrupt(error: unknown): boolean {
-  if (!(error instanceof Error)) return false
-  return (
-    /corrupt|checksum mismatch|CRC mismatch|\d+\.(sst|blob)\b/i.test(error.message) ||
-    isStoreCorrupt(error.cause)
-  )
+  if (!(error instanceof Error) || hostFault.test(error.message)) return false
+  return damage.test(error.message) || isStoreCorrupt(error.cause)
 }
