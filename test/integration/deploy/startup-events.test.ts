@@ -57,8 +57,11 @@ test('events received during startup are handled in order', async (t) => {
   }
   const launcher = createServer((socket) => {
     daemon = socket
+    let hasExited = false
     onLines(socket, ({ id }) => {
       sendLine(socket, { id, ok: true, ...viewOf('r', port) })
+      if (hasExited) return
+      hasExited = true
       const exit = { code: 1, signal: null, restarting: true, oom: null }
       emit({ ev: 1, slot: 'a', what: 'exited', ...exit })
     })

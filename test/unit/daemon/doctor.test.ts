@@ -137,7 +137,8 @@ const status = {
   clockSkewMs: 0,
   freshness: { state: 'fresh', ageMs: MINUTE, claim: null },
   peers: 3,
-  slot: null
+  slot: null,
+  alarms: []
 } as unknown as NodeStatus
 
 async function networkFindings(t: { tmp(): Promise<string> }, change: Partial<NetworkFacts> = {}) {
