@@ -1,6 +1,6 @@
 /** The schema and defaults of `ota-node.toml`. */
 import * as v from 'valibot'
-import { isDestination } from '../records/ota-json/decode.ts'
+import { isDestination } from '../records/ota-json/destination.ts'
 import {
   duration,
   environment,

@@ -9,6 +9,7 @@ import { refusals } from '../trust/queries/release-permission.ts'
 import type { NodeDeps } from './dependencies.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import { ExpiryReminder } from '../trust/queries/expiry.ts'
+import { artifactIndex } from '../records/authority/platforms.ts'
 
 export interface AlarmMonitorDeps {
   readonly pool: Pick<PoolView, 'freshness' | 'claim' | 'attestations'>
@@ -60,9 +61,7 @@ export class AlarmMonitor {
 
   #conflicts({ releases }: TrustState, nowMs: number): readonly string[] {
     return releases.flatMap(({ id, body }) => {
-      const index = body.artifacts.findIndex(
-        ({ platform, component }) => platform === this.#deps.platform && component === ''
-      )
+      const index = artifactIndex(body.artifacts, this.#deps.platform)
       return index < 0
         ? []
         : this.#artifactConflicts(id, index, nowMs).map((conflict) => `${body.label}: ${conflict}`)

@@ -22,6 +22,7 @@ import { ReleaseFetcher } from './release-fetcher.ts'
 import type { FetchView } from './status/views.ts'
 import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import { shiftCutoverTimes } from '../cutover/shift-times.ts'
+import { findArtifact } from '../records/authority/platforms.ts'
 
 export interface CutoverExecutorDeps {
   readonly ports: NodePorts
@@ -229,11 +230,7 @@ export class CutoverExecutor {
   }
 
   #platformArtifact({ body }: KnownRelease): Artifact | null {
-    const { platform } = this.#deps.options
-    const found = body.artifacts.find(
-      (artifact) => artifact.platform === platform && artifact.component === ''
-    )
-    return found ?? null
+    return findArtifact(body.artifacts, this.#deps.options.platform)
   }
 
   #knownArtifacts(): readonly Artifact[] {

@@ -16,6 +16,7 @@ import { checkOutputPath } from './check-output-path.ts'
 import { pluralize, escapeText } from '../base/format-text.ts'
 import { selectRecords } from './select-records.ts'
 import type { BundleStorage } from './bundle-storage.ts'
+import { artifactsFor } from '../records/authority/platforms.ts'
 
 /** Summary of an export. Ids are z-base-32. */
 export interface ExportSummary {
@@ -116,9 +117,7 @@ export async function collectCores(
   { platform, partial }: { readonly platform: string | null; readonly partial: boolean }
 ): Promise<readonly CoreSource[]> {
   const { body } = release
-  const wanted = body.artifacts.filter(
-    (artifact) => platform === null || artifact.platform === platform
-  )
+  const wanted = platform === null ? body.artifacts : artifactsFor(body.artifacts, platform)
   const cores: CoreSource[] = []
   for (const artifact of wanted) {
     const tree = await loadTreeCore(storage, release.id, artifact)

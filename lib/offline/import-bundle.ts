@@ -17,6 +17,7 @@ import { formatSize } from '../base/units.ts'
 import { pluralize, escapeText } from '../base/format-text.ts'
 import { newestJoin } from './export-bundle.ts'
 import type { BundleStorage } from './bundle-storage.ts'
+import { artifactsFor } from '../records/authority/platforms.ts'
 
 /** Summary of an import. Ids are z-base-32. */
 export interface ImportSummary {
@@ -122,9 +123,7 @@ function selectCores(
 }
 
 function referencedCores({ body }: KnownRelease, platform: string | null): readonly CoreRef[] {
-  const artifacts = body.artifacts.filter(
-    (candidate) => platform === null || candidate.platform === platform
-  )
+  const artifacts = platform === null ? body.artifacts : artifactsFor(body.artifacts, platform)
   const cores = artifacts.flatMap(({ tree, patch }) => (patch === null ? [tree] : [tree, patch]))
   return body.source === null ? cores : [...cores, body.source.core]
 }

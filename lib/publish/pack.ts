@@ -14,6 +14,7 @@ import type { PublisherContext } from './context.ts'
 import * as json from '../records/json-format.ts'
 import { decodeLossy } from '../base/user-text.ts'
 import { otaJsonBytesMax } from '../base/limits.ts'
+import { anyPlatform } from '../records/authority/platforms.ts'
 
 /** An artifact and the folder it was packed from. */
 export interface PackFile {
@@ -45,7 +46,8 @@ export async function packFolder(
   await refuseOversized(publisher, `${folder}/ota.json`)
   const pack = await packTree(publisher.disk, folder, platform, compressOnThisThread)
   const otaJson = await readOtaJson(publisher, folder)
-  checkProgram(otaJson.start[0] ?? '', pack.manifest.entries)
+  checkProgram('start', otaJson.start[0] ?? '', pack.manifest.entries)
+  checkProgram('validate.run', otaJson.validate?.run[0] ?? '', pack.manifest.entries)
   // Catch invalid parameters before they reach nodes.
   if (otaJson.params.size > 0) await refuseOversized(publisher, `${folder}/${paramsFile}`)
   const params = otaJson.params.size === 0 ? null : await readParams(publisher, folder)
@@ -55,8 +57,10 @@ export async function packFolder(
   return { file: { artifact, folder }, otaJson, pack }
 }
 
-/** Checks that the start program exists in the tree and is executable. */
-function checkProgram(program: string, entries: Pack['manifest']['entries']): void {
+/** Checks that the program named by `field` exists in the tree and is executable. */
+function checkProgram(field: string, program: string, entries: Pack['manifest']['entries']): void {
+  const badProgram = (reason: string, hint: string): OtaError =>
+    new OtaError('BAD_TREE', `ota.json: ${field}: ${reason}`, { hint, facts: { path: field } })
   // Bare names are resolved through PATH.
   if (!/[/ ]/.test(program)) return
   const path = program.replace(/^(?:\.\/)+/, '')
@@ -68,15 +72,14 @@ function checkProgram(program: string, entries: Pack['manifest']['entries']): vo
   if (found === undefined) {
     const argv = JSON.stringify(program.split(' '))
     const hint = program.includes(' ') ? `list the arguments separately: ${argv}` : 'was it built?'
-    throw badStart(`the tree has no program "${program}"`, hint)
+    throw badProgram(`the tree has no program "${program}"`, hint)
   }
   if (found.tag === 'file' && !found.exec) {
-    throw badStart(`"${program}" is not executable`, `run chmod +x ${program} in the build folder`)
+    throw badProgram(
+      `"${program}" is not executable`,
+      `run chmod +x ${program} in the build folder`
+    )
   }
-}
-
-function badStart(reason: string, hint: string): OtaError {
-  return new OtaError('BAD_TREE', `ota.json: start: ${reason}`, { hint, facts: { path: 'start' } })
 }
 
 /** Caches a pack's metadata, so that `review` can list files and `commit` can build the core. */
@@ -269,8 +272,8 @@ function artifactOf(pack: Pack, platform: string): Artifact {
 }
 
 function checkPlatform(platform: string): void {
-  if (PLATFORM.test(platform)) return
+  if (platform === anyPlatform || PLATFORM.test(platform)) return
   throw new OtaError('USAGE', `"${platform}" is not a valid platform`, {
-    hint: 'expected OS-ARCH, such as linux-x64'
+    hint: 'expected OS-ARCH, such as linux-x64, or any'
   })
 }

@@ -5,16 +5,18 @@ import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
 import type { PublisherContext } from './context.ts'
 import { cachedManifest } from './pack.ts'
+import { anyPlatform, findArtifact } from '../records/authority/platforms.ts'
 
 /** The same component for the same platform in another release. */
 export function matchingArtifact(
   last: KnownRelease | null,
   { platform, component }: Artifact
 ): Artifact | null {
-  const found = last?.body.artifacts.find(
-    (artifact) => artifact.platform === platform && artifact.component === component
-  )
-  return found ?? null
+  const artifacts = last?.body.artifacts ?? []
+  const found = findArtifact(artifacts, platform, component)
+  if (found !== null || platform !== anyPlatform) return found
+  // A portable build also replaces those for single platforms.
+  return artifacts.find((artifact) => artifact.component === component) ?? null
 }
 
 /**

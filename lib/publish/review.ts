@@ -34,6 +34,7 @@ import { cachedRecipe } from './source-cache.ts'
 import { expandPolicy } from './expand-policy.ts'
 import { readDownloadSizes, type Downloads } from './patches/download-sizes.ts'
 import { findSecrets, type SuspectedSecret } from './secrets.ts'
+import { artifactsFor } from '../records/authority/platforms.ts'
 
 /** Locally available information about one artifact. */
 export interface ArtifactReview {
@@ -139,8 +140,9 @@ export async function reviewRelease(
 
 /** Lists the hook commands that nodes will run. */
 export function listHooks(otaJson: OtaJson): readonly string[] {
-  const { migrate, check, shadow, health, state, responsibility } = otaJson
+  const { migrate, check, shadow, health, state, responsibility, validate } = otaJson
   const hooks: [string, readonly string[] | null][] = [
+    ['validate', validate?.run ?? null],
     ['migrate', migrate?.run ?? null],
     ['migrate down', migrate?.down ?? null],
     ['snapshot', typeof state.snapshot === 'string' ? null : state.snapshot],
@@ -155,7 +157,7 @@ export function listHooks(otaJson: OtaJson): readonly string[] {
 /** Selects the artifact for a build: the given platform, the local one, or the only one. */
 function artifactFor(release: Release, { platform }: OwnBuild, here: string): Artifact {
   const wanted = platform ?? here
-  const match = release.artifacts.find((artifact) => artifact.platform === wanted)
+  const [match] = artifactsFor(release.artifacts, wanted)
   const [only] = release.artifacts
   if (match !== undefined) return match
   if (only !== undefined && release.artifacts.length === 1 && platform === null) return only

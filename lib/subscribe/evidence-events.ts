@@ -3,8 +3,9 @@ import type { PoolView } from '../evidence/pool-view.ts'
 import { voteResult, voteThresholds } from '../rollout/approval/vote-result.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import type { EventStream } from './event-stream.ts'
-import { toReleaseInfo, artifactIndex } from './release-info.ts'
+import { toReleaseInfo } from './release-info.ts'
 import type { Freshness } from './subscribe-types.ts'
+import { artifactIndex } from '../records/authority/platforms.ts'
 
 type EvidenceView = Pick<PoolView, 'freshness' | 'claim' | 'brakes' | 'attestations' | 'votes'>
 
@@ -49,7 +50,7 @@ export class EvidenceEvents {
   }
 
   #checkAttestations(pool: EvidenceView, known: KnownRelease, nowMs: number): void {
-    const index = artifactIndex(known, this.#platform)
+    const index = artifactIndex(known.body.artifacts, this.#platform)
     if (index < 0) return
     const hex = toHex(known.id)
     const { organisations, conflicts } = pool.attestations(hex, index, nowMs)

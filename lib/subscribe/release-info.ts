@@ -40,10 +40,3 @@ export function requireArtifact({ id, body }: KnownRelease, platform: string): A
     }
   )
 }
-
-/** The index by which attestations refer to that artifact; -1 if there is none. */
-export function artifactIndex({ body }: KnownRelease, platform: string): number {
-  return body.artifacts.findIndex(
-    (candidate) => candidate.component === '' && candidate.platform === platform
-  )
-}

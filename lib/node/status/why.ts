@@ -18,6 +18,7 @@ import { queuedView, queueText } from './queued-release.ts'
 import type { NodeSnapshot } from './snapshot.ts'
 import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
 import type { CheckOutcome } from '../../rollout/decide/check-outcome.ts'
+import { artifactsFor } from '../../records/authority/platforms.ts'
 
 /**
  * Builds the result of `ota-node why`, by default for the next release. For any other release, only
@@ -229,7 +230,7 @@ function staticConditions(
     ...(results[id] satisfies CheckOutcome)
   })
   const offered = known.body.artifacts.map(({ platform }) => platform)
-  const isOffered = offered.includes(options.platform)
+  const isOffered = artifactsFor(known.body.artifacts, options.platform).length > 0
   return [
     condition('trust'),
     condition('signatures'),

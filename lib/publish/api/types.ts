@@ -25,7 +25,7 @@ export interface PublishEvent {
 }
 
 export interface PackOptions {
-  /** Such as `linux-x64`. Default: this machine's. */
+  /** Such as `linux-x64`, or `any`. Default: `any` for a data release, else this machine's. */
   readonly platform?: string
   /** Patterns in addition to `.otaignore`. */
   readonly exclude?: readonly string[]

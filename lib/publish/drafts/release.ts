@@ -16,6 +16,7 @@ import { currentTrust, statementHead } from './control.ts'
 import type { PackFile } from '../pack.ts'
 import { createDraft, type Draft } from './request.ts'
 import { normalizeLine, normalizeNote } from '../../base/user-text.ts'
+import { isDataRelease } from '../../records/ota-json/data-release.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
@@ -155,7 +156,20 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
     throw new OtaError('POLICY_INVALID', message)
   }
   const who = { ...policy.who, requires: { ...requires, daemon, schemas } }
-  return { ...policy, who, time: extendTimeouts(policy.time, all) }
+  const others = all.every(isDataRelease) ? withoutShadows(policy.others) : policy.others
+  return { ...policy, who, others, time: extendTimeouts(policy.time, all) }
+}
+
+/** A rollout must not wait for the shadows of a release that has nothing to run. */
+function withoutShadows(others: Policy['others']): Policy['others'] {
+  if (others.shadow !== 'require') return { ...others, shadow: 'off' }
+  throw new OtaError(
+    'POLICY_INVALID',
+    'the plan requires shadow runs, but this is a data release',
+    {
+      hint: 'set shadow.policy to "off" in the plan, and check the files with "validate" in ota.json'
+    }
+  )
 }
 
 /** Extends the policy's timeouts to cover those in `ota.json`. */

@@ -9,6 +9,7 @@ import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toZ32, toShortZ32 } from '../../trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { applyExclusions } from '../../artifact/exclude.ts'
+import { artifactIndex } from '../../records/authority/platforms.ts'
 
 export interface BuildComparison {
   /** Index into the release's `artifacts`. */
@@ -37,7 +38,7 @@ export async function compareBuild(
 ): Promise<BuildComparison> {
   const { artifacts } = release.body
   const wanted = build.platform ?? build.here
-  const matchIndex = artifacts.findIndex(({ platform }) => platform === wanted)
+  const matchIndex = artifactIndex(artifacts, wanted)
   const index = matchIndex < 0 && build.platform === null && artifacts.length === 1 ? 0 : matchIndex
   const artifact = artifacts[index]
   if (artifact === undefined) {

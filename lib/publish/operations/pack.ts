@@ -1,12 +1,12 @@
 /** Packs a folder in two steps, so that callers can inspect it before the slow one. */
-import { OtaError } from '../../base/errors.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
 import { escapeText } from '../../base/format-text.ts'
 import { MIB } from '../../base/units.ts'
 import type { PublisherContext } from '../context.ts'
 import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
 import { missingProgram } from '../missing-program.ts'
 import type { Operation } from '../operation.ts'
-import { cachePack, type PackFile, type Packed } from '../pack.ts'
+import { cachePack, paramsFile, readOtaJson, type PackFile, type Packed } from '../pack.ts'
 import type { MissingTree } from '../patches/base-trees.ts'
 import {
   defaultPatchBases,
@@ -23,6 +23,9 @@ import { thisPlatform } from '../platform.ts'
 import { findSecrets, type SuspectedSecret } from '../secrets.ts'
 import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.ts'
 import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
+import { isDataRelease } from '../../records/ota-json/data-release.ts'
+import { anyPlatform } from '../../records/authority/platforms.ts'
+import { detectEncoding, stripBom } from '../../base/user-text.ts'
 
 export interface ScannedFolder extends Packed {
   /** The patterns given besides `.otaignore`, and the paths left out. */
@@ -63,17 +66,47 @@ export async function scanFolder(
 ): Promise<ScannedFolder> {
   const { folder, platform, exclude } = input
   out.progress('packing', folder)
-  const packed = await packIncluded(publisher, folder, platform ?? thisPlatform(), exclude)
+  const target = platform ?? (await defaultPlatform(publisher, folder))
+  const packed = await packIncluded(publisher, folder, target, exclude)
   signal.throwIfAborted()
-  const absentProgram = missingProgram(packed.otaJson, packed.pack.manifest)
+  const { start, validate } = packed.otaJson
+  const absentProgram = missingProgram({ start: validate?.run ?? start }, packed.pack.manifest)
   if (absentProgram !== null)
     out.warn(`ota.json starts ${escapeText(absentProgram)}, which is not in the tree`)
   const { handover, listen } = packed.otaJson
   for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
     if (warning !== null) out.warn(warning)
   }
+  for (const name of await filesWithUnusualEncoding(publisher, packed)) {
+    out.warn(`nodes of version 0.2.0 reject ${name}: for them, save it as UTF-8 without a BOM`)
+  }
   const secrets = await findSecrets(publisher.disk, folder, packed.pack.manifest)
   return { ...packed, exclude, secrets }
+}
+
+/** `any` for a data release, and otherwise this machine's platform. */
+async function defaultPlatform(publisher: PublisherContext, folder: string): Promise<string> {
+  try {
+    return isDataRelease(await readOtaJson(publisher, folder)) ? anyPlatform : thisPlatform()
+  } catch (error) {
+    // Packing reports the problem.
+    if (isOtaError(error)) return thisPlatform()
+    throw error
+  }
+}
+
+/** The files read by nodes that are UTF-16 or have a byte order mark. */
+async function filesWithUnusualEncoding(
+  { disk }: PublisherContext,
+  { file, otaJson }: Packed
+): Promise<readonly string[]> {
+  const found: string[] = []
+  for (const name of otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', paramsFile]) {
+    const bytes = await disk.read(`${file.folder}/${name}`)
+    if (bytes === null) continue
+    if (detectEncoding(bytes) !== 'utf-8' || stripBom(bytes) !== bytes) found.push(name)
+  }
+  return found
 }
 
 /** Throws `BAD_TREE` for likely secrets outside the `allowed` files and folders. */

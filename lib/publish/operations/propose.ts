@@ -20,6 +20,8 @@ import { withFixes } from '../../rollout/plan/presets.ts'
 import { minPlanDurationMs } from '../../rollout/plan/validate-policy.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
+import { isDataRelease } from '../../records/ota-json/data-release.ts'
+import { matchingArtifact, previousRelease } from '../previous-release.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -62,6 +64,7 @@ export async function draftRelease(
   const draft = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
   const release = releaseOf(draft)
   await validateParams(operation, publisher, trustState, release)
+  await warnOfStoppedProgram(operation, publisher, trustState, { release, packs: request.packs })
   const { policy } = release
   if (request.plan !== 'fast') warnShortBakes(operation, policy)
   // A plan file may set its own fleet size.
@@ -136,6 +139,22 @@ async function validateParams(
   if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
     out.warn('cannot compare: the last release is not available; nodes restart if code differs')
   }
+}
+
+/** Leaving `start` out of `ota.json` by mistake would stop the app on every node. */
+async function warnOfStoppedProgram(
+  { out }: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  { release, packs }: Pick<Proposal, 'packs'> & { readonly release: Release }
+): Promise<void> {
+  const data = packs.find(({ otaJson }) => isDataRelease(otaJson))
+  if (data === undefined) return
+  const last = await previousRelease(publisher, trustState, release)
+  const before = matchingArtifact(last, data.file.artifact)
+  const otaJson = before === null ? null : await cachedOtaJson(publisher, before.treeDigest)
+  if (otaJson === null || isDataRelease(otaJson)) return
+  out.warn('ota.json has no "start": nodes will stop the program of the previous release')
 }
 
 /** Returns the highest locally signed numbers, which must not be reused. */

@@ -7,6 +7,7 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases } from '../../trust/state/release-order.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
+import { findArtifact } from '../../records/authority/platforms.ts'
 
 /** Patches from older releases are rarely used but just as costly to make. */
 const BASES_PER_CHANNEL = 3
@@ -77,10 +78,8 @@ function resolveBase(trustState: TrustState, id: Bytes, platform: string): Patch
 
 function onPlatform(releases: readonly KnownRelease[], platform: string): readonly PatchBase[] {
   return releases.flatMap((release) => {
-    const artifact = release.body.artifacts.find(
-      (candidate) => candidate.platform === platform && candidate.component === ''
-    )
-    return artifact === undefined ? [] : [{ release, artifact }]
+    const artifact = findArtifact(release.body.artifacts, platform)
+    return artifact === null ? [] : [{ release, artifact }]
   })
 }
 

@@ -7,15 +7,20 @@ import { MIB } from '../../base/units.ts'
 const ENTRY_FILES = ['server', 'app', 'main', 'index'].flatMap((name) =>
   ['js', 'mjs', 'cjs', 'py'].map((extension) => `${name}.${extension}`)
 )
+const PROGRAM_FILE = /^(?:bin|package\.json)$|\.(?:[cm]?[jt]s|py|sh|rb|pl|php|jar|exe)$/
+/** What a script for Node has and one for a browser does not. */
+const SERVER_CODE = /\brequire\(|['"]node:|\bprocess\.|\.listen\(/
 const SOURCE_BYTES_MAX = 4 * MIB
 
 export interface SuggestedOtaJson {
   readonly text: string
   /** False if `start` is only an example, because no program was recognised. */
   readonly isComplete: boolean
+  /** The suggestion is a data release, without `start`. */
+  readonly isData: boolean
 }
 
-/** Uses only keys that every released node accepts, which rules out `$schema`. */
+/** Leaves out `$schema`, which nodes reject. */
 export async function suggestOtaJson(disk: Disk, folder: string): Promise<SuggestedOtaJson> {
   const manifest = await readPackageJson(disk, folder)
   const start = await findStart(disk, folder, manifest)
@@ -33,20 +38,34 @@ export async function suggestOtaJson(disk: Disk, folder: string): Promise<Sugges
     listen: [{ name: 'http', default: '0.0.0.0:8080' }],
     handover: { class: 'overlap', proxy: 'bytes' }
   }
-  const fields = {
-    ota: 1,
-    name: name || 'app',
-    start: start ?? ['./PROGRAM'],
-    ...service,
-    state: { class: 'none' }
-  }
+  const isData = manifest.start === null && (await holdsData(disk, folder, start, sources))
+  const program = { start: start ?? ['./PROGRAM'], ...service, state: { class: 'none' } }
+  const fields = { ota: 1, name: name || 'app', ...(isData ? {} : program) }
   const lines = Object.entries(fields).map(
     ([key, value]) =>
       `  "${key}": ${JSON.stringify(value, null, 1)
         .replaceAll(/(?<=\[)\n *|\n *(?=\])/g, '')
         .replaceAll(/\n */g, ' ')}`
   )
-  return { text: `{\n${lines.join(',\n')}\n}\n`, isComplete: start !== null }
+  return { text: `{\n${lines.join(',\n')}\n}\n`, isComplete: isData || start !== null, isData }
+}
+
+/** Whether the folder is a static site, or has files of which none looks like a program. */
+async function holdsData(
+  disk: Disk,
+  folder: string,
+  start: readonly string[] | null,
+  sources: readonly string[]
+): Promise<boolean> {
+  const names = await disk.list(folder)
+  if (names.includes('index.html')) {
+    const isPageScript = start?.[0] === 'node' && !sources.some((text) => SERVER_CODE.test(text))
+    return start === null || isPageScript
+  }
+  if (start !== null || names.some((name) => PROGRAM_FILE.test(name))) return false
+  const stats = await Promise.all(names.map((name) => disk.stat(`${folder}/${name}`)))
+  const modes = stats.flatMap((stat) => (stat?.type === 'file' ? [stat.mode] : []))
+  return modes.length > 0 && modes.every((mode) => (mode & 0o100) === 0)
 }
 
 type PackageJson = Readonly<Record<'name' | 'version' | 'main' | 'start', string | null>>

@@ -9,6 +9,8 @@ import { checkCrossFieldRules } from './cross-field-rules.ts'
 import { readHandover, readHealth, readListen } from './service-sections.ts'
 import { readCheck, readMigrate, readState } from './state-sections.ts'
 import type { OtaJson, Responsibility } from './types.ts'
+import { checkDataFields, readValidate, withDataDefaults } from './data-release.ts'
+import { destinationPattern } from './destination.ts'
 
 const versionPattern = /^[0-9]+(\.[0-9]+){0,2}$/
 const DAY_S = 86_400
@@ -25,6 +27,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     'level',
     'requires',
     'start',
+    'validate',
     'env',
     'startTimeout',
     'stop',
@@ -44,6 +47,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     metricsKey
   )
   get('ota').oneOf(1)
+  const dataState = get('start').or(true, () => false) ? checkDataFields(get) : null
   const listen = get('listen').or([], readListen)
   const handover = readHandover(get('handover'))
   const ports =
@@ -53,7 +57,8 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     version: get('version').or('', (field) => field.text(64)),
     level: get('level').or(0, (field) => field.oneOf(0, 1, 2)),
     requires: readRequires(get('requires')),
-    start: readStart(get('start'), ports),
+    start: get('start').or([], (field) => readStart(field, ports)),
+    ...get('validate').or({}, (field) => ({ validate: readValidate(field) })),
     env: get('env').or(new Map(), readEnv),
     startTimeoutMs: get('startTimeout').or(60_000, (field) => field.seconds(1, 3_600)),
     stop: readStop(get('stop')),
@@ -61,7 +66,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     health: readHealth(get('health'), { listen, ports }),
     ...get(metricsKey).or({}, (field) => ({ metrics: readMetrics(field, listen) })),
     handover,
-    state: readState(get('state')),
+    state: dataState ?? readState(get('state')),
     migrate: get('migrate').or(null, readMigrate),
     check: get('check').or(null, readCheck),
     shadow: readShadow(get('shadow'), ports),
@@ -76,7 +81,12 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     parts: get('parts').or([], (field) => field.set(16, (value) => value.text(32, namePattern)))
   }
   checkCrossFieldRules(ota, get)
-  return ota
+  if (dataState !== null) return withDataDefaults(ota)
+  if (ota.validate === undefined) return ota
+  return get('validate').fail(
+    'is only for data releases, which have no "start"',
+    'check a program with health.probe or shadow.probe'
+  )
 }
 
 function readRequires(field: Field): OtaJson['requires'] {
@@ -122,19 +132,13 @@ function readLimits(field: Field): OtaJson['limits'] {
   }
 }
 
-const destination =
-  /^(?:udp:dht|(?:tcp|udp):(?:[^:\s[\]]+|\[[0-9a-fA-F:.]+\](?:\/\d+)?):(?:\*|\d{1,5}))$/
-
-/** Whether `text` is a valid entry for `network.expect`. */
-export function isDestination(text: string): boolean {
-  return destination.test(text)
-}
-
 function readNetwork(field: Field): OtaJson['network'] {
   const get = orEmpty(field).object('policy', 'expect')
   return {
     policy: get('policy').or('prefer', (value) => value.oneOf('off', 'prefer', 'require')),
-    expect: get('expect').or([], (value) => value.set(64, (entry) => entry.text(128, destination)))
+    expect: get('expect').or([], (value) =>
+      value.set(64, (entry) => entry.text(128, destinationPattern))
+    )
   }
 }
 

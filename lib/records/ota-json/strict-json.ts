@@ -1,8 +1,14 @@
 /** A strict JSON parser whose errors have a line, a column and a hint. */
-import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { otaJsonBytesMax } from '../../base/limits.ts'
-import { detectEncoding, notUtf8, formatParseError, type ParseError } from '../../base/user-text.ts'
+import {
+  decodeLossy,
+  detectEncoding,
+  notUtf8,
+  formatParseError,
+  type ParseError
+} from '../../base/user-text.ts'
 import { diagnoseJson } from './syntax-hints.ts'
 
 /** A JSON value. Objects are maps, so keys cannot collide with prototype properties. */
@@ -15,9 +21,8 @@ const number = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?/y
 const string = /"(?:[^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"/uy
 
 /**
- * Parses a JSON file of a release tree: UTF-8, at most 64 KiB and 16 levels, and no duplicate keys,
- * which parsers resolve differently. Throws `BAD_TREE`. The exact bytes are signed and read by
- * every node, so not even a byte order mark is tolerated.
+ * Parses a JSON file of a release tree: UTF-8 or UTF-16, at most 64 KiB and 16 levels, and no
+ * duplicate keys, which parsers resolve differently. Throws `BAD_TREE`.
  */
 export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
   const reject = (reason: string, hint: string): never => {
@@ -28,14 +33,20 @@ export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
   if (byteLength > otaJsonBytesMax) {
     reject(`at most ${otaJsonBytesMax} bytes, have ${byteLength}`, 'move long content to a file')
   }
-  if (detectEncoding(bytes) !== 'utf-8') reject('is UTF-16', 'save the file as UTF-8')
-  const text = toText(bytes)
-  if (text.startsWith('\ufeff')) {
-    reject('begins with a byte order mark', 'save the file as UTF-8 without it, "without BOM"')
+  const text = decodeStrictly(bytes)
+  return text === null
+    ? rejectSyntax(notUtf8(decodeLossy(bytes)))
+    : parseJsonText(text, rejectSyntax)
+}
+
+/** Null for invalid bytes. Removes a byte order mark. */
+function decodeStrictly(bytes: Bytes): string | null {
+  try {
+    return new TextDecoder(detectEncoding(bytes), { fatal: true }).decode(bytes)
+  } catch (error) {
+    if (error instanceof TypeError) return null
+    throw error
   }
-  return equal(fromText(text), bytes)
-    ? parseJsonText(text, rejectSyntax)
-    : rejectSyntax(notUtf8(text))
 }
 
 /** Throws the caller's error for a syntax error. */

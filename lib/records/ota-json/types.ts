@@ -144,7 +144,10 @@ export interface OtaJson {
     /** Such as ">=20"; "" for any. */
     readonly node: string
   }
+  /** Empty for a data release. */
   readonly start: Argv
+  /** Checks the files of a data release before they are used. */
+  readonly validate?: Hook
   readonly env: ReadonlyMap<string, string>
   readonly startTimeoutMs: number
   readonly stop: { readonly signal: string; readonly timeoutMs: number }

@@ -11,6 +11,7 @@ import { checkEndorsement } from '../approval/endorsement.ts'
 import { checkVotes } from '../approval/vote-result.ts'
 import type { ReleaseAuthorization } from './release-facts.ts'
 import type { CheckOutcome } from './check-outcome.ts'
+import { artifactIndex } from '../../records/authority/platforms.ts'
 
 /** The inputs of the checks at one point in time. */
 export interface AuthorityCheckInput {
@@ -204,9 +205,7 @@ export function checkAttestations(
     policy.others.attest,
     input.attest
   )
-  const index = artifacts.findIndex(
-    ({ platform, component }) => platform === input.platform && component === ''
-  )
+  const index = artifactIndex(artifacts, input.platform)
   // A missing platform is reported by a separate condition.
   if (index < 0) return met('nothing for this platform to attest')
   const { organisations, conflicts } = input.pool.attestations(hex, index, input.nowMs)

@@ -1,5 +1,6 @@
 import type { Code } from '../../base/error-codes.ts'
 import type { Artifact } from '../../records/authority/release.ts'
+import { artifactsFor } from '../../records/authority/platforms.ts'
 
 export interface ArtifactSelection {
   /** Null if the release has nothing this node can install. */
@@ -21,7 +22,7 @@ export function selectArtifact(
     const reason = `${platform}, offered: source only, without a signed tree`
     return { artifact: null, text: reason, code: 'NOT_ELIGIBLE' }
   }
-  const matching = artifacts.filter((candidate) => candidate.platform === platform)
+  const matching = artifactsFor(artifacts, platform)
   const offered = [...new Set(artifacts.map((candidate) => candidate.platform))].join(', ')
   const text = `${platform}, offered: ${offered}`
   if (matching.length === 0) return { artifact: null, text, code: 'NOT_ELIGIBLE' }

@@ -21,6 +21,7 @@ import { rolloutStatus } from '../decide/release-queue.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
 import { defaultPolicy } from '../plan/defaults.ts'
+import { anyPlatform } from '../../records/authority/platforms.ts'
 
 /** The earliest of the times a decision depends on, so that a node can sleep until then. */
 export class NextWakeup {
@@ -241,8 +242,11 @@ export function stageByWeight(context: RolloutContext): number {
 /** The comparison group: previous version in the low nibble, platform and label in the high one. */
 function stratumOf(context: RolloutContext): number {
   const { platforms, strata } = context.facts.rollout
-  const platformIndex =
-    platforms.length < 2 ? 0 : Math.max(0, platforms.indexOf(context.input.self.platform))
+  const { platform } = context.input.self
+  const platformIndex = Math.max(
+    0,
+    platforms.indexOf(platforms.includes(platform) ? platform : anyPlatform)
+  )
   const label =
     strata.length === 0 ? 0 : 1 + firstMatchingSelector(strata, nodeLabels(context.input))
   return versionBefore(context) + 16 * Math.min(15, platformIndex * (strata.length + 1) + label)

@@ -5,6 +5,7 @@ import { fromText, type Bytes } from '../../../lib/base/bytes.ts'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { decodeUserText } from '../../../lib/base/user-text.ts'
 import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
+import { decodeParams } from '../../../lib/records/ota-json/params.ts'
 
 function utf16(text: string, order: 'little' | 'big'): Bytes {
   const bytes = new Uint8Array(text.length * 2)
@@ -54,12 +55,15 @@ function refused(bytes: Bytes): string {
 
 const minimal = '{ "ota": 1, "name": "a",\n"start": ["a"], "state": { "class": "none" }'
 
-test('signed files must be UTF-8 without a byte order mark', (t) => {
-  const text = `${minimal} }`
-  t.is(refused(fromText(text.replaceAll('\n', '\r\n'))), 'accepted')
-  const [, marked, ...wide] = savedAs.map((save) => refused(save(text)))
-  t.ok(marked?.startsWith('ota.json: begins with a byte order mark | '))
-  t.alike(new Set(wide), new Set(['ota.json: is UTF-16 | save the file as UTF-8']))
+test('ota.json and params.json read the same in every encoding', (t) => {
+  const text = `${minimal}, "version": "Caf\u00e9 \ufffd", "params": { "a": { "type": "text" } } }`
+  const expected = decodeOtaJson(fromText(text))
+  for (const save of savedAs) {
+    t.alike(decodeOtaJson(save(text.replaceAll('\n', '\r\n'))), expected)
+    t.is(decodeParams(save('{ "a": "\u00e9" }'), expected.params).get('a'), '\u00e9')
+  }
+  t.ok(refused(utf16(text, 'little').subarray(0, -1)).includes('is not UTF-8'), 'half a character')
+  t.ok(refused(fromText(`\ufeff\ufeff${text}`)).includes('U+FEFF'), 'a second mark')
 })
 
 test('syntax errors give the position, the token and a hint', (t) => {

@@ -1,104 +1,22 @@
 /** Parsing and validation of `ota.json`. */
 import { readFile } from 'node:fs/promises'
 import test from 'brittle'
-import * as fc from 'fast-check'
 import { fromText } from '../../../lib/base/bytes.ts'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { isReservedEnv, portVariable } from '../../../lib/records/ota-json/commands.ts'
 import { stateIncompatibilities } from '../../../lib/records/ota-json/state-compatibility.ts'
-import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
 import { decodeCheckResult } from '../../../lib/records/ota-json/hook-result.ts'
 import type { StateRules } from '../../../lib/records/ota-json/types.ts'
+import {
+  complete,
+  decode,
+  minimal,
+  refusedAt,
+  relayed,
+  type Loose
+} from '../../support/records/ota-json-samples.ts'
 
-type Loose = Readonly<Record<string, unknown>>
-
-const minimal: Loose = {
-  ota: 1,
-  name: 'relay',
-  start: ['node', 'main.js'],
-  state: { class: 'none' }
-}
-
-const relayed: Loose = {
-  ...minimal,
-  start: ['node', 'bin/http-server', '{tree}/public', '-p', '${PORT}'],
-  listen: [{ name: 'http', default: '127.0.0.1:8080' }],
-  handover: { class: 'overlap', proxy: 'bytes' },
-  health: { probe: { http: 'http:/' } }
-}
-
-const complete: Loose = {
-  ota: 1,
-  name: 'relay',
-  version: '2.4.0',
-  level: 2,
-  requires: { daemon: '1.4', os: ['linux'], arch: ['x64', 'arm64'], node: '>=20' },
-  start: ['node', 'main.js', '--data', '{state}'],
-  env: { MODE: 'edge' },
-  startTimeout: 60,
-  stop: { signal: 'SIGTERM', timeout: 30 },
-  listen: [{ name: 'http', proto: 'tcp', default: '[::]:8080', spares: 4 }],
-  health: {
-    probe: { http: 'http:/healthz', expect: 204 },
-    interval: 0.5,
-    badFor: 10,
-    watchdog: 10
-  },
-  handover: {
-    class: 'exclusive',
-    split: false,
-    warm: 60,
-    observe: 600,
-    linger: 1.5,
-    drainMax: 30,
-    maxPause: 5,
-    proxy: 'off'
-  },
-  state: {
-    class: 'snapshot',
-    schema: 7,
-    from: [5, 6],
-    downTo: [6],
-    lossOk: false,
-    shared: false,
-    snapshot: 'freeze',
-    retired: ['legacy-index'],
-    kinds: { users: { is: 'durable', count: 'atLeast' }, cache: { is: 'ephemeral' } }
-  },
-  migrate: { run: ['node', 'tools/migrate.js'], down: ['node', 'tools/down.js'], timeout: 600 },
-  check: { run: ['node', 'tools/check.js'], timeout: 60 },
-  shadow: { policy: 'prefer', window: 60, probe: ['node', 'tools/probe.js'] },
-  limits: { memory: 536_870_912, pids: 64, nofile: 4_096, disk: 2_147_483_648 },
-  network: {
-    policy: 'prefer',
-    expect: ['tcp:*.example.test:443', 'udp:10.0.0.0/8:*', 'udp:dht', 'tcp:[::1]/128:53']
-  },
-  responsibility: { from: 'app' },
-  eras: ['mesh-2'],
-  params: {
-    rate: { type: 'integer', min: 1, max: 100, default: 10, restart: 'nothing' },
-    mode: { type: 'choice', of: ['fast', 'safe'] },
-    peers: { type: 'list', of: { type: 'text', max: 8 }, most: 2, default: [], restart: ['mesh'] }
-  },
-  parts: ['mesh']
-}
-
-const decode = (value: unknown) =>
-  decodeOtaJson(fromText(typeof value === 'string' ? value : JSON.stringify(value)))
-
-/** Returns the path of the validation error, which must be `BAD_TREE` with a hint. */
-const refusedAt = (value: unknown): string => {
-  try {
-    decode(value)
-    return 'accepted'
-  } catch (error) {
-    if (!isOtaError(error, 'BAD_TREE')) throw error
-    if (error.hint === null) throw new Error('no hint', { cause: error })
-    return String(error.facts['path'])
-  }
-}
-
-test('four keys are required and defaults are strict', (t) => {
+test('a program needs four keys, and its defaults are strict', (t) => {
   const ota = decode(minimal)
   t.is(ota.level, 0)
   t.alike(ota.start, ['node', 'main.js'])
@@ -142,7 +60,7 @@ test('an app behind the relay names its port in the start line', (t) => {
 })
 
 test('a missing required key is named', (t) => {
-  for (const key of ['ota', 'name', 'start', 'state']) {
+  for (const key of ['ota', 'name', 'state']) {
     const { [key]: _, ...rest } = minimal
     t.is(refusedAt(rest), key)
   }
@@ -331,73 +249,9 @@ test('check output is parsed strictly', (t) => {
   }
 })
 
-test('ota.json is strict JSON: no comments, trailing commas or duplicate keys; UTF-8; bounded', (t) => {
-  const texts = [
-    '',
-    '{',
-    '{"ota":1,}',
-    '{"ota":1}//',
-    "{'ota':1}",
-    '{"ota":01}',
-    '{"ota":1,"ota":1}',
-    '{"a":"\u0001"}',
-    '{"a":"\\x41"}',
-    '[1,]',
-    'nul',
-    '{"ota":1e999}',
-    '\ufeff{}',
-    '['.repeat(5_000),
-    `"${'x'.repeat(70_000)}"`
-  ]
-  for (const text of texts) t.is(refusedAt(text), '', JSON.stringify(text).slice(0, 40))
-  for (const bytes of [
-    [0x22, 0xff, 0x22],
-    [0x22, 0xc3, 0x28, 0x22]
-  ]) {
-    try {
-      decodeOtaJson(Uint8Array.from(bytes))
-      t.fail('invalid UTF-8 was accepted')
-    } catch (error) {
-      t.ok(isOtaError(error, 'BAD_TREE'))
-    }
-  }
-})
-
-test('the strict parser agrees with JSON.parse', (t) => {
-  const spaced = fc.tuple(fc.json({ maxDepth: 4 }), fc.constantFrom(0, 1, '\t'))
-  fc.assert(
-    fc.property(spaced, ([json, indent]) => {
-      // The parsers differ only on duplicate keys, which fc.json never generates.
-      const text = JSON.stringify(
-        { ...minimal, 'x-any': JSON.parse(json) as unknown },
-        null,
-        indent
-      )
-      return refusedAt(text) === 'accepted'
-    }),
-    { numRuns: 200 }
-  )
-  fc.assert(
-    fc.property(fc.nat(), fc.string({ maxLength: 3 }), (at, noise) => {
-      const text = JSON.stringify(complete)
-      const from = at % text.length
-      const mixed = text.slice(0, from) + noise + text.slice(from + 1)
-      let valid = true
-      try {
-        JSON.parse(mixed)
-      } catch {
-        valid = false
-      }
-      return valid || refusedAt(mixed) === ''
-    }),
-    { numRuns: 300 }
-  )
-  t.pass('500 texts')
-})
-
 test('the ota.json reference documents every field', async (t) => {
   const page = await readFile('docs/ota-json.md', 'utf8')
-  const names = [...Object.keys(complete), ...Object.keys(complete['handover'] ?? {})]
+  const names = ['validate', ...Object.keys(complete), ...Object.keys(complete['handover'] ?? {})]
   for (const name of names) t.ok(page.includes(`\`${name}\``), name)
   t.absent(/without effect|not yet/i.test(page))
 })

@@ -12,6 +12,7 @@ const validate = new Ajv({ strict: false }).compile(JSON.parse(schemaText) as ob
 const minimal = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' } }
 const listen = [{ name: 'http', default: '[::1]:80' }]
 const samples: readonly object[] = [
+  { ota: 1, name: 'a', validate: { run: ['a'], timeout: 1 }, state: { class: 'none' } },
   {
     ...minimal,
     version: '1',

@@ -187,9 +187,11 @@ async function offerOtaJson(
   const { out, terminal } = context
   const path = `${folder}/ota.json`
   if ((await publisher.disk.stat(path)) !== null) return
-  const { text, isComplete } = await suggestOtaJson(publisher.disk, folder)
+  const { text, isComplete, isData } = await suggestOtaJson(publisher.disk, folder)
   out.result('ota-json', { path, text }, [
-    'ota.json tells nodes how to run the app. A suggestion:',
+    isData
+      ? 'No program was found, so this ota.json publishes the folder as data. For an app, add "start":'
+      : 'ota.json tells nodes how to run the app. A suggestion:',
     text.trimEnd()
   ])
   const canAsk =

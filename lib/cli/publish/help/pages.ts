@@ -39,7 +39,8 @@ ota.json next to it. Validates it, prints its tree digest and core key, creates 
 releases and a solid stream, and reports download sizes. Leave the folder unchanged until the
 release is committed, and commit from this home. Warns about files that inflate downloads:
 ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
-  --platform P               target platform, such as linux-x64; default this machine's
+  --platform P               target platform, such as linux-x64, or any for a portable program;
+                             default any for a data release, else this machine's
   --exclude PATTERN          leave out matching paths (gitignore syntax), in addition to those in
                              TREE/.otaignore; repeatable. Possible secrets that remain are reported
   --patch-from RELEASE       create a patch from RELEASE, at most 8; default the last three releases

@@ -16,6 +16,7 @@ import { approvalLines } from './approvals.ts'
 import { formatPolicyChange } from './policy.ts'
 import { recipeData, sourceData, sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
+import { isDataRelease } from '../../../records/ota-json/data-release.ts'
 
 const FILES_SHOWN = 40
 const VALUES_SHOWN = 24
@@ -200,7 +201,9 @@ function otaLines(otaJson: OtaJson): string[] {
   const hooks = listHooks(otaJson).map(escapeText).join(', ') || 'none'
   const egress = network.expect.map(escapeText).join(', ') || 'none'
   const lines = [
-    `start ${start.map(escapeText).join(' ')}`,
+    isDataRelease(otaJson)
+      ? 'data release: nodes start no program'
+      : `start ${start.map(escapeText).join(' ')}`,
     `hooks ${hooks}  state ${stateText(otaJson)}  egress ${egress}`
   ]
   const ports = listen.map(

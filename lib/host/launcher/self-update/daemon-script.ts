@@ -1,5 +1,6 @@
 import { lstatSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { decodeLossy } from '../../../base/user-text.ts'
 
 /**
  * The script in a tree's `["node", SCRIPT]` start command; null for any other command or a file
@@ -14,7 +15,7 @@ export function findDaemonScript(tree: string): string | null {
 
 function startOf(tree: string): readonly string[] {
   try {
-    const value: unknown = JSON.parse(readFileSync(join(tree, 'ota.json'), 'utf8'))
+    const value: unknown = JSON.parse(decodeLossy(readFileSync(join(tree, 'ota.json'))))
     const start = typeof value === 'object' && value !== null && 'start' in value && value.start
     return Array.isArray(start) ? start.map(String) : []
   } catch (error) {

@@ -1,0 +1,31 @@
+/** Which of a release's artifacts a platform uses. */
+import type { Artifact } from './release.ts'
+
+/** The platform of data and of portable programs. */
+export const anyPlatform = 'any'
+
+/** The artifacts built for `platform`, or else those for any platform. */
+export function artifactsFor(
+  artifacts: readonly Artifact[],
+  platform: string
+): readonly Artifact[] {
+  const own = artifacts.filter((artifact) => artifact.platform === platform)
+  return own.length > 0 ? own : artifacts.filter((artifact) => artifact.platform === anyPlatform)
+}
+
+/** The artifact of one component for `platform`; by default, of the unnamed one. */
+export function findArtifact(
+  artifacts: readonly Artifact[],
+  platform: string,
+  component = ''
+): Artifact | null {
+  return (
+    artifactsFor(artifacts, platform).find((artifact) => artifact.component === component) ?? null
+  )
+}
+
+/** The index by which attestations refer to the artifact for `platform`; -1 if there is none. */
+export function artifactIndex(artifacts: readonly Artifact[], platform: string): number {
+  const found = findArtifact(artifacts, platform)
+  return found === null ? -1 : artifacts.indexOf(found)
+}
