@@ -62,7 +62,7 @@ export class PublisherPeer extends Resource {
   readonly #uploadBytesPerSecond: number
   readonly #connected: Closable[] = []
   /** The swarm key while seeding without a fixed port. */
-  readonly #storeKeyPair: KeyPair
+  #seedingKeyPair: KeyPair | null = null
   readonly pool: Pool
   #network: PublisherNetworkOptions | null = null
   #store: ReleaseStore | null = null
@@ -75,7 +75,6 @@ export class PublisherPeer extends Resource {
     this.#authority = authority
     this.#log = options.log
     this.#uploadBytesPerSecond = options.uploadBytesPerSecond ?? Infinity
-    this.#storeKeyPair = keyPairFromSeed(publisher.random.fill(alloc(32)))
     this.pool = new Pool(authority.trustState)
   }
 
@@ -100,6 +99,7 @@ export class PublisherPeer extends Resource {
     await recoverRestoredHome(this.#publisher)
     this.own(trackAuthority(this.pool, this.#authority))
     this.#evidence = this.own(await openEvidenceStore(this.#publisher, this.pool, this.#log))
+    this.own({ close: () => wipe(this.#seedingKeyPair?.secret ?? alloc(0)) })
     this.own({ close: async () => await this.disconnect() })
   }
 
@@ -161,15 +161,26 @@ export class PublisherPeer extends Resource {
         hint: 'enrol once with --invite FILE, created by "ota-publish invite"'
       })
     }
-    const temporary = this.#store === null ? null : this.#storeKeyPair
     // A fixed port is part of an address that peers are configured with, so the key must persist.
     const keyPair =
-      network.port === null ? temporary : await openKeyPair(disk, random, `${paths.home}/swarm`)
+      network.port === null
+        ? this.#temporaryKeyPair()
+        : await openKeyPair(disk, random, `${paths.home}/swarm`)
     return createNetwork(
       { clock, random, log: this.#log },
       { authority: this.#authority, pool: this.pool, identity, channel: null },
       { ...connection, port: network.port ?? lastPort, keyPair, rendezvous: false }
     )
+  }
+
+  #temporaryKeyPair(): KeyPair | null {
+    if (this.#store === null) return null
+    if (this.#seedingKeyPair === null) {
+      const seed = this.#publisher.random.fill(alloc(32))
+      this.#seedingKeyPair = keyPairFromSeed(seed)
+      wipe(seed)
+    }
+    return this.#seedingKeyPair
   }
 
   /**
