@@ -217,7 +217,7 @@ function releaseFacts(
   )
   if (known === null || found === undefined) return null
   const { kind, policy } = known.body
-  return { ...found, kind, needsShadow: policy.others.shadow === 'require' }
+  return { ...found, kind, policy }
 }
 
 /** Local sources of trees: other homes, and building from source. */

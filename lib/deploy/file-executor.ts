@@ -11,6 +11,8 @@ import type { Event } from '../cutover/events.ts'
 import type { Reason } from '../cutover/failure-reasons.ts'
 import type { StateBefore } from '../records/ota-json/state-compatibility.ts'
 import { encodePointer, type Pair, type Pointer } from '../records/current-pointer.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import { withFastTimers } from './app/fast-timers.ts'
 import { RuntimeCaches } from './home/runtime-caches.ts'
 import type { FailureRecorder } from './diagnostics/failure-store.ts'
 import { errnoOf } from '../host/system/system-errors.ts'
@@ -39,8 +41,7 @@ export interface ReleaseFacts {
   readonly bytes: number
   /** Defaults to `code`. */
   readonly kind?: 'params' | 'code' | 'stateful'
-  /** The release's policy requires a shadow on every node. */
-  readonly needsShadow?: boolean
+  readonly policy?: Policy
   /** Time limits from the rollout plan, if known. */
   readonly deadlines?: Deadlines
 }
@@ -108,8 +109,8 @@ export class FileExecutor {
   async reapplyConfig(release: string): Promise<string | null> {
     await this.#removeCaches(release)
     try {
-      const ota = await readOtaJson(this.#disk, this.#home.tree(release))
-      const { deadlines = null } = this.#options.release(release) ?? {}
+      const { deadlines = null, policy } = this.#options.release(release) ?? {}
+      const ota = withFastTimers(await readOtaJson(this.#disk, this.#home.tree(release)), policy)
       const spec = mergeRunSpec({ release, ota, deadlines }, this.#localFor(release))
       if (spec.overridden) await this.#checkCommand(spec)
       if (await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)) {
@@ -208,9 +209,9 @@ export class FileExecutor {
   }
 
   async #prepare({ op, release, from }: Extract<Command, { tag: 'prepare' }>): Promise<Event> {
-    const ota = await readOtaJson(this.#disk, this.#home.tree(release))
+    const { deadlines = null, policy } = this.#expected(release)
+    const ota = withFastTimers(await readOtaJson(this.#disk, this.#home.tree(release)), policy)
     await this.#options.check?.(this.#home.tree(release))
-    const { deadlines = null } = this.#expected(release)
     const local = this.#localFor(release)
     const spec = makeRunSpec({ release, ota, deadlines }, local, this.#options.facts)
     const before = from === null ? null : await this.#stateOf(from)
@@ -234,7 +235,7 @@ export class FileExecutor {
   /** The operator's settings, with the shadow forced on if the signers require it. */
   #localFor(release: string): LocalApp {
     const local = this.#options.local()
-    const { needsShadow = false } = this.#options.release(release) ?? {}
+    const needsShadow = this.#options.release(release)?.policy?.others.shadow === 'require'
     return needsShadow ? { ...local, shadow: 'require' } : local
   }
 

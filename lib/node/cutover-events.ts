@@ -1,5 +1,7 @@
 import { mayRestart } from '../cutover/edges/control-restart.ts'
 import { isControlRestart } from '../cutover/edges/operation.ts'
+import { isHealthyTrial } from '../cutover/edges/rollback-requests.ts'
+import { isFastPlan } from '../rollout/plan/presets.ts'
 import type { Event } from '../cutover/events.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import type { RolloutAction, Decision } from '../rollout/decide/decision.ts'
@@ -24,6 +26,7 @@ export function cutoverEvents(
     ...floorEvents(state, trustState),
     ...haltEvents(decision, state, trustState),
     ...completionEvents(decision, state, trustState),
+    ...trialEvents(decision, state, trustState),
     ...actionEvents(decision.act, state, trustState)
   ]
 }
@@ -103,6 +106,21 @@ function completionEvents(
     if (isOp || (isPrevious && state.gcAt === null)) events.push({ tag: 'superseded', release })
   }
   return events
+}
+
+/** A release with plan `fast` does not wait for the trial of one whose rollout is over. */
+function trialEvents(
+  { act, completed }: Decision,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
+  if ((act.tag !== 'fetch' && act.tag !== 'upgrade') || !isHealthyTrial(state)) return []
+  const running = state.pointer?.release ?? ''
+  const next = findHeldRelease(trustState, act.release)
+  if (next === null || toZ32(next.id) === running || !isFastPlan(next.body.policy)) return []
+  const isOver =
+    completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
+  return isOver ? [{ tag: 'keep' }] : []
 }
 
 /** Releases that a newer one supersedes or fixes, each once. */

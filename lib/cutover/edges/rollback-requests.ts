@@ -2,12 +2,12 @@
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { liftedByResume } from '../quarantine.ts'
-import type { Op, Undo } from '../state.ts'
+import type { CutoverState, Op, Undo } from '../state.ts'
 import { cancelRestart } from './control-restart.ts'
 import { beginRollback, finishRollback, findRollbackTarget } from './rollback.ts'
 import { onHalted } from './staging.ts'
 import { isBefore, opDefaults } from './operation.ts'
-import { commit } from './trial.ts'
+import { commit, endWarmPeriod } from './trial.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
 
@@ -82,13 +82,22 @@ export function rollBackCommitted(step: StepBuilder, reason: Reason): boolean {
   return true
 }
 
-/** Edge 35: the operator resolves a stuck op by keeping the installed release. */
+/** Keeps the installed release: edge 35 resolves a stuck op, and 17 ends a healthy trial early. */
 export function keepInstalled(step: StepBuilder): boolean {
   const { op, pointer, live } = step.state
+  if (isHealthyTrial(step.state)) {
+    if (op?.warm === true) endWarmPeriod(step)
+    commit(step, 17)
+    return true
+  }
   if (op?.state !== 'stuck' || pointer === null) return false
   if (pointer.release === op.release) commit(step, 35)
   else finishRollback(step, live)
   return true
+}
+
+export function isHealthyTrial({ op, slots, live, routed }: CutoverState): boolean {
+  return op?.state === 'trial' && slots[live]?.status === 'healthy' && routed === live
 }
 
 /** Edge 32 without a rollback target: keeps the release and alerts the operator once. */

@@ -43,8 +43,9 @@ export async function rollBack(
 
 /** Resolves a stuck upgrade by keeping the installed release. Returns its id. */
 export async function keepStuckRelease(executor: Executor): Promise<string> {
-  const release = executor.state.pointer?.release ?? null
-  if (release !== null && (await executor.dispatch({ tag: 'keep' }))) return release
+  const { op, pointer } = executor.state
+  if (pointer !== null && op?.state === 'stuck' && (await executor.dispatch({ tag: 'keep' })))
+    return pointer.release
   throw new OtaError('NOTHING_TO_DO', 'no upgrade is stuck here')
 }
 

@@ -56,6 +56,11 @@ export function compilePlan(preset: Preset, census: PlanCensus): Policy {
   return stagedPolicy(defaultPolicy, nodes, standardStages(nodes), 10_000)
 }
 
+/** Whether a policy derives from `fast`. No other preset or plan file can shorten the trial. */
+export function isFastPlan({ time }: Policy): boolean {
+  return time.trialMs < defaultPolicy.time.trialMs
+}
+
 /** For trials and staging: the usual order and gate, with seconds to observe and no shadows. */
 function fastPolicy(nodes: number): Policy {
   const { gate, halt, others, time } = defaultPolicy
@@ -65,7 +70,7 @@ function fastPolicy(nodes: number): Policy {
     gate: { ...gate, checkpointsMs, windowsOpenMs: 2 * SECOND, settleMs: SECOND },
     halt: { ...halt, undoSpreadMs: 2 * SECOND },
     others: { ...others, shadow: 'off' },
-    time: { ...time, reportMs: 30 * SECOND }
+    time: { ...time, reportMs: 30 * SECOND, trialMs: 20 * SECOND }
   }
   if (nodes <= smallNodesMax) return smallPolicy(nodes, base)
   const stages = shortStages(nodes, { firstMs: 30 * SECOND, laterMs: 30 * SECOND })

@@ -1,5 +1,5 @@
 /** `promote` and `rollback`: new releases with the files of published ones. */
-import { defaultPolicy } from '../../../rollout/plan/defaults.ts'
+import { isFastPlan } from '../../../rollout/plan/presets.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { OtaError } from '../../../base/errors.ts'
@@ -77,13 +77,12 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
     }
     out.note(`rolling ${channel} back from ${releaseName(current)} to ${releaseName(target)}`)
     refuseObjection(context, session, target)
-    const wasFast = current.body.policy.gate.settleMs < defaultPolicy.gate.settleMs
     return await draftCandidate(context, session, {
       artifacts: target.body.artifacts,
       settings: {
         ...given,
         kind: given.kind ?? 'code',
-        plan: given.plan ?? (wasFast ? 'fast' : 'urgent'),
+        plan: given.plan ?? (isFastPlan(current.body.policy) ? 'fast' : 'urgent'),
         label: given.label ?? target.body.label,
         notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
         rollsBack: toZ32(current.id)

@@ -1,0 +1,78 @@
+import test from 'brittle'
+import { fromText, type Bytes } from '../../../lib/base/bytes.ts'
+import { MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { withFastTimers } from '../../../lib/deploy/app/fast-timers.ts'
+import { mergeRunSpec, noLocalApp, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { cutoverEvents } from '../../../lib/node/cutover-events.ts'
+import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
+import type { Decision } from '../../../lib/rollout/decide/decision.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { admit } from '../../../lib/trust/intake/admit.ts'
+import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
+import { installed, replay, upgrade } from '../../support/cutover/upgrades.ts'
+import {
+  foundNetwork,
+  idOfStatement,
+  makeRelease,
+  signRelease,
+  testNowMs
+} from '../../support/statements.ts'
+
+const fast = { plan: 'fast' }
+const policyOf = (plan: object) => readPolicyFile(plan, { nodes: 3 }).policy
+
+/** The trial's length, the shadow and the egress check. */
+function checksOf(plan: object, fields: object = {}, local: Partial<LocalApp> = {}): unknown[] {
+  const json = { ota: 1, name: 'app', version: '1', start: ['app'], state: { class: 'none' } }
+  const health = { probe: { alive: 1 } }
+  const signed = decodeOtaJson(fromText(JSON.stringify({ ...json, health, ...fields })))
+  const ota = withFastTimers(signed, policyOf(plan))
+  const spec = mergeRunSpec({ release: 'r', ota }, { ...noLocalApp, ...local })
+  return [spec.warmMs + spec.observeMs, spec.shadow.policy, spec.phoneHome]
+}
+
+test('plan fast shortens the trial and omits preferred checks', (t) => {
+  t.alike(checksOf(fast), [20 * SECOND, 'off', 'off'])
+  t.alike(checksOf(fast, { handover: { warm: 1, observe: 2 } }), [3 * SECOND, 'off', 'off'])
+  t.alike(checksOf({ shadow: { policy: 'off' } }), [11 * MINUTE, 'prefer', 'prefer'])
+})
+
+test('plan fast keeps the checks that the signers or the operator ask for', (t) => {
+  const required = { shadow: { policy: 'require' }, network: { policy: 'require' } }
+  t.alike(checksOf(fast, required).slice(1), ['require', 'require'])
+  t.alike(checksOf({ ...fast, shadow: { policy: 'prefer' } }).slice(1), ['prefer', 'prefer'])
+  t.alike(checksOf(fast, {}, { shadow: 'prefer' }).slice(1), ['prefer', 'off'])
+  t.alike(checksOf(fast, {}, { phoneHome: 'require' }).slice(1), ['off', 'require'])
+})
+
+test('a fast release ends the trial of a completed one', (t) => {
+  const network = foundNetwork()
+  const statements = [{}, {}, {}, fast].map((plan, i) =>
+    signRelease(network.id, makeRelease(network.id, { seq: i + 1, policy: policyOf(plan) }))
+  )
+  const trustState = [network.first, ...statements].reduce((state, statement) => {
+    const verdict = admit(state, statement, testNowMs)
+    return 'trustState' in verdict && verdict.trustState ? verdict.trustState : state
+  }, emptyTrustState(network.id))
+  const [first, running, slow, quick] = statements.map(idOfStatement) as [
+    Bytes,
+    Bytes,
+    Bytes,
+    Bytes
+  ]
+  const host = installed(toZ32(first))
+  upgrade(host, toZ32(running))
+  const decide = (release: Bytes, completed: readonly Bytes[]): string[] => {
+    const decision = { act: { tag: 'upgrade', release }, halted: [], completed }
+    const events = cutoverEvents(decision as unknown as Decision, host.state, trustState)
+    for (const event of events) host.dispatch(event)
+    return events.map(({ tag }) => tag)
+  }
+  t.alike(decide(quick, []), [], 'the rollout is still under way')
+  t.absent(decide(slow, [running]).includes('keep'), 'another plan waits')
+  t.ok(decide(quick, [running]).includes('keep'))
+  t.is(replay(host).op, null)
+  t.alike([...decide(quick, []), ...decide(quick, [])], ['want', 'go'])
+  t.is(host.serving, toZ32(quick))
+})
