@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { readInvite } from '../publish/read-invite.ts'
-import type { InviteAddresses } from '../records/signer-exchange.ts'
+import { addressesOf, type InviteAddresses } from '../records/authority/invite-addresses.ts'
 import type { LoadedConfig } from '../config/read-config.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { fromText, toText } from '../base/bytes.ts'
@@ -46,14 +46,15 @@ async function loadAddresses(
   // `resolveNetwork` reports an unusable invite.
   const file =
     invite === null ? null : await readInvite(disk, resolve(home, invite)).catch(ignoreOtaError)
-  if (file?.addresses === undefined) return json.parseOr(format, stored, () => null)
-  const text = json.stringify(format, file.addresses)
+  const addresses = file === null ? null : addressesOf(file.invite)
+  if (addresses === null) return json.parseOr(format, stored, () => null)
+  const text = json.stringify(format, addresses)
   if (save && text !== stored) {
     await disk.makeFolder(home, 0o711)
     await disk.makeFolder(join(home, 'daemon'), 0o700)
     await disk.writeDurable(path, fromText(text))
   }
-  return file.addresses
+  return addresses
 }
 
 function ignoreOtaError(error: unknown): null {

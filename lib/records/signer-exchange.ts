@@ -10,7 +10,7 @@ import {
   type StatementParts
 } from './authority/statement.ts'
 import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
-import { inOrder, opt } from './codec/collections.ts'
+import { opt } from './codec/collections.ts'
 import { fixed, id, key, text, u32, uint, within } from './codec/primitives.ts'
 
 /**
@@ -91,48 +91,19 @@ export function decodeCard(bytes: Bytes): Card {
   return decodeWhole(card, bytes, { what: 'card', bytesMax: 256 })
 }
 
-/** How a new node reaches the network. It is not signed: peers are never trusted. */
-export interface InviteAddresses {
-  /** `HOST:PORT#KEY` each. */
-  readonly peers: readonly string[]
-  /** `HOST:PORT` of DHT nodes. Empty disables the DHT, and null selects the public one. */
-  readonly bootstrap: readonly string[] | null
-}
-
 /** The secret a new node joins with: an invite, its key seed and a trust checkpoint. */
 export interface InviteFile {
   readonly invite: Invite
   readonly seed: Bytes
   /** The checkpoint of the join string. For version 1, `trustId` is the network id. */
   readonly join: { readonly version: number; readonly trustId: Bytes }
-  readonly addresses?: InviteAddresses | undefined
 }
 
-const inviteFields: Codec<Omit<InviteFile, 'addresses'>> = struct({
+const inviteFile: Codec<InviteFile> = struct({
   invite: signedInvite,
   seed: fixed(32),
   join: struct<InviteFile['join']>({ version: within(uint, { min: 1 }), trustId: id })
 })
-
-const addressesMax = 16
-const addressBytesMax = 330
-const addressList = inOrder(addressesMax, text(addressBytesMax))
-const inviteAddresses = tagged(
-  'upswell/addresses/1',
-  struct<InviteAddresses>({ peers: addressList, bootstrap: opt(addressList) })
-)
-
-/** Addresses are an optional suffix, so that version 0.2.0 can read a file without them. */
-const inviteFile: Codec<InviteFile> = {
-  write(writer, value) {
-    inviteFields.write(writer, value)
-    if (value.addresses !== undefined) inviteAddresses.write(writer, value.addresses)
-  },
-  read(reader) {
-    const fields = inviteFields.read(reader)
-    return reader.remaining === 0 ? fields : { ...fields, addresses: inviteAddresses.read(reader) }
-  }
-}
 
 export function encodeInviteFile(value: InviteFile): Bytes {
   return encodeWhole(inviteFile, value, 'invite file')
@@ -140,6 +111,6 @@ export function encodeInviteFile(value: InviteFile): Bytes {
 
 /** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
 export function decodeInviteFile(bytes: Bytes): InviteFile {
-  const bytesMax = membershipBytesMax + 256 + 2 * addressesMax * addressBytesMax
+  const bytesMax = membershipBytesMax + 128
   return decodeWhole(inviteFile, bytes, { what: 'invite file', bytesMax })
 }

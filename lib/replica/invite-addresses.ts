@@ -1,5 +1,6 @@
 /** Applies the network addresses that an invite carries. */
-import { decodeInviteFile, type InviteAddresses } from '../records/signer-exchange.ts'
+import { addressesOf, type InviteAddresses } from '../records/authority/invite-addresses.ts'
+import { decodeInviteFile } from '../records/signer-exchange.ts'
 import { isOtaError } from '../base/errors.ts'
 import { tryDecodeZ32 } from '../trust/z32.ts'
 
@@ -20,7 +21,7 @@ export function inviteDefaults({ peers, bootstrap }: InviteAddresses): InviteDef
 export function addressesInInvite(text: string): InviteAddresses | null {
   const bytes = tryDecodeZ32(text)
   try {
-    return bytes === null ? null : (decodeInviteFile(bytes).addresses ?? null)
+    return bytes === null ? null : addressesOf(decodeInviteFile(bytes).invite)
   } catch (error) {
     if (isOtaError(error)) return null
     throw error

@@ -8,13 +8,16 @@ import {
   encodeCertificate,
   encodeInvite,
   type Invite,
+  type InviteFields,
   type Label
 } from '../../records/authority/membership.ts'
 import {
-  decodeInviteFile,
-  encodeInviteFile,
+  addressesExtension,
+  inviteAddressesMax,
   type InviteAddresses
-} from '../../records/signer-exchange.ts'
+} from '../../records/authority/invite-addresses.ts'
+import type { Ext } from '../../records/codec/collections.ts'
+import { decodeInviteFile, encodeInviteFile } from '../../records/signer-exchange.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { hasKey } from '../../trust/state/quorum.ts'
 import { keyPairFromSeed } from '../../trust/keys.ts'
@@ -29,6 +32,8 @@ import { normalizeLine } from '../../base/user-text.ts'
 
 const LABELS_MAX = 16
 const SIGNATURE_BYTES = 64
+/** A tag and a length. */
+const EXTENSION_HEADER_BYTES = 4
 
 export interface InviteOptions {
   /** 1 to 65,535: how many nodes may join with it. */
@@ -41,6 +46,7 @@ export interface InviteOptions {
   readonly weight?: number
   /** Whether its nodes may vote on releases. Defaults to false. */
   readonly mayVote?: boolean
+  /** Those that do not fit are left out. */
   readonly addresses?: InviteAddresses | undefined
 }
 
@@ -71,7 +77,7 @@ export async function makeInvite(
   const seed = publisher.random.fill(alloc(32))
   const pair = keyPairFromSeed(seed)
   try {
-    const canonical = encodeInvite({
+    const fields = {
       network: trustState.network,
       invite: pair.key,
       issuedMs: options.nowMs,
@@ -82,14 +88,12 @@ export async function makeInvite(
       labels: options.labels,
       enrol: key.key,
       ext: []
-    })
-    checkMembershipSize(trustState.network, canonical, {
-      invite: pair.key,
-      issuedMs: options.nowMs
-    })
+    }
+    const ext = fitAddresses(options.addresses, spareBytes(fields))
+    const canonical = encodeInvite({ ...fields, ext })
     const invite = decodeInvite(concat([canonical, await key.sign(canonical)]))
     const join = { version: trust.body.version, trustId: trust.id }
-    return encodeInviteFile({ invite, seed, join, addresses: options.addresses })
+    return encodeInviteFile({ invite, seed, join })
   } finally {
     wipe(seed)
     wipe(pair.secret)
@@ -160,21 +164,30 @@ function checkLabels(labels: readonly Label[]): void {
 }
 
 /**
- * Invite and certificate are sent together, so an oversized invite would fail when a node joins.
+ * The room left in a membership. Invite and certificate are sent together, so an oversized invite
+ * would fail when a node joins.
  */
-function checkMembershipSize(
-  network: Bytes,
-  canonical: Bytes,
-  { invite, issuedMs }: { readonly invite: Bytes; readonly issuedMs: number }
-): void {
-  const slot = { network, invite, slot: 0, node: invite, issuedMs }
-  const certificate = encodeCertificate(slot).byteLength
-  const size = canonical.byteLength + certificate + 2 * SIGNATURE_BYTES
-  if (size <= membershipBytesMax) return
+function spareBytes(fields: InviteFields): number {
+  const certificate = encodeCertificate({ ...fields, slot: fields.slots - 1, node: fields.invite })
+  const size = encodeInvite(fields).byteLength + certificate.byteLength + 2 * SIGNATURE_BYTES
+  if (size <= membershipBytesMax) return membershipBytesMax - size
   throw new OtaError('OVER_LIMIT', `the labels increase the membership size to ${size} bytes`, {
     hint: `use fewer or shorter labels: the limit is ${membershipBytesMax} bytes`,
     facts: { have: size, max: membershipBytesMax }
   })
+}
+
+/** Shortens the longer of the two lists until the extension fits. */
+function fitAddresses(addresses: InviteAddresses | undefined, bytesMax: number): readonly Ext[] {
+  if (addresses === undefined) return []
+  const peers = addresses.peers.slice(0, inviteAddressesMax)
+  const bootstrap = addresses.bootstrap?.slice(0, inviteAddressesMax) ?? null
+  for (;;) {
+    const extension = addressesExtension({ peers, bootstrap })
+    if (extension.bytes.byteLength + EXTENSION_HEADER_BYTES <= bytesMax) return [extension]
+    const longer = bootstrap !== null && bootstrap.length > peers.length ? bootstrap : peers
+    if (longer.pop() === undefined) return []
+  }
 }
 
 /** Reads `K=V`; throws `USAGE` for any other text. */

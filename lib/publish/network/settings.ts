@@ -7,7 +7,7 @@ import {
   type HostPort
 } from '../../gossip/discovery/peer-address.ts'
 import { openIdentity, openKeyPair, type Identity } from '../../replica/identity.ts'
-import type { InviteAddresses } from '../../records/signer-exchange.ts'
+import type { InviteAddresses } from '../../records/authority/invite-addresses.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import type { PublisherNetworkOptions } from './publisher-peer.ts'

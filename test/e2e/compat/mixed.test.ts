@@ -2,8 +2,23 @@ import { cpSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
 import { current, released } from './builds.ts'
-import { at, Workspace } from './workspace.ts'
+import { at, LOOPBACK, Workspace } from './workspace.ts'
+
+test('an old node joins with an invite that carries addresses', async (t) => {
+  const old = await released()
+  const w = new Workspace()
+  t.teardown(() => w.close())
+  await w.publish(current, `init --name a --solo --memory 64MiB ${LOOPBACK} --port 4000 +key`)
+  await w.publish(current, 'invite --slots 2 -o @a.invite +key')
+  t.is(addressesInInvite(w.read('a.invite'))?.peers.length, 1)
+  await w.release(current, 1)
+  const joined = await w.node(old, 'join @a.invite --slot 1')
+  t.is(at(joined.at(-1), 'data.slot'), 1)
+  await w.node(old, 'import @r1.bundle')
+  await t.execution(w.node(old, 'verify @a.invite'))
+})
 
 test(
   'an old node and a new daemon under an old launcher complete a rollout',

@@ -39,4 +39,11 @@ test('a node takes its addresses from the invite, and keeps them without it', as
   t.alike(await swarmOf(), first)
   await signers.must('a', 'invite', '-o', 'file:plain', '--no-addresses')
   t.is(addressesInInvite(readFileSync(signers.file('plain'), 'utf8')), null)
+
+  const peers = Array.from({ length: 20 }, (_, i) => first.peers.join().replace('seed', `p${i}`))
+  const full = await signers.run('a', 'invite', '-o', 'file:full', '--peers', peers.join(), '-y')
+  const kept = addressesInInvite(readFileSync(signers.file('full'), 'utf8'))?.peers ?? []
+  t.ok(kept.length >= 6)
+  t.alike(kept, [...first.peers, ...peers].slice(0, kept.length))
+  t.ok(full.stderr.includes(`no room for ${peers.slice(kept.length - 1).join(', ')}`), full.stderr)
 })

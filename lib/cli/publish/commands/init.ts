@@ -19,7 +19,7 @@ import {
 import { encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
 import { signDraft } from '../../../publish/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { refuseOtherNetwork, requireAuthority } from '../../../publish/trust-store.ts'
+import { refuseOtherNetwork } from '../../../publish/trust-store.ts'
 import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import {
@@ -29,9 +29,8 @@ import {
   saveSettings,
   settingsPath
 } from '../../../publish/network/settings.ts'
-import { makeInvite, writeInvite } from '../../../publish/drafts/invite.ts'
 import { readAddressFlags } from '../network-options.ts'
-import { reportInvite } from './invite.ts'
+import { issueInvite } from './invite.ts'
 
 const MEMBERS_MAX = 64
 /** Flags that cannot be combined with `--solo`. */
@@ -153,11 +152,9 @@ async function writeFirstInvite(
   key: SigningKey,
   { slots, path }: FirstInvite
 ): Promise<void> {
-  const { trustState } = await requireAuthority(publisher)
   const addresses = await addressesForInvite(publisher, await resolveSettings(publisher, {}, null))
   const options = { slots, labels: [], notAfterMs: 0, nowMs: publisher.clock.wallMs(), addresses }
-  await writeInvite(publisher, path, await makeInvite(publisher, trustState, { key, options }))
-  reportInvite(context, path, options)
+  await issueInvite(context, publisher, path, { key, options })
   context.out.note(`next: ota-publish release DIR, and on each node: ota-node run --invite ${path}`)
 }
 

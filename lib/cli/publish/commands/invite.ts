@@ -2,10 +2,13 @@ import { currentTrust } from '../../../publish/drafts/control.ts'
 import {
   makeInvite,
   parseLabel,
+  readInvite,
   writeInvite,
   type InviteOptions
 } from '../../../publish/drafts/invite.ts'
-import { wipeKey } from '../../../publish/keys/key-store.ts'
+import { wipeKey, type SigningKey } from '../../../publish/keys/key-store.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { addressesOf, type InviteAddresses } from '../../../records/authority/invite-addresses.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
@@ -36,30 +39,43 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
   const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
   const key = await openRoleKey(context, publisher, keyInfo)
   try {
-    const file = await makeInvite(publisher, trustState, { key, options })
-    await writeInvite(publisher, path, file)
+    await issueInvite(context, publisher, path, { key, options })
   } finally {
     wipeKey(key)
   }
-  reportInvite(context, path, options)
   return { data: { slots, invite: path } }
 }
 
-export function reportInvite(
+/** Signs an invite, writes it to `path` and describes it. */
+export async function issueInvite(
   context: CommandContext,
+  publisher: PublisherContext,
   path: string,
-  { slots, mayVote = false, weight = 1, addresses }: InviteOptions
-): void {
+  request: { readonly key: SigningKey; readonly options: InviteOptions }
+): Promise<void> {
   const { out } = context
+  const { trustState } = await requireAuthority(publisher)
+  await writeInvite(publisher, path, await makeInvite(publisher, trustState, request))
+  const addresses = addressesOf(await readInvite(publisher.disk, path))
+  const { slots, mayVote = false, weight = 1, addresses: wanted = null } = request.options
   const rights = mayVote ? ', each with a vote' : ''
   const weightText = weight === 1 ? '' : `, each of weight ${weight}`
   const summary = `${pluralize(slots, 'slot')}${weightText}${rights}`
   const text = `${wroteMessage(context, path)}  ${summary}; anyone with this file can join`
   out.result('invite', { slots, invite: path, peers: addresses?.peers }, text)
-  if (addresses === undefined) return
+  const omitted = listAddresses(wanted).filter((one) => !listAddresses(addresses).includes(one))
+  if (omitted.length > 0) {
+    const remedy = 'give them to nodes with --peers or --bootstrap'
+    out.warn(`the invite has no room for ${omitted.join(', ')}: ${remedy}`)
+  }
+  if (addresses === null) return
   const hosts = addresses.peers.map((peer) => peer.replace(/#.*/, ''))
   if (hosts.length > 0) out.note(`its nodes connect to ${hosts.join(', ')}`)
   else if (addresses.bootstrap?.length === 0) {
     out.warn('the invite names no peer and no DHT: pass --peers, or --advertise with --port')
   }
+}
+
+function listAddresses(addresses: InviteAddresses | null): readonly string[] {
+  return [...(addresses?.peers ?? []), ...(addresses?.bootstrap ?? [])]
 }
