@@ -34,6 +34,7 @@ import type { Code } from '../base/error-codes.ts'
 import type { DeployerOptions } from '../deploy/deployer-options.ts'
 import type { TreeSource } from '../deploy/repair/tree-repair.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import { findArtifact } from '../records/authority/platforms.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { RepairSource } from './repair-source.ts'
 
@@ -212,10 +213,8 @@ function releaseFacts(
   name: string
 ): (ReleaseFacts & Artifact) | null {
   const known = findHeldRelease(authority.trustState, fromZ32(name))
-  const found = known?.body.artifacts.find(
-    (artifact) => artifact.platform === platform && artifact.component === ''
-  )
-  if (known === null || found === undefined) return null
+  const found = findArtifact(known?.body.artifacts ?? [], platform)
+  if (known === null || found === null) return null
   const { kind, policy } = known.body
   return { ...found, kind, policy }
 }
