@@ -285,7 +285,8 @@ test('host failures are retried three times, release failures once after complet
     t.is(isStillBlocked, reason === 'port', 'only a full disk is retried daily')
     if (reason === 'disk') failing()
     sim.dispatch({ tag: 'retry', release: releaseB, room: true })
-    t.is(isQuarantined(sim.state, releaseB), reason === 'port', 'free space lifts only disk')
+    t.absent(isQuarantined(sim.state, releaseB), 'a repair lifts the quarantine')
+    failing()
     sim.dispatch({ tag: 'apply', release: releaseB })
     t.absent(isQuarantined(sim.state, releaseB), 'apply lifts the quarantine')
   }

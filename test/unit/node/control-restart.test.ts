@@ -114,7 +114,7 @@ test('refusing restarts or holding the node prevents a control restart', async (
   t.is(holding.actions.filter((action) => action === 'do start').length, 0)
 })
 
-test('a crash loop after the trial is reported as a failure', async (t) => {
+test('a crash loop after the trial is rolled back, and reported as a failure', async (t) => {
   const harness = await NodeHarness.open(network, { wants: { pair: nodePair(2) } })
   t.teardown(async () => await harness.close())
   await harness.deliver(network.first, first)
@@ -128,10 +128,14 @@ test('a crash loop after the trial is reported as a failure', async (t) => {
   const report = () => harness.pool.reporters(toHex(idOfStatement(next)))[0]?.live
   t.is(report()?.result, 'ok')
   const slot = harness.machine.slots.a === null ? 'b' : 'a'
+  harness.machine.broken.add(nameOf(next))
   for (let i = 0; i < 3; i++) {
     harness.machine.tell({ tag: 'exited', slot, restarting: true })
     await harness.run(SECOND)
   }
+  t.is(harness.node.runs(), nameOf(next), 'the previous version is tested first')
+  t.is(report()?.result, 'ok', 'an outage has not been ruled out yet')
+  await harness.run(10 * SECOND)
+  t.is(harness.node.runs(), nameOf(first))
   t.alike([report()?.result, report()?.cause], ['fail', 'crash-loop'])
-  t.is(harness.node.runs(), nameOf(next), 'only the fleet can roll it back now')
 })
