@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { request, type IncomingMessage } from 'node:http'
+import { request, type IncomingMessage, type RequestOptions } from 'node:http'
 import { connect } from 'node:net'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
@@ -14,10 +14,14 @@ const host = '127.0.0.1'
 const timeoutMs = 120_000
 
 /** Keeps its connections alive, and never retries. */
-export const httpClient: Client = {
-  write: (port, id) => callHttp(port, 'POST', `/items/${id}`),
-  read: async (port) => (await callHttp(port, 'GET', '/items')).split('\n')
+export function httpClientFor(address: string): Client {
+  return {
+    write: (port, id) => callHttp({ host: address, port, method: 'POST', path: `/items/${id}` }),
+    read: async (port) => (await callHttp({ host: address, port, path: '/items' })).split('\n')
+  }
 }
+
+export const httpClient = httpClientFor(host)
 
 /** Opens a connection for each command. The scenario puts the version in `syslog-ident`. */
 export const redisClient: Client = {
@@ -29,10 +33,12 @@ export const redisClient: Client = {
   read: (port) => callRedis(port, 'SMEMBERS items')
 }
 
-async function callHttp(port: number, method: string, path: string): Promise<string> {
+async function callHttp(options: RequestOptions): Promise<string> {
   const signal = AbortSignal.timeout(timeoutMs)
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    request({ host, port, method, path, signal }, resolve).on('error', reject).end()
+    request({ ...options, signal }, resolve)
+      .on('error', reject)
+      .end()
   })
   const body = await text(response)
   if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}`)

@@ -51,15 +51,17 @@ export class Cluster {
   }
 
   /** Publishes a folder; returns the release id. */
-  async release(tree: string, label: string, ...flags: readonly string[]): Promise<string> {
-    const pack = `${label}.pack`
-    await this.shell.run('ota-publish', 'pack', tree, ...this.#packFlags, '-o', pack)
-    const propose = ['propose', pack, '--kind', 'code', '--plan', 'plan.json', '--nodes', '3']
-    return String((await this.#publish(label, [...propose, ...flags]))['release'])
+  async release(tree: string, ...flags: readonly string[]): Promise<string> {
+    const options = ['--plan', 'plan.json', '--nodes', '3', '--seeds', '1', ...this.#packFlags]
+    const lines = await this.shell.withKey('release', tree, ...options, ...flags, ...this.#network)
+    return String(lines.at(-1)?.data['release'])
   }
 
   async abort(release: string): Promise<void> {
-    await this.#publish('abort', ['abort', release, '--reason', 'acceptance test'])
+    const { shell } = this
+    await shell.run('ota-publish', 'abort', release, '--reason', 'acceptance test', '-o', 'a.req')
+    await shell.withKey('sign', 'a.req', '-o', 'a.sig')
+    await shell.run('ota-publish', 'commit', 'a.req', 'a.sig', '--yes', ...this.#network)
   }
 
   /** Polls the control sockets, which serve what `status --json` prints at a fraction of its cost. */
@@ -72,17 +74,9 @@ export class Cluster {
       await sleep(500, undefined, { signal: this.shell.signal })
     }
   }
-
-  async #publish(name: string, draft: readonly string[]): Promise<Record<string, unknown>> {
-    const [request, signature] = [`${name}.req`, `${name}.sig`]
-    await this.shell.run('ota-publish', ...draft, '-o', request)
-    await this.shell.withKey('sign', request, '-o', signature)
-    const commit = ['commit', request, signature, '--yes', ...this.#network]
-    return (await this.shell.run('ota-publish', ...commit)).at(-1)?.data ?? {}
-  }
 }
 
-async function readStatus(home: string): Promise<NodeStatus | null> {
+export async function readStatus(home: string): Promise<NodeStatus | null> {
   try {
     const socket = join(home, 'run', 'ctl.sock')
     return (await callDaemon(socket, { method: 'GET', path: '/status' })) as NodeStatus

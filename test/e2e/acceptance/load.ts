@@ -2,9 +2,6 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from './clients.ts'
 
-const writers = 2
-const pauseMs = 100
-
 /** Writes unique ids to one node until stopped, and records what was acknowledged. */
 export class Load {
   readonly acknowledged: string[] = []
@@ -18,10 +15,10 @@ export class Load {
   #sent = 0
   #stopped = false
 
-  constructor(client: Client, port: number) {
+  constructor(client: Client, port: number, { writers = 2, pauseMs = 100 } = {}) {
     this.#client = client
     this.#port = port
-    this.#writers = Array.from({ length: writers }, () => this.#write())
+    this.#writers = Array.from({ length: writers }, () => this.#write(pauseMs))
   }
 
   /** Reads back every write acknowledged so far. */
@@ -38,7 +35,7 @@ export class Load {
     await Promise.all(this.#writers)
   }
 
-  async #write(): Promise<void> {
+  async #write(pauseMs: number): Promise<void> {
     while (!this.#stopped) {
       const id = `${this.#port}-${this.#sent++}`
       try {

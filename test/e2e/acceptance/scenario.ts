@@ -98,7 +98,7 @@ export class Scenario {
     }
     await writeFile(join(this.#tree(version), 'ota.json'), JSON.stringify(manifest))
     await cluster.writePlan(isFaulty ? '2m' : '6s')
-    const release = await cluster.release(this.#tree(version), label, ...flags)
+    const release = await cluster.release(this.#tree(version), ...flags)
     log(`published ${label}`)
     return release
   }

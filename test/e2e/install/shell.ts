@@ -20,6 +20,15 @@ interface JsonLine {
   readonly data: Readonly<Record<string, unknown>>
 }
 
+export class CommandError extends Error {
+  readonly exitCode: number | null
+
+  constructor(command: string, { exitCode, signalCode }: ChildProcess, output: string) {
+    super(`${command} exited with ${exitCode ?? signalCode}\n${output}`)
+    this.exitCode = exitCode
+  }
+}
+
 /** Runs installed commands as one user, with a clean environment. */
 export class Shell {
   readonly folder: string
@@ -43,16 +52,14 @@ export class Shell {
     child.stdout?.on('data', (part) => (stdout += String(part)))
     child.stderr?.on('data', (part) => (stderr += String(part)))
     await once(child, 'close', { signal: this.signal })
-    if (child.exitCode !== 0) {
-      const end = child.exitCode ?? child.signalCode
-      throw new Error(`${command} ${args.join(' ')} exited with ${end}\n${stdout}${stderr}`)
-    }
+    if (child.exitCode !== 0)
+      throw new CommandError([command, ...args].join(' '), child, stdout + stderr)
     return (stdout.match(/.+/g) ?? []).map((line) => JSON.parse(line) as JsonLine)
   }
 
   /** Runs an `ota-publish` command that needs the signing key. */
-  async withKey(...args: readonly string[]): Promise<void> {
-    await this.run('ota-publish', ...args, '--yes', '--passphrase-fd', '3')
+  async withKey(...args: readonly string[]): Promise<readonly JsonLine[]> {
+    return await this.run('ota-publish', ...args, '--yes', '--passphrase-fd', '3')
   }
 
   /** Creates a network with one signer, and the file `fleet.invite`. */
@@ -62,11 +69,12 @@ export class Shell {
   }
 
   /** Starts a command that runs until `close`, with its output in `NAME.log`. */
-  async start(name: string, command: string, ...args: readonly string[]): Promise<void> {
+  async start(name: string, command: string, ...args: readonly string[]): Promise<ChildProcess> {
     const log = openSync(join(this.folder, `${name}.log`), 'a')
     const child = this.#spawn(command, args, ['ignore', log, log])
     closeSync(log)
     await once(child, 'spawn')
+    return child
   }
 
   async close(): Promise<void> {

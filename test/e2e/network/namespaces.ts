@@ -11,33 +11,41 @@ const probe = 'ip link add v0 type veth peer name v1 && nft add table ip nat'
 export const canBuildNetworks =
   spawnSync('unshare', ['-n', 'sh', '-c', probe], { env }).status === 0
 
-export class Host {
-  readonly #t: TestContext
-  readonly #pid: string
+type Scope = Pick<TestContext, 'teardown'>
 
-  private constructor(t: TestContext, pid: string) {
+export class Host {
+  readonly #t: Scope
+  /** The process that keeps the namespace alive. */
+  readonly pid: string
+
+  private constructor(t: Scope, pid: string) {
     this.#t = t
-    this.#pid = pid
+    this.pid = pid
   }
 
-  static async create(t: TestContext): Promise<Host> {
+  static async create(t: Scope): Promise<Host> {
     const holder = spawn('unshare', ['-n', 'sh', '-c', 'echo; exec cat'])
     t.teardown(() => void holder.kill())
     await once(holder.stdout, 'data')
-    const host = new Host(t, String(holder.pid))
+    return Host.of(t, Number(holder.pid))
+  }
+
+  /** Takes over the new namespace that a process runs in. */
+  static of(t: Scope, pid: number): Host {
+    const host = new Host(t, String(pid))
     host.run('ip link set lo up; echo 1 > /proc/sys/net/ipv4/ip_forward')
     return host
   }
 
   run(script: string): void {
-    execFileSync('nsenter', ['-t', this.#pid, '-n', 'sh', '-ec', script], { env })
+    execFileSync('nsenter', ['-t', this.pid, '-n', 'sh', '-ec', script], { env })
   }
 
   /** Adds a host at `PREFIX.2` whose gateway is this host, at `PREFIX.1`. */
   async attach(prefix: string): Promise<Host> {
     const host = await Host.create(this.#t)
-    const link = `to${host.#pid}`
-    this.run(`ip link add ${link} type veth peer name uplink netns ${host.#pid}
+    const link = `to${host.pid}`
+    this.run(`ip link add ${link} type veth peer name uplink netns ${host.pid}
       ip address add ${prefix}.1/24 dev ${link}; ip link set ${link} up`)
     host.run(`ip address add ${prefix}.2/24 dev uplink; ip link set uplink up
       ip route add default via ${prefix}.1`)
@@ -62,7 +70,7 @@ export class Host {
   /** Starts a gossip node. The result is updated as the node reports. */
   async startPeer(options: object): Promise<PeerReport> {
     const script = fileURLToPath(new URL('./peer-main.js', import.meta.url))
-    const args = ['-t', this.#pid, '-n', process.execPath, script, JSON.stringify(options)]
+    const args = ['-t', this.pid, '-n', process.execPath, script, JSON.stringify(options)]
     const child = spawn('nsenter', args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     this.#t.teardown(() => void child.kill())
     const report: PeerReport = { key: '', relay: null, peers: [], trustVersion: 0 }
