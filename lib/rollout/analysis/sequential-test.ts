@@ -1,8 +1,9 @@
 /**
  * An e-process for the hypothesis "in every window, at most `limit` of the observations are bad".
  * While that holds, the evidence reaches 1/α with probability at most α, however often it is read
- * (Ville's inequality). Only this node uses the value, so floating point is sufficient.
+ * (Ville's inequality).
  */
+import { exp, ln } from './portable-math.ts'
 
 export interface Observation {
   readonly bad: number
@@ -33,8 +34,8 @@ export function updateEvidence(
   if (total === 0) return evidence
   const onset =
     ((1 - initialEvidence) * onsetWindows) / ((onsetWindows + index) * (onsetWindows + index + 1))
-  const logRatio = bad * Math.log(odds) - total * Math.log1p(limit * (odds - 1))
-  return Math.min(evidenceMax, (evidence + onset) * Math.exp(Math.min(logRatioMax, logRatio)))
+  const logRatio = bad * ln(odds) - total * ln(1 + limit * (odds - 1))
+  return Math.min(evidenceMax, (evidence + onset) * exp(Math.min(logRatioMax, logRatio)))
 }
 
 /** The one-sided 99 % quantile of the normal distribution. */
@@ -42,6 +43,6 @@ export const z99 = 2.326
 
 /** The Wilson upper confidence bound of a share observed in `total` trials. */
 export function upperBound(share: number, total: number): number {
-  const k = z99 ** 2 / total
-  return Math.min(1, (share + k / 2 + Math.sqrt(k * share * (1 - share) + k ** 2 / 4)) / (1 + k))
+  const k = (z99 * z99) / total
+  return Math.min(1, (share + k / 2 + Math.sqrt(k * share * (1 - share) + (k * k) / 4)) / (1 + k))
 }
