@@ -11,7 +11,8 @@ test('a lagging node does not alternate between fetching two releases', longTime
   const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
   fleet.installed(fleet.release(1, fiveMinutePlan(nodes)))
   fleet.run(MINUTE)
-  const second = fleet.release(2, fiveMinutePlan(nodes))
+  // The default hold-back of 3 % is empty in one of six fleets of this size.
+  const second = fleet.release(2, fiveMinutePlan(nodes, { holdBack: 10 }))
   const isCompleted = () =>
     fleet.nodes.every(({ memory }) => memory.runs[toHex(second)]?.phase === 'completed')
   fleet.run(6 * HOUR, isCompleted)

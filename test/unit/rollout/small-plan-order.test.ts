@@ -53,7 +53,8 @@ test('S112 nodes whose last census showed no release keep their place in the ord
     if (node === undefined) return false
     node.mute = false
     fleet.release(2, quickPlan(5))
-    for (let i = 0; i < 14; i += 1) {
+    // After five settle periods, the others would count as retired.
+    for (let i = 0; i < 10; i += 1) {
       fleet.wake()
       fleet.run(SECOND / 2)
     }

@@ -118,17 +118,31 @@ test('S112 a second failure also halts a stalled rollout', (t) => {
   t.is(fleet.running(first), 2)
 })
 
-test('S112 a halt beyond 10 % exposure does not roll back', (t) => {
+/** Halts a rollout to 20 nodes after eight have succeeded. */
+function haltLate(overrides: object) {
   let starts = 0
   const { fleet } = createFleet({ nodes: 20, behaves: () => (++starts > 8 ? 'crash' : 'good') })
-  const release = fleet.release(2, quickPlan(20))
+  const release = fleet.release(2, quickPlan(20, overrides))
   fleet.run(3 * MINUTE)
+  return { fleet, release }
+}
+
+test('S112 a halt rolls back the canaries even beyond 10 % exposure', (t) => {
+  const { fleet, release } = haltLate({})
   t.alike(fleet.nodes[0]?.decision?.halted, [release])
-  const upgraded = fleet.running(release)
-  t.ok(upgraded >= 5, `${upgraded} nodes keep it until a quorum aborts`)
-  fleet.control(release, { action: 'abort' })
-  fleet.run(10 * SECOND)
-  t.is(fleet.running(release), 0, 'an abort rolls back all nodes')
+  t.ok(fleet.nodes.filter(({ attempts }) => attempts.length > 0).length > 8)
+  t.is(fleet.running(release), 0)
+})
+
+test('S112 a plan can keep the canaries after a halt', (t) => {
+  for (const overrides of [{ onHalt: 'stop' }, { undoUpTo: 5 }]) {
+    const { fleet, release } = haltLate(overrides)
+    t.alike(fleet.nodes[0]?.decision?.halted, [release])
+    t.is(fleet.running(release), 8, 'they keep it until a quorum aborts')
+    fleet.control(release, { action: 'abort' })
+    fleet.run(10 * SECOND)
+    t.is(fleet.running(release), 0, 'an abort rolls back all nodes')
+  }
 })
 
 test('S112 the first silent node is skipped, the second holds', (t) => {

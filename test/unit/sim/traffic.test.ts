@@ -9,8 +9,12 @@ const planWith = (analysis: object) => readPolicyFile({ analysis }, base).policy
 
 test('errors and latency halt at the first node or stage', longTimeout, (t) => {
   for (const effect of [errors, { tag: 'latency', percent: 200 } as const]) {
-    const { ending, exposed, upgraded } = createSimulation({ ...base, effect }).run()
-    t.alike([ending, exposed, upgraded], ['halted', 1, 0])
+    const runs = Array.from({ length: 10 }, (_, i) =>
+      createSimulation({ ...base, seed: 1 + i, effect }).run()
+    )
+    t.ok(runs.every(({ ending, upgraded }) => ending === 'halted' && upgraded === 0))
+    // On about 2 % of nodes, errors are so rare that five times as many are near the margin.
+    t.ok(runs.filter(({ exposed }) => exposed === 1).length >= 9, 'the first node stops it')
   }
   const { ending, stage, upgraded } = createSimulation({
     ...base,
