@@ -29,6 +29,8 @@ const QUARANTINE_KINDS = {
   disk: 'host',
   denied: 'host',
   port: 'host',
+  runtime: 'host',
+  mount: 'host',
   memory: 'host',
   neighbour: 'host',
   unavailable: 'host',
@@ -99,6 +101,12 @@ export function reasonCode(reason: Reason): Code {
 /** Whether `text`, read from a journal, is a reason this version knows. */
 export function isReason(text: string | null): text is Reason {
   return text !== null && Object.hasOwn(QUARANTINE_KINDS, text)
+}
+
+/** Whether a defect was found on the host, so that the release may run once it is repaired. */
+export function isRepairable(reason: Reason | null): boolean {
+  const reasons: readonly (Reason | null)[] = ['disk', 'denied', 'port', 'runtime', 'mount']
+  return reasons.includes(reason)
 }
 
 /** Whether the release cannot stay running, which permits a rollback even below a floor (S102). */

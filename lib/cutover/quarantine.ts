@@ -11,9 +11,6 @@ const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
 /** Attempts allowed for a release that fails by its own fault: the first and one retry. */
 const ownTriesMax = 2
 
-/** Host faults whose repair the node can detect. */
-export const repairableFaults: readonly Reason[] = ['disk', 'denied', 'port']
-
 export function isQuarantined(state: CutoverState, release: ReleaseName): boolean {
   return state.quarantine.some((entry) => entry.active && entry.release === release)
 }
@@ -110,7 +107,7 @@ export function liftedByRepair(
 ): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
   const lifted = { tag: 'unquarantine', release, why: 'host', by: 'retry' } as const
-  return entry?.active === true && repairableFaults.includes(entry.code) ? [lifted] : []
+  return entry?.active === true ? [lifted] : []
 }
 
 /** Applies a journal line to the quarantine list. */

@@ -6,6 +6,7 @@ import type { Pool } from '../evidence/pool.ts'
 import type { Reason } from '../cutover/failure-reasons.ts'
 import type { ReleaseStore } from '../feed/release-store.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import type { StatusTable } from '../gossip/status/status-table.ts'
 import type { Deployer } from '../deploy/deployer.ts'
 import type { SourceBuilder } from '../builder/source-builder.ts'
 import type { Window } from '../records/authority/policy.ts'
@@ -78,7 +79,7 @@ export interface NodeDeps {
     | 'coverage'
     | 'clockSkewMs'
     | 'search'
-  >
+  > & { readonly status?: { readonly table: Pick<StatusTable, 'nameOf'> } }
 }
 
 /** The node's identity and configuration. */

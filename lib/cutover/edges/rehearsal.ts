@@ -2,7 +2,7 @@
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
-import type { Reason } from '../failure-reasons.ts'
+import { isRepairable, type Reason } from '../failure-reasons.ts'
 import type { Op, OpState, Verdicts } from '../state.ts'
 import { bothUseControlStream, beginHandover } from './handover.ts'
 import { isControlRestart } from './operation.ts'
@@ -135,8 +135,9 @@ export function onShadowed(
 export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolean {
   const inShadow = op.state === 'migrated' || op.state === 'shadow'
   const phoned = reason === 'phone-home'
+  const failed = isRepairable(reason) ? 'unavailable' : 'fail'
   const verdicts = inShadow
-    ? ({ shadow: phoned ? 'pass' : 'fail', phoneHome: phoned ? 'fail' : 'unavailable' } as const)
+    ? ({ shadow: phoned ? 'pass' : failed, phoneHome: phoned ? 'fail' : 'unavailable' } as const)
     : null
   step.set({ op: { ...op, verdicts } })
   step.drop(28, reason)

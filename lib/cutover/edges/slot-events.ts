@@ -1,11 +1,12 @@
 import { unreachable } from '../../base/assert.ts'
 import type { SlotEvent } from '../events.ts'
+import { isRepairable } from '../failure-reasons.ts'
 import { backoffMs, recordExit } from '../restart-backoff.ts'
 import type { Slot, SlotName } from '../state.ts'
 import { onRollbackSlotEvent, finishRollback } from './rollback.ts'
 import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from './handover.ts'
 import { onParamsRollbackEvent } from './params-update.ts'
-import { onNewSlotInTrial, onOldSlotInTrial } from './trial.ts'
+import { onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
 import type { StepBuilder } from '../step-builder.ts'
 import { onPreviousVersionEvent, trackLateFailure } from './late-failure.ts'
 
@@ -33,6 +34,7 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
   } else if (op?.state === 'stuck' && isServing(event)) {
     step.route(name)
     if (before.release === op.from?.release) finishRollback(step, name)
+    else if (isRepairable(op.reason)) resumeAfterRepair(step, op)
   } else superviseLiveSlot(step, name, event)
   return true
 }

@@ -84,6 +84,16 @@ export function endWarmPeriod(step: StepBuilder): void {
   step.end(otherSlot(newSlot(step, op)), true)
 }
 
+/** A release that a host fault left stuck is serving again: repeats its trial, if it was in one. */
+export function resumeAfterRepair(step: StepBuilder, op: Op): void {
+  const { pointer, live } = step.state
+  if (pointer?.release !== op.release) return
+  if (pointer.phase === 'committed') return commit(step, 35)
+  const deadline = step.nowMs + op.warmMs + op.observeMs
+  step.edge(15, { ...op, state: 'trial', warm: false, boots: 1, reason: null, deadline })
+  step.command({ tag: 'keep', slot: live, restart: false })
+}
+
 /** Edge 17, or 35 by an operator's `keep`. */
 export function commit(step: StepBuilder, edge: 17 | 35): void {
   const { op, pointer } = step.state

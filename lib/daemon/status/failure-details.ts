@@ -12,10 +12,12 @@ export function printable(line: string): string {
   return plain.replaceAll(/[\p{Cc}\p{Cf}]/gu, escapeText)
 }
 
-/** A probe's answer and the last lines of output. */
-export function detailLines({ probe, output }: Pick<Failure, 'probe' | 'output'>): string[] {
+/** A host fault with its remedy, a probe's answer and the last lines of output. */
+export function detailLines(failure: Pick<Failure, 'fault' | 'probe' | 'output'>): string[] {
+  const { fault, probe, output } = failure
   const lines = output.split('\n').filter((line) => line.trim() !== '')
   return [
+    ...(fault ? [`host fault: ${fault.text}`, `remedy: ${fault.remedy}`].map(printable) : []),
     ...(probe === null ? [] : [`probe: ${printable(probe)}`]),
     ...lines.slice(-outputLinesMax).map((line) => `| ${printable(line)}`)
   ]

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { toText } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
-import { inBackground } from '../../base/resource.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { SlotName } from '../../cutover/state.ts'
 import { LauncherRefusal, type LauncherClient } from '../app/launcher-client.ts'
@@ -62,10 +61,10 @@ export class AppFailures {
 
   /** `slot` is null after an exit: the event has all that the launcher knows. */
   #record(slot: SlotName | null, failure: Omit<FailureInput, 'source'>): void {
-    const record = (output: string): void =>
-      this.#deps.failures?.record({ ...failure, source: 'app', output })
-    if (failure.output === undefined) this.#lastOutput(slot).then(record).catch(inBackground)
-    else record(failure.output)
+    const { failures } = this.#deps
+    const withOutput = (output: string): FailureInput => ({ ...failure, source: 'app', output })
+    if (failure.output === undefined) failures?.recordLater(this.#lastOutput(slot).then(withOutput))
+    else failures?.record(withOutput(failure.output))
   }
 
   async #lastOutput(slot: SlotName | null): Promise<string> {

@@ -4,6 +4,7 @@ import { fromText, toText } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { inBackground } from '../../base/resource.ts'
 import type { Clock, Disk } from '../../base/ports.ts'
+import { hostFaultSchema } from '../host-faults/requirement.ts'
 
 const failuresMax = 32
 const outputMax = 4_096
@@ -19,7 +20,9 @@ const failureSchema = v.object({
   /** The answer to the last health probe, if that probe failed. */
   probe: v.nullish(v.string(), null),
   /** The end of stdout and stderr. */
-  output: v.optional(v.string(), '')
+  output: v.optional(v.string(), ''),
+  /** The fault of this host that explains the failure. */
+  fault: v.optional(hostFaultSchema)
 })
 const fileSchema = v.pipe(
   v.string(),
@@ -29,7 +32,7 @@ const fileSchema = v.pipe(
 
 export type Failure = v.InferOutput<typeof failureSchema>
 export type FailureInput = Omit<v.InferInput<typeof failureSchema>, 'atMs'>
-export type FailureRecorder = Pick<FailureStore, 'record' | 'clear'>
+export type FailureRecorder = Pick<FailureStore, 'record' | 'recordLater' | 'clear'>
 
 /**
  * The last failure per release and source, in `daemon/failures.json`. App output may contain
@@ -41,6 +44,7 @@ export class FailureStore {
   readonly #path: string
   #failures: readonly Failure[] = []
   #saving: Promise<void> = Promise.resolve()
+  #recording: Promise<void> = Promise.resolve()
 
   constructor(clock: Clock, disk: Disk, home: string) {
     this.#clock = clock
@@ -67,6 +71,17 @@ export class FailureStore {
       ({ release, source }) => release !== failure.release || source !== failure.source
     )
     this.#save([...others, failure].slice(-failuresMax))
+  }
+
+  /** Records a failure whose details are still being collected. */
+  recordLater(input: Promise<FailureInput>): void {
+    const record = async (): Promise<void> => this.record(await input)
+    this.#recording = this.#recording.then(record).catch(inBackground)
+  }
+
+  /** Waits until the failures passed to `recordLater` are recorded. */
+  async settled(): Promise<void> {
+    await this.#recording
   }
 
   clear(release: string): void {

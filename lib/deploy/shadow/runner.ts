@@ -8,6 +8,7 @@ import { readOtaJson, readRunSpec } from '../app/runspec.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { chownForJail } from '../../host/sandbox/jail/spawn.ts'
 import { createDecoyState } from './decoy-state.ts'
+import { findHiddenDependency } from './hidden-dependency.ts'
 import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
 import { readShadowReport } from './report.ts'
 import { runShadow, skippedShadow, type JailRunResult } from './jail-run.ts'
@@ -61,13 +62,15 @@ export class ShadowRunner {
         end = await this.#run(spec, copy, 'candidate')
       }
     }
+    const app = { spec, paths: home.places(release, from?.gen ?? ''), home: home.path }
     const rules = {
       shadow,
       phoneHome,
       expect: spec.expect,
       struck: network.expect.filter((destination) => !spec.expect.includes(destination)),
       before: before?.seen?.destinations ?? [],
-      readOnly: prepared?.state.tag === 'live'
+      readOnly: prepared?.state.tag === 'live',
+      hidden: await findHiddenDependency(app, end)
     }
     const verdict = evaluateShadow(end, rules)
     if (verdict.reason === null || from === null) return { end, verdict, prepared }

@@ -28,6 +28,8 @@ export interface ShadowRules {
   readonly struck?: readonly string[]
   /** The release had no writable state. */
   readonly readOnly?: boolean
+  /** A file or program of the host that the app missed, because the jail hides it. */
+  readonly hidden?: string | null
   /** The running version in the same jail, if it was tried. */
   readonly baseline?: JailRunResult
 }
@@ -61,7 +63,8 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
 }
 
 /** Why the jail, not the release, may have caused a failure; null if the release is to blame. */
-function whyInconclusive(end: JailRunResult, { baseline, readOnly }: ShadowRules): string | null {
+function whyInconclusive(end: JailRunResult, rules: ShadowRules): string | null {
+  const { baseline, readOnly, hidden = null } = rules
   if (end.written.length > 0) {
     const isUsual = baseline !== undefined && baseline.written.length > 0
     return isUsual ? 'the running version writes to the live state path too' : null
@@ -73,6 +76,7 @@ function whyInconclusive(end: JailRunResult, { baseline, readOnly }: ShadowRules
     return `the running version could not be tried for comparison: ${baseline.why}`
   }
   if (end.reason === 'over-limit') return null
+  if (hidden !== null) return `the app needs ${hidden}, which the jail does not provide`
   if (triedToConnect(end)) return 'the app tried to reach a service outside the jail'
   return readOnly === true ? 'the state was read-only and could not be copied' : null
 }

@@ -1,0 +1,98 @@
+/** Checks whether an app can listen on an address. Without `/proc`, no port fault is found. */
+import * as fs from 'node:fs/promises'
+import { isIPv4 } from 'node:net'
+import { endianness, networkInterfaces } from 'node:os'
+import { join } from 'node:path'
+import { livingPid } from '../../host/launcher/pid-files.ts'
+import { errnoOf } from '../../host/system/system-errors.ts'
+import type { HostFault, RequirementOf } from './requirement.ts'
+
+const listenState = '0A'
+
+/**
+ * A port that the launcher or another version of the app holds is no fault of the host: the release
+ * ignores the port it was given, or cannot overlap. `run` is the home's `run` folder.
+ */
+export async function checkPort(
+  requirement: RequirementOf<'port'>,
+  run: string
+): Promise<HostFault | null> {
+  const sockets = await listenersOn(requirement)
+  const own = sockets.length === 0 ? null : await ownDescriptors(run)
+  if (own === null || sockets.every((socket) => own.has(socket))) return null
+  return {
+    reason: 'port',
+    text: `port ${requirement.port} is in use by another program`,
+    remedy: `stop that program; to find it, run: ss -ltnp sport = :${requirement.port}`,
+    requirement
+  }
+}
+
+export async function checkLowPort(
+  requirement: RequirementOf<'low-port'>,
+  uid: number
+): Promise<HostFault | null> {
+  const { port } = requirement
+  const first = Number(await readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start'))
+  if (uid === 0 || port === 0 || port >= first) return null
+  return {
+    reason: 'denied',
+    text: `only root may listen on port ${port}`,
+    remedy: `use another port, or run: sysctl net.ipv4.ip_unprivileged_port_start=${port}`,
+    requirement
+  }
+}
+
+export function checkAddress(requirement: RequirementOf<'address'>): HostFault | null {
+  const { host } = requirement
+  if (!isIPv4(host) || host === '0.0.0.0' || host.startsWith('127.')) return null
+  const assigned = Object.values(networkInterfaces()).flat()
+  if (assigned.some((entry) => entry?.address === host)) return null
+  const text = `this machine does not have the address ${host}`
+  return { reason: 'port', text, remedy: 'assign it, or listen on another one', requirement }
+}
+
+/** The conflicting sockets, named as in `/proc/PID/fd`. */
+async function listenersOn({ host, port }: RequirementOf<'port'>): Promise<readonly string[]> {
+  const tables = await Promise.all(['tcp', 'tcp6'].map((name) => readOrEmpty(`/proc/net/${name}`)))
+  const wanted = isIPv4(host) && host !== '0.0.0.0' ? kernelAddress(host) : ''
+  return tables
+    .flatMap((table) => table.split('\n'))
+    .flatMap((line) => {
+      const fields = line.trim().split(/\s+/)
+      const [address = '', hexPort = ''] = fields[1]?.split(':') ?? []
+      const overlaps = address.endsWith(wanted) || /^0+$/.test(address)
+      const isMatch = fields[3] === listenState && Number.parseInt(hexPort, 16) === port
+      return isMatch && overlaps ? [`socket:[${fields[9]}]`] : []
+    })
+}
+
+function kernelAddress(host: string): string {
+  const bytes = Buffer.from(host.split('.').map(Number))
+  return (endianness() === 'LE' ? bytes.swap32() : bytes).toString('hex').toUpperCase()
+}
+
+/** The open files of the launcher, its proxy and the app; null if they cannot be listed. */
+async function ownDescriptors(run: string): Promise<ReadonlySet<string> | null> {
+  const launcher = livingPid(run, 'launcher.pid')
+  const groups = ['a', 'b', 'p'].map((name) => livingPid(join(run, 'pids'), name))
+  const targets = new Set<string>()
+  for (const pid of (await fs.readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
+    const stat = await readOrEmpty(`/proc/${pid}/stat`)
+    const group = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[2])
+    if (![launcher, ...groups].includes(Number(pid)) && !groups.includes(group)) continue
+    const folder = `/proc/${pid}/fd`
+    const names = await fs.readdir(folder).catch((error: unknown) => errnoOf(error))
+    if (names === 'EACCES') return null
+    for (const name of Array.isArray(names) ? names : []) {
+      const target = await fs.readlink(join(folder, name)).catch(errnoOf)
+      if (target === 'EACCES') return null
+      targets.add(target ?? '')
+    }
+  }
+  return targets
+}
+
+async function readOrEmpty(path: string): Promise<string> {
+  return await fs.readFile(path, 'latin1').catch(() => '')
+}
