@@ -34,7 +34,12 @@ export async function installFolder(
   const existing = await disk.stat(path)
   const isEmpty = existing !== null && (await disk.list(path)).length === 0
   if (isEmpty && !(await canRename(path))) {
-    await build(path)
+    try {
+      await build(path)
+    } catch (error) {
+      for (const name of await disk.list(path)) await disk.remove(join(path, name))
+      throw error
+    }
     return await applyModes(disk, path, existing.mode)
   }
   await disk.makeFolder(staging, 0o777)

@@ -17,6 +17,8 @@ export interface TreeRequest extends Omit<FetchTreeOptions, 'into'> {
   readonly folder: string
   /** Replaces the folder whatever it contains. */
   readonly overwrite?: boolean
+  /** Checks the verified tree before it replaces the folder. If it throws, the tree is discarded. */
+  readonly validate?: (tree: string) => Promise<void>
 }
 
 /** Downloads releases into the app's folders. */
@@ -56,12 +58,14 @@ export class TreeFetcher {
     }
     const present = await this.#replaceableTree(components, request, path)
     if (present !== null && equal(present.treeDigest, artifact.treeDigest)) {
+      await request.validate?.(path)
       return await storeParams(path)
     }
     const bases = [...(request.bases ?? [])]
     if (present !== null) bases.push({ folder: path, treeDigest: present.treeDigest })
     await installFolder(disk, { path, staging }, async (into) => {
       await store.fetchTree(artifact, { ...request, into, bases })
+      await request.validate?.(into)
       await storeParams(into)
       // The app may have written to the destination during the download.
       if (into !== path) await this.#replaceableTree(components, request, path)

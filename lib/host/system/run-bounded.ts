@@ -1,5 +1,7 @@
-import { spawn } from 'node:child_process'
+import { execFile, spawn, type ChildProcess } from 'node:child_process'
+import { join } from 'node:path'
 import { signalGroup } from './signal-group.ts'
+import { windowsPrograms } from './user-folders.ts'
 
 const OUTPUT_BYTES = 1_048_576
 const TAIL_CHARS = 2_048
@@ -14,6 +16,8 @@ export interface RunBounds {
   /** Defaults to the current user. */
   readonly uid?: number
   readonly gid?: number
+  /** Kills the program. */
+  readonly signal?: AbortSignal
 }
 
 /** How a child process ended. */
@@ -40,20 +44,22 @@ export interface CommandResult {
  */
 export async function runBounded(
   [program = '', ...args]: readonly string[],
-  { timeMs, env, ...options }: RunBounds
+  { timeMs, env, signal: abort, ...options }: RunBounds
 ): Promise<CommandResult> {
   return await new Promise((resolve) => {
     const stdio = ['ignore', 'pipe', 'pipe'] as const
     const child = spawn(program, args, {
       ...options,
       env: { ...env },
-      detached: true,
+      // On Windows, this would open a console.
+      detached: process.platform !== 'win32',
+      windowsHide: true,
       stdio: [...stdio]
     })
     let [printed, output, timedOut, overflowed] = [0, '', false, false]
-    const kill = (): void => {
-      if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
-    }
+    const kill = (): void => killGroup(child)
+    abort?.addEventListener('abort', kill)
+    if (abort?.aborted === true) kill()
     const timer = setTimeout(() => {
       timedOut = true
       kill()
@@ -69,6 +75,7 @@ export async function runBounded(
     }
     const settle = (exit: number | null, signal: string | null): void => {
       clearTimeout(timer)
+      abort?.removeEventListener('abort', kill)
       resolve({ end: { exit, signal, timedOut, overflowed, hasResult: null }, said: output })
     }
     child.once('error', (error) => {
@@ -82,4 +89,14 @@ export async function runBounded(
       setTimeout(() => settle(exit, signal), flushMs).unref()
     })
   })
+}
+
+/** Windows has no process groups, and finds the descendants only of a running process. */
+function killGroup(child: ChildProcess): void {
+  if (child.pid === undefined) return
+  if (process.platform !== 'win32') signalGroup(child.pid, 'SIGKILL')
+  else if (child.exitCode === null && child.signalCode === null) {
+    const args = ['/pid', `${child.pid}`, '/t', '/f']
+    execFile(join(windowsPrograms(), 'taskkill'), args, { windowsHide: true }, () => child.kill())
+  }
 }
