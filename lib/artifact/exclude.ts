@@ -1,4 +1,4 @@
-import ignore from 'ignore'
+import ignore, { type Ignore } from 'ignore'
 import { alloc } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
@@ -6,24 +6,26 @@ import { lookAlikeHint, formatParseError, decodeUserText } from '../base/user-te
 import { MIB } from '../base/units.ts'
 
 const ignoreFile = '.otaignore'
+const execFile = '.otaexec'
 
 export interface Exclusions {
-  /** A disk whose folder listings omit the excluded paths. */
+  /** A disk whose folder listings omit the excluded paths, and whose `stat` follows `.otaexec`. */
   readonly disk: Disk
   /** Relative to the folder. The content of an excluded folder is not listed. */
   readonly excluded: readonly string[]
 }
 
-/** Applies the folder's `.otaignore` and then `patterns`, both in gitignore syntax. */
+/** Applies the folder's `.otaexec`, its `.otaignore` and then `patterns`, all in gitignore syntax. */
 export async function applyExclusions(
-  disk: Disk,
+  source: Disk,
   folder: string,
   patterns: readonly string[] = []
 ): Promise<Exclusions> {
-  if ((await disk.stat(folder))?.type !== 'folder') return { disk, excluded: [] }
-  const lines = [...(await readIgnoreFile(disk, `${folder}/${ignoreFile}`)), ...patterns]
+  if ((await source.stat(folder))?.type !== 'folder') return { disk: source, excluded: [] }
+  const disk = await applyExecFile(source, folder)
+  const lines = [...((await readPatterns(disk, folder, ignoreFile)) ?? []), ...patterns]
   if (lines.length === 0) return { disk, excluded: [] }
-  const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(lines.map(normalize))
+  const rules = compile(lines)
   const excluded: string[] = []
   const visit = async (prefix: string): Promise<void> => {
     for (const name of await disk.list(`${folder}/${prefix}`)) {
@@ -42,6 +44,23 @@ export async function applyExclusions(
   return { disk: { ...disk, list }, excluded }
 }
 
+/** With `.otaexec`, exactly the files it matches are executable, on every platform. */
+async function applyExecFile(disk: Disk, folder: string): Promise<Disk> {
+  const lines = await readPatterns(disk, folder, execFile)
+  if (lines === null) return disk
+  const rules = compile(lines)
+  const stat: Disk['stat'] = async (path) => {
+    const found = await disk.stat(path)
+    if (found?.type !== 'file' || !path.startsWith(`${folder}/`)) return found
+    return { ...found, exec: rules.ignores(path.slice(folder.length + 1)) }
+  }
+  return { ...disk, stat }
+}
+
+function compile(lines: readonly string[]): Ignore {
+  return ignore({ ignorecase: false, allowRelativePaths: true }).add(lines.map(normalize))
+}
+
 /** In git, stray white space or a leading `./` stops a match. Here that would publish the file. */
 function normalize(pattern: string): string {
   return pattern
@@ -50,21 +69,27 @@ function normalize(pattern: string): string {
     .replace(/^(!?)\.\//, '$1/')
 }
 
-async function readIgnoreFile(disk: Disk, path: string): Promise<readonly string[]> {
+/** Null if there is no such file. */
+async function readPatterns(
+  disk: Disk,
+  folder: string,
+  name: string
+): Promise<readonly string[] | null> {
+  const path = `${folder}/${name}`
   const stat = await disk.stat(path)
-  if (stat === null) return []
+  if (stat === null) return null
   if (stat.type !== 'file' || stat.size > MIB) {
-    throw new OtaError('BAD_TREE', `${ignoreFile} must be a regular file of at most 1 MiB`)
+    throw new OtaError('BAD_TREE', `${name} must be a regular file of at most 1 MiB`)
   }
   const text = decodeUserText((await disk.read(path)) ?? alloc(0))
   if (typeof text !== 'string') {
-    throw new OtaError('BAD_TREE', `${ignoreFile}, ${formatParseError(text)}`, { hint: text.hint })
+    throw new OtaError('BAD_TREE', `${name}, ${formatParseError(text)}`, { hint: text.hint })
   }
   const lines = text.split('\n')
   for (const [index, line] of lines.entries()) {
     const invisible = /^[^#]*?(\p{Cf})/u.exec(line.trim())?.[1]
     if (invisible === undefined) continue
-    throw new OtaError('BAD_TREE', `${ignoreFile}, line ${index + 1}: ${lookAlikeHint(invisible)}`)
+    throw new OtaError('BAD_TREE', `${name}, line ${index + 1}: ${lookAlikeHint(invisible)}`)
   }
   return lines
 }

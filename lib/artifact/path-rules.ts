@@ -10,7 +10,7 @@ for (let n = 0; n <= 9; n += 1) windowsDeviceNames.add(`com${n}`).add(`lpt${n}`)
 // oxlint-disable-next-line no-control-regex -- the controls are what is looked for
 const forbiddenChars = /[\u0000-\u001f\u007f-\u009f\\:]/u
 const nfcHint = 'macOS creates such names: rename it, or run "convmv -f utf8 -t utf8 --nfc"'
-const forbiddenOnWindows = /[<>"|?*]/u
+export const forbiddenOnWindows = /[<>"|?*]/u
 /** Fast path: printable ASCII has one byte per character and needs no normalisation. */
 const printableAscii = /^[\u0020-\u007e]*$/u
 

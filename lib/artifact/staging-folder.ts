@@ -9,6 +9,7 @@ import { forEachConcurrent } from './task-pool.ts'
 import type { TreeEntry } from './manifest.ts'
 import { ancestorFolders } from './path-rules.ts'
 import { readExactly } from './content-sequence.ts'
+import { checkWindowsNames, finishWindowsTree } from './windows-tree.ts'
 
 /** Maximum bytes that each task buffers before writing. */
 export const writeBufferBytes = 4 * MIB
@@ -33,8 +34,7 @@ export async function prepareStagingFolder(
       hint: 'name a folder that does not exist yet'
     })
   }
-  const slash = into.lastIndexOf('/')
-  const parent = slash === -1 ? '.' : into.slice(0, Math.max(1, slash))
+  const parent = parentFolder(disk, into)
   await disk.makeFolder(parent)
   const free = await disk.freeBytes(parent)
   if (artifact.bytes * 2 > free) {
@@ -47,11 +47,20 @@ export async function prepareStagingFolder(
   }
 }
 
+/** Keeps the separator of a root, such as `/` or `C:\`. */
+function parentFolder({ isWindows = false }: Disk, path: string): string {
+  const slash = Math.max(path.lastIndexOf('/'), isWindows ? path.lastIndexOf('\\') : -1)
+  if (slash === -1) return '.'
+  const isRoot = slash === 0 || (isWindows && path[slash - 1] === ':')
+  return path.slice(0, isRoot ? slash + 1 : slash)
+}
+
 export async function makeFolders(
   disk: Disk,
   into: string,
   entries: readonly TreeEntry[]
 ): Promise<void> {
+  if (disk.isWindows === true) checkWindowsNames(entries)
   await disk.makeFolder(into, 0o700)
   for (const folder of allFolders(entries)) await disk.makeFolder(`${into}/${folder}`, 0o700)
 }
@@ -62,6 +71,7 @@ export async function makeLinks(
   into: string,
   entries: readonly TreeEntry[]
 ): Promise<void> {
+  if (disk.isWindows === true) return await finishWindowsTree(disk, into, entries)
   for (const entry of entries) {
     if (entry.tag === 'link') await disk.makeLink(`${into}/${entry.path}`, entry.target)
   }

@@ -18,7 +18,8 @@ function resolveLink(path: string, target: string, pathTypes: PathTypes): string
   if (target === '' || fromText(target).byteLength > pathBytesMax) {
     throw badPath(path, `is a link whose target is empty or longer than ${pathBytesMax} bytes`)
   }
-  if (target.startsWith('/')) throw badPath(path, `${linkTo(target)}, out of the tree`, escapeHint)
+  if (/^(?:[a-z]:)?\//i.test(target))
+    throw badPath(path, `${linkTo(target)}, out of the tree`, escapeHint)
   const folder = path.split('/').slice(0, -1)
   const parts = target.split('/')
   while (parts[0] === '..') {

@@ -24,6 +24,8 @@ export interface Random {
  * or `INTERNAL` with the cause. A missing file is a value, not an error.
  */
 export interface Disk {
+  /** There are no executable bits, links may be refused, and fewer names are allowed. */
+  readonly isWindows?: boolean
   /**
    * The whole file, or null if there is none. Pass `bytesMax` for a path that a user chose: more
    * data throws `OVER_LIMIT`, and an unused pipe does not block forever.
@@ -66,6 +68,8 @@ export interface Stat {
   readonly size: number
   /** Permission bits, set-id bits included. */
   readonly mode: number
+  /** Whether the file is packed as executable, if something other than its mode decides that. */
+  readonly exec?: boolean
 }
 
 /** A structured logger. Events are turned into text only for display. */

@@ -5,6 +5,7 @@ import { toHex } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { errnoOf } from '../host/system/system-errors.ts'
+import { windowsPrograms } from '../host/system/user-folders.ts'
 import { systemPath } from '../host/sandbox/jail/system-mounts.ts'
 
 /** Archive types that `tar` detects by itself. */
@@ -71,7 +72,8 @@ async function treeRoot(disk: Disk, folder: string): Promise<string> {
 /** `tar` refuses entries outside the folder; escaping symlinks are refused at packing. */
 async function unpack(file: string, into: string): Promise<void> {
   const args = ['-x', '-f', file, '-C', into, '--no-same-owner']
-  const env = { PATH: systemPath, LC_ALL: 'C' }
+  // The tar of Git for Windows, which may come first in PATH, reads `C:` as a host name.
+  const env = { PATH: process.platform === 'win32' ? windowsPrograms() : systemPath, LC_ALL: 'C' }
   await new Promise<void>((resolve, reject) => {
     execFile('tar', args, { env }, (cause, _, stderr) => {
       if (cause === null) resolve()

@@ -1,17 +1,15 @@
-import { homedir } from 'node:os'
 import { dirname, resolve } from 'node:path'
 import { alloc, toHex, type Bytes } from '../base/bytes.ts'
 import { blockingDisk } from '../host/system/blocking-disk.ts'
 import { realClock } from '../host/system/clock.ts'
 import { realRandom } from '../host/system/random.ts'
+import { userFolders, type Environment } from '../host/system/user-folders.ts'
 import {
   pathsInHome,
   publisherPaths,
   type PublisherContext,
   type PublisherPaths
 } from './context.ts'
-
-type Environment = Readonly<Record<string, string | undefined>>
 
 /** Uses the real disk and clock. A null `home` selects the user's default folders. */
 export function openContext(home: string | null, env: Environment): PublisherContext {
@@ -34,10 +32,8 @@ export function openContext(home: string | null, env: Environment): PublisherCon
   return { disk: { ...disk, writeDurable }, random, clock: realClock(), paths }
 }
 
-/** The XDG config folder for keys and state folder for the rest. Empty variables count as unset. */
+/** The config folder for keys and the state folder for the rest. */
 function defaultPaths(env: Environment): PublisherPaths {
-  const user = env['HOME'] || homedir()
-  const config = env['XDG_CONFIG_HOME'] || `${user}/.config`
-  const state = env['XDG_STATE_HOME'] || `${user}/.local/state`
+  const { config, state } = userFolders(env)
   return publisherPaths(resolve(config, 'upswell/keys'), resolve(state, 'upswell/publish'))
 }

@@ -100,7 +100,7 @@ export async function readDraft(
   arg: string,
   trustState: TrustState | null
 ): Promise<Draft> {
-  const looksLikeFile = arg === '-' || arg.includes('/') || arg.includes('.')
+  const looksLikeFile = arg === '-' || /[./\\]/.test(arg)
   if (looksLikeFile || (await publisher.disk.stat(arg)) !== null) {
     return await readRequest(publisher.disk, arg)
   }

@@ -4,6 +4,7 @@ import { inBackground } from '../base/resource.ts'
 import { noop } from '../base/noop.ts'
 import { callDaemon, streamDaemonEvents } from '../control/client.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
+import { requireLinux } from '../host/system/linux-only.ts'
 import { EventStream } from './event-stream.ts'
 import type { VoteChoice } from './subscribe-types.ts'
 import type { ConnectOptions, NodeEvent, NodeLink, NodeStatus, NodeWhy } from './connect-types.ts'
@@ -12,10 +13,11 @@ const reconnectDelayMs = 500
 
 /**
  * Connects to the node that runs this program through its home's control socket, and reconnects
- * when the daemon restarts. Throws `USAGE` if `home` is empty.
+ * when the daemon restarts. Throws `USAGE` if `home` is empty, and `UNSUPPORTED` except on Linux.
  */
 export function connect({ home, signal }: ConnectOptions): NodeLink {
   if (home === '') throw new OtaError('USAGE', 'connect needs the home of a node')
+  requireLinux('connect', 'it talks to ota-node; use subscribe or upswell/updater instead')
   const link = new DaemonLink(home)
   if (signal?.aborted === true) link.close()
   signal?.addEventListener('abort', () => link.close(), { once: true })

@@ -7,6 +7,7 @@ import type { Disk, Log } from '../base/ports.ts'
 import { SerialQueue } from '../base/queue.ts'
 import { SECOND } from '../base/units.ts'
 import { tryLockFile, type FileLock } from '../host/system/file-lock.ts'
+import { isBusyError } from '../host/system/windows-disk.ts'
 import * as json from '../records/json-format.ts'
 import { emptyState, stateFormat, withoutMissing, type UpdaterState } from './state.ts'
 
@@ -148,7 +149,12 @@ export class VersionStore {
         if (id === undefined || kept.includes(name) || (await this.isHeld(id))) continue
         const target = this.path('versions', '.trash', randomUUID())
         await this.disk.makeFolder(dirname(target))
-        await this.disk.rename(this.path(folder, name), target)
+        try {
+          await this.disk.rename(this.path(folder, name), target)
+        } catch (error) {
+          // Windows does not rename a folder that a program has open. The next cleanup retries.
+          if (this.disk.isWindows !== true || !isBusyError(error)) throw error
+        }
       }
     }
   }

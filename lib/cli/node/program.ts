@@ -1,5 +1,6 @@
 import type { Command, Program } from '../shared/program.ts'
 import { VERSION } from '../../base/package-version.ts'
+import { requireLinux } from '../../host/system/linux-only.ts'
 import { bundleCommands } from './definitions/import-export.ts'
 import { configCommands } from './definitions/config.ts'
 import { doctorCommand } from './definitions/doctor.ts'
@@ -22,8 +23,17 @@ const versionCommand: Command = {
   }
 }
 
+function linuxOnly(command: Command, platform: NodeJS.Platform): Command {
+  const hint = 'use ota-publish to sign, or upswell/updater to let an app update itself'
+  const run: Command['run'] = async (context) => {
+    requireLinux('ota-node', hint, platform)
+    return await command.run(context)
+  }
+  return { ...command, run }
+}
+
 /** The `ota-node` command table, used for dispatch, help and suggestions. */
-export function nodeProgram(): Program {
+export function nodeProgram(platform = process.platform): Program {
   const commands = [
     joinCommand,
     resetIdentityCommand,
@@ -33,8 +43,8 @@ export function nodeProgram(): Program {
     ...offlineCommands,
     ...configCommands,
     ...serviceCommands,
-    doctorCommand,
-    versionCommand
-  ]
+    doctorCommand
+  ].map((command) => linuxOnly(command, platform))
+  commands.push(versionCommand)
   return { name: 'ota-node', version: VERSION, usage, commands, hasHomes: true }
 }

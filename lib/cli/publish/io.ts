@@ -1,4 +1,5 @@
 /** Builds the publisher context and handles input paths, passphrases and output files. */
+import { resolve } from 'node:path'
 import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -32,14 +33,7 @@ export function createPublisherContext(context: CommandContext): PublisherContex
 
 /** Returns a normalised absolute path. */
 export function absolute(path: string): string {
-  const full = path.startsWith('/') ? path : `${process.cwd()}/${path}`
-  const parts: string[] = []
-  for (const part of full.split('/')) {
-    if (part === '' || part === '.') continue
-    if (part === '..') parts.pop()
-    else parts.push(part)
-  }
-  return `/${parts.join('/')}`
+  return resolve(path)
 }
 
 /** Resolves a folder, archive or executable to a folder, adding any `--signatures` files. */

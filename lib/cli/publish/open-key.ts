@@ -22,6 +22,8 @@ import { userFileBytesMax } from '../../base/limits.ts'
 
 /** Allows time to find a hardware token, enter a PIN and touch it. */
 const SIGN_TIMEOUT_MS = 2 * MINUTE
+/** The agent service of Windows sets no variable. */
+const WINDOWS_AGENT = String.raw`\\.\pipe\openssh-ssh-agent`
 const PASSPHRASES_BYTES_MAX = 16_384
 const LINE_ENDINGS = [0x0a, 0x0d]
 
@@ -94,7 +96,8 @@ export function externalSignerFor(
     const byCommand: ExternalSigner = (message) => signWithCommand({ argv, ...limits }, message)
     return byCommand
   }
-  const socketPath = terminal.env['SSH_AUTH_SOCK'] ?? ''
+  const socketPath =
+    terminal.env['SSH_AUTH_SOCK'] || (process.platform === 'win32' ? WINDOWS_AGENT : '')
   if (socketPath === '') {
     throw new OtaError('SIGNER_FAILED', 'no ssh-agent: SSH_AUTH_SOCK is not set', {
       hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE'

@@ -27,6 +27,11 @@ export async function runMain(program: Program, options: MainOptions = {}): Prom
   }
   process.on('SIGINT', onSignal)
   process.on('SIGTERM', onSignal)
+  if (process.platform === 'win32') {
+    // Ctrl+Break, and closing the console. Windows has no SIGTERM.
+    process.on('SIGBREAK', () => onSignal('SIGINT'))
+    process.on('SIGHUP', () => onSignal('SIGTERM'))
+  }
   process.stdout.on('error', onStdoutError)
   process.stderr.on('error', onStderrError)
   // Clock timers are unref'd, so a command that is only waiting needs this to stay alive.

@@ -1,4 +1,5 @@
 /** Buffered sequential file access with a running hash, for bundles and mirrors. */
+import { dirname } from 'node:path'
 import { assert } from '../../base/assert.ts'
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
@@ -116,7 +117,7 @@ export class HashingFileWriter {
   async finish(): Promise<void> {
     await this.#flush()
     await this.#disk.rename(this.#tempPath, this.#path)
-    await this.#disk.syncFolder(parentFolder(this.#path))
+    await this.#disk.syncFolder(dirname(this.#path))
   }
 
   async abandon(): Promise<void> {
@@ -140,8 +141,4 @@ export class HashingFileWriter {
     this.#parts = []
     this.#bufferedBytes = 0
   }
-}
-
-function parentFolder(path: string): string {
-  return path.slice(0, Math.max(1, path.lastIndexOf('/')))
 }

@@ -1,3 +1,4 @@
+import { dirname } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/ports.ts'
 import { formatSize, MIB, SECOND } from '../../base/units.ts'
@@ -27,7 +28,7 @@ export class DiskSpaceGuard {
   async check(): Promise<void> {
     const { artifact, into, store } = this.#target
     const { disk } = this.#deps
-    const parent = into.slice(0, Math.max(1, into.lastIndexOf('/')))
+    const parent = dirname(into)
     await disk.makeFolder(parent)
     await requireFreeSpace(disk, parent, 2 * artifact.bytes)
     await checkStoreSpace(disk, store, Math.min(artifact.tree.bytes, artifact.bytes))

@@ -11,8 +11,9 @@ import { alloc, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
 import { FileCloner, type LinkCalls } from './file-cloner.ts'
-import { nullIfMissing, sortBytewise, realDisk, openForReading, toStat } from './disk.ts'
+import { nullIfMissing, sortBytewise, unadaptedDisk, openForReading, toStat } from './disk.ts'
 import { onDisk } from './system-errors.ts'
+import { forPlatform } from './windows-disk.ts'
 
 /** Reads up to this size are synchronous, which keeps the data in this core's cache. */
 const shortBytes = MIB
@@ -24,7 +25,7 @@ const yieldMs = 10
  * times faster than through the thread pool. Writes behave as in `realDisk`.
  */
 export function blockingDisk(): Disk {
-  const disk = realDisk()
+  const disk = unadaptedDisk()
   const cloner = new FileCloner({}, names)
   let yieldedMs = performance.now()
 
@@ -38,7 +39,7 @@ export function blockingDisk(): Disk {
     return await onDisk(action, path, run)
   }
 
-  return {
+  const blocking: Disk = {
     ...disk,
     readAt: async (path, offset, size, into) =>
       size > shortBytes
@@ -66,6 +67,7 @@ export function blockingDisk(): Disk {
     clone: async (path, from, mode) =>
       await runBlocking('copy', path, async () => await cloner.clone(path, from, mode))
   }
+  return forPlatform(blocking, process.platform)
 }
 
 const names: LinkCalls = {

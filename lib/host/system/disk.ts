@@ -7,6 +7,7 @@ import { KeyedMutex } from '../../base/queue.ts'
 import { FileCloner } from './file-cloner.ts'
 import { errnoOf, onDisk } from './system-errors.ts'
 import { readBounded } from './read-bounded.ts'
+import { forPlatform } from './windows-disk.ts'
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 /** Non-blocking, because a file may have been replaced by a FIFO. */
@@ -17,7 +18,12 @@ const createNew = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW
  * The real file system. New files default to mode 0600; a final symlink is never followed. `links`
  * allows hard links instead of copies.
  */
-export function realDisk({ links = true } = {}): Disk {
+export function realDisk({ links = true, platform = process.platform } = {}): Disk {
+  return forPlatform(unadaptedDisk({ links }), platform)
+}
+
+/** `realDisk` without the adaptations to Windows. */
+export function unadaptedDisk({ links = true } = {}): Disk {
   const cloner = new FileCloner({ links })
   /** Writes to one path share a temporary file, so they are serialized. */
   const writes = new KeyedMutex()

@@ -8,7 +8,7 @@ export interface LinkCalls {
   readonly link: (from: string, path: string) => Promise<void>
 }
 
-const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_RDONLY } = constants
+const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_RDONLY, O_RDWR } = constants
 const permissionBits = 0o7777
 const writeBits = 0o222
 
@@ -65,7 +65,10 @@ async function succeeds(operation: Promise<void>): Promise<boolean> {
 }
 
 async function finish(path: string, mode: number): Promise<void> {
-  const file = await fs.open(path, O_RDONLY | O_NOFOLLOW)
+  // Windows flushes only a file that is open for writing, and the copy may be read-only.
+  const isWindows = process.platform === 'win32'
+  if (isWindows) await fs.chmod(path, 0o600)
+  const file = await fs.open(path, isWindows ? O_RDWR : O_RDONLY | O_NOFOLLOW)
   try {
     await file.chmod(mode)
     await file.sync()

@@ -31,6 +31,7 @@ const descriptions: Readonly<Record<string, string>> = {
   EPERM: 'permission denied',
   EROFS: 'the file system is read-only',
   ENOENT: 'there is no such folder',
+  EBUSY: 'it is in use',
   EMFILE: 'too many files are open',
   EIO: 'I/O error'
 }

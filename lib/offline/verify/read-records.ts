@@ -1,4 +1,5 @@
 /** Reads signed records from files, folders, bundles and mirrors, and detects their types. */
+import { basename } from 'node:path'
 import { equal, fromHex, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
@@ -233,7 +234,7 @@ function unknownFormat(source: string): InputRecord {
 
 /** Returns the id in a file name, as used in `trusted`, or null if the name is not an id. */
 export function idInName(source: string): Bytes | null {
-  const name = source.slice(source.lastIndexOf('/') + 1)
+  const name = basename(source)
   if (name.length !== 52) return null
   try {
     const id = fromZ32(name)

@@ -93,7 +93,13 @@ class LazyTreeStore {
     const store = this.#given ?? (await this.#open(signal))
     if (store === null) return 'locked'
     if (!(await store.hasWhole(artifact.tree))) return 'gone'
-    await store.fetchTree({ ...artifact, patch: null }, { into, signal })
+    try {
+      await store.fetchTree({ ...artifact, patch: null }, { into, signal })
+    } catch (error) {
+      // Windows cannot store every tree.
+      if (isOtaError(error, 'UNSUPPORTED')) return 'gone'
+      throw error
+    }
     return { folder: into, manifest: await scanTree(disk, into) }
   }
 

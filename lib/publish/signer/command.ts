@@ -45,7 +45,7 @@ interface CommandResult {
 function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<CommandResult> {
   const [name = '', ...rest] = argv
   return new Promise((resolve, reject) => {
-    const child = spawn(name, rest, { stdio: ['pipe', 'pipe', 'inherit'], shell: false })
+    const child = start(name, rest)
     let output: Bytes = new Uint8Array(0)
     const settle = (action: () => void): void => {
       clearTimeout(timer)
@@ -70,6 +70,15 @@ function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<
     )
     if (signal.aborted) onAbort()
   })
+}
+
+function start(name: string, args: readonly string[]) {
+  try {
+    return spawn(name, args, { stdio: ['pipe', 'pipe', 'inherit'], shell: false })
+  } catch (cause) {
+    // Some failures are thrown, such as that of a batch file on Windows.
+    throw spawnError(name, cause)
+  }
 }
 
 function spawnError(name: string, cause: unknown): OtaError {

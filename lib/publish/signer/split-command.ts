@@ -5,9 +5,10 @@ const BLANK = /[ \t]/
 /**
  * Splits a command into arguments without a shell or expansion. Single quotes are literal;
  * elsewhere `\` escapes any character. Throws `USAGE` for an unclosed quote, trailing `\` or empty
- * command.
+ * command. On Windows, `\` separates folders and escapes nothing.
  */
-export function splitCommand(text: string): readonly string[] {
+export function splitCommand(text: string, platform = process.platform): readonly string[] {
+  const read = platform === 'win32' ? readLiteral : readChar
   const args: string[] = []
   let arg: string | null = null
   for (let at = 0; at < text.length; at++) {
@@ -17,7 +18,7 @@ export function splitCommand(text: string): readonly string[] {
       arg = null
       continue
     }
-    const [part, next] = char === "'" || char === '"' ? readQuoted(text, at) : readChar(text, at)
+    const [part, next] = char === "'" || char === '"' ? readQuoted(text, at, read) : read(text, at)
     arg = (arg ?? '') + part
     at = next
   }
@@ -29,7 +30,7 @@ export function splitCommand(text: string): readonly string[] {
 }
 
 /** Returns the quoted text and the index of the closing quote. */
-function readQuoted(text: string, start: number): readonly [string, number] {
+function readQuoted(text: string, start: number, read: typeof readChar): readonly [string, number] {
   const quote = text.charAt(start)
   let part = ''
   for (let at = start + 1; at < text.length; at++) {
@@ -39,16 +40,20 @@ function readQuoted(text: string, start: number): readonly [string, number] {
       part += char
       continue
     }
-    const [escaped, next] = readChar(text, at)
+    const [escaped, next] = read(text, at)
     part += escaped
     at = next
   }
   throw new OtaError('USAGE', `--sign-with: a quote ${quote} is not closed`)
 }
 
+function readLiteral(text: string, at: number): readonly [string, number] {
+  return [text.charAt(at), at]
+}
+
 /** Reads one possibly escaped character. */
 function readChar(text: string, at: number): readonly [string, number] {
-  if (text.charAt(at) !== '\\') return [text.charAt(at), at]
+  if (text.charAt(at) !== '\\') return readLiteral(text, at)
   if (at + 1 < text.length) return [text.charAt(at + 1), at + 1]
   throw new OtaError('USAGE', '--sign-with has a trailing \\')
 }

@@ -102,7 +102,7 @@ async function resolveInvite(
   trustState: TrustState,
   name: string
 ): Promise<{ readonly invite: Bytes; readonly slots: number | null }> {
-  if ((await publisher.disk.stat(name)) !== null || name.includes('/') || name.includes('.')) {
+  if ((await publisher.disk.stat(name)) !== null || /[./\\]/.test(name)) {
     const invite = await readInvite(publisher.disk, name)
     if (equal(invite.network, trustState.network)) return invite
     throw new OtaError('WRONG_NETWORK', `${name} is an invite for another network`)
