@@ -96,7 +96,7 @@ const table: Readonly<Record<StateName, readonly string[]>> = {
   shadow: [...early, 'shadowed', 'withhold'],
   checked: [...early, 'confirmed', 'withhold'],
   cutover: ['failed', 'flip-failed', 'flipped', 'halted', 'sealed', 'tick', 'undo', 'withhold'],
-  trial: ['completed', 'rollback', 'superseded', 'tick', 'undo'],
+  trial: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'undo'],
   committed: ['completed', 'flip-failed', 'flipped', 'rollback', 'superseded', 'undo'],
   back: ['completed', 'failed', 'flip-failed', 'flipped', 'sealed', 'superseded'],
   stuck: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'want']
