@@ -12,7 +12,7 @@ import type { Reason } from '../cutover/failure-reasons.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import { LauncherClient } from './app/launcher-client.ts'
-import { BackgroundJobs, type BackgroundCommand } from './background-jobs.ts'
+import type { BackgroundJobs, BackgroundCommand } from './background-jobs.ts'
 import { FailureStore } from './diagnostics/failure-store.ts'
 import { CrashPoint } from './home/crash-point.ts'
 import { Home } from './home/home.ts'
@@ -28,12 +28,13 @@ import { FileExecutor } from './file-executor.ts'
 import { lacksMemory, residentBytes } from './app/memory-check.ts'
 import { ProcessExecutor } from './app/process-executor.ts'
 import { recoveredSlot } from './app/app-process.ts'
-import { shadowCapabilities } from './shadow/capabilities.ts'
-import { Rehearsal } from './shadow/rehearsal.ts'
-import type { Freezer } from './snapshot/take-snapshot.ts'
-import { Migrator } from './state/migrator.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 import { HomeRepair } from './repair/home-repair.ts'
+import { createJobs } from './create-jobs.ts'
+import { DataKeeper } from './data/data-keeper.ts'
+import { DataSlots } from './data/data-slots.ts'
+import { readDataSpec } from './data/data-spec.ts'
+import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
 
 /**
  * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
@@ -53,6 +54,9 @@ export class Deployer extends Resource {
   readonly #options: DeployerOptions
   readonly #files: FileExecutor
   readonly #crash: CrashPoint
+  readonly #hostFaults: HostFaultMonitor
+  readonly #dataSlots: DataSlots
+  readonly #dataKeeper: DataKeeper
   #journal: JournalFile | null = null
   #client: LauncherClient | null = null
   #renews = false
@@ -80,13 +84,12 @@ export class Deployer extends Resource {
     this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
     const sources = { home: this.home, launcher: () => this.#launcher() }
     this.traffic = new AppMeasurements(clock, disk, log, { ...options, ...sources })
-    const parts = { ...options, clock, disk, log, home: this.home, files: this.#files }
-    this.repair = new HomeRepair({
-      ...parts,
-      state: () => this.#state ?? this.recovered.state,
-      enqueue: (task) => this.#enqueue(task),
-      emit: (event) => this.#emit(event)
-    })
+    const parts = this.#parts()
+    this.repair = new HomeRepair(parts)
+    const verify = async (release: string) => await this.#files.verifyInstalled(release)
+    this.#dataSlots = new DataSlots({ ...parts, verify })
+    this.#dataKeeper = new DataKeeper({ ...parts, ...sources, trees: this.repair.trees })
+    this.#hostFaults = new HostFaultMonitor({ ...parts, emit: (event) => this.#events.emit(event) })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -147,6 +150,7 @@ export class Deployer extends Resource {
   perform(command: Command): boolean {
     const work = this.#taskFor(command)
     if (work === null) return false
+    this.#hostFaults.onCommand(command)
     this.#enqueue(async () => await (this.repair.guard?.run(command, work) ?? work()))
     return true
   }
@@ -174,7 +178,9 @@ export class Deployer extends Resource {
 
   /** Whether two versions of the app at once would need more memory than there is. */
   async isMemoryLow(): Promise<boolean> {
-    const { live } = this.#state ?? this.recovered.state
+    const { live, op } = this.#state ?? this.recovered.state
+    // Data has no process, and must be validated before the old version stops.
+    if (op !== null && (await readDataSpec(this.#disk, this.home, op.release))) return false
     const pid = await this.#launcher().pidOf(live)
     return pid !== null && (await lacksMemory(await residentBytes(pid)))
   }
@@ -192,7 +198,8 @@ export class Deployer extends Resource {
 
   /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
   async view(): Promise<LauncherView> {
-    return await this.#launcher().view()
+    const view = await this.#launcher().view()
+    return { ...view, slots: this.#dataSlots.visibleSlots(view) }
   }
 
   protected async start(): Promise<void> {
@@ -230,30 +237,51 @@ export class Deployer extends Resource {
       user: this.#options.user ?? null
     })
     this.#processes = this.own(processes)
-    this.#jobs = this.own(this.#createJobs())
+    this.#jobs = this.own(createJobs({ ...this.#parts(), control: processes.control }))
     await processes.adopt(view)
     this.own(this.traffic).startScraping()
     const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
     const found = restored.pointer
     const releases = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
     this.recoveredMs = Math.max(nowMs(), journal.lastMs)
+    const parked = (await this.#options.parked?.(journal.notes, releases)) ?? []
+    const installed = found === null || parked.includes(found.release) ? null : found.release
+    const slots = { a: recoveredSlot(view.slots.a), b: recoveredSlot(view.slots.b) }
     this.#recovered = recover(
       {
         lines: journal.lines,
         ...restored,
-        slots: { a: recoveredSlot(view.slots.a), b: recoveredSlot(view.slots.b) },
+        slots: await this.own(this.#dataSlots).adopt(installed, { slots, routed: view.routed }),
         routed: view.routed,
         alive: view.daemonStarts > 1,
-        parked: (await this.#options.parked?.(journal.notes, releases)) ?? []
+        parked
       },
       this.recoveredMs
     )
+    this.own(this.#hostFaults).watch()
     await this.home.sweep(this.#recovered.state.op?.op ?? null)
     // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
+    await this.own(this.#dataKeeper).maintain()
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
     for (const event of early) this.#onLauncherEvent(event)
+  }
+
+  /** What the deployer's components share. */
+  #parts() {
+    const { home, failures } = this
+    const ports = { clock: this.#clock, disk: this.#disk, log: this.#log }
+    return {
+      ...this.#options,
+      ...ports,
+      home,
+      failures,
+      files: this.#files,
+      state: () => this.#state ?? this.recovered.state,
+      enqueue: (task: () => Promise<void>) => this.#enqueue(task),
+      emit: (event: Event) => this.#emit(event)
+    }
   }
 
   #enqueue(work: () => Promise<void>): void {
@@ -276,10 +304,17 @@ export class Deployer extends Resource {
       case 'place':
       case 'prepare':
       case 'flip':
-      case 'gc':
         return async () => {
           const event = await this.#files.perform(command)
+          if (command.tag === 'flip' && event?.tag === 'flipped') {
+            await this.#dataKeeper.onFlipped(command.pointer)
+          }
           if (event !== null) this.#emit(event)
+        }
+      case 'gc':
+        return async () => {
+          const keep = await this.#dataKeeper.versionsToKeep(command.keep)
+          await this.#files.perform({ tag: 'gc', keep })
         }
       case 'start':
       case 'keep':
@@ -291,7 +326,9 @@ export class Deployer extends Resource {
       case 'takeover':
       case 'resume':
       case 'tell':
-        return async () => await this.#processes?.perform(command)
+        return async () => {
+          if (!(await this.#dataSlots.perform(command))) await this.#processes?.perform(command)
+        }
       case 'snapshot':
       case 'rehearse':
       case 'shadow':
@@ -317,40 +354,6 @@ export class Deployer extends Resource {
     })
   }
 
-  #createJobs(): BackgroundJobs {
-    const [clock, disk, log] = [this.#clock, this.#disk, this.#log]
-    const { means: sandbox = shadowCapabilities(), local } = this.#options
-    const { home, failures } = this
-    const verify = async (release: string) => await this.#files.verifyInstalled(release)
-    const emit = (event: Event): void => this.#emit(event)
-    const state = new Migrator(clock, disk, log, { ...sandbox, home, local, verify, failures })
-    const rehearsal = new Rehearsal(clock, disk, log, {
-      ...sandbox,
-      home,
-      state,
-      failures,
-      verify,
-      app: () => this.#freezer(),
-      onEvent: emit
-    })
-    const discard = async (op: number): Promise<void> => {
-      await this.#files.perform({ tag: 'discard', op })
-    }
-    return new BackgroundJobs({ rehearsal, state, discard, emit })
-  }
-
-  /** Pauses the writes of the live process; null if none runs. */
-  #freezer(): Freezer | null {
-    const { live, slots } = this.#state ?? this.recovered.state
-    const control = this.#processes?.control
-    const status = slots[live]?.status
-    if (control === undefined || status === undefined || status === 'down') return null
-    return {
-      freeze: async () => await control.freeze(live),
-      thaw: async () => await control.thaw(live)
-    }
-  }
-
   #onLauncherEvent(event: LauncherEvent): void {
     if (this.#earlyEvents !== null || this.#processes === null) {
       this.#earlyEvents?.push(event)
@@ -363,7 +366,7 @@ export class Deployer extends Resource {
 
   #emit(event: Event): void {
     if (this.#recovered !== null) this.repair.guard?.onEvent(event)
-    this.#events.emit(event)
+    this.#hostFaults.forward(event)
   }
 
   #launcher(): LauncherClient {

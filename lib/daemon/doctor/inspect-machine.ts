@@ -11,6 +11,8 @@ import { livingPid } from '../../host/launcher/pid-files.ts'
 import { readRunSpec } from '../../deploy/app/runspec.ts'
 import { detectConfinement, execErrno } from '../../host/sandbox/privileges/drop.ts'
 import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
+import { readDataView, type DataView } from '../../deploy/data/data-link.ts'
+import { readDataSpec } from '../../deploy/data/data-spec.ts'
 
 /** The permissions of a path that must be protected from other users. */
 export interface PathPermissions {
@@ -39,6 +41,8 @@ export interface MachineFacts {
   /** The rollback target, or null if there is none. */
   readonly previous: { readonly release: string; readonly fault: string | null } | null
   readonly running: string | null
+  /** Set if the installed release is data; `view` is null if its link is missing. */
+  readonly data?: { readonly view: DataView | null }
 }
 
 const privateFolders = ['daemon', 'daemon/keys', 'run', 'trusted']
@@ -50,7 +54,10 @@ const maxEntries = 200_000
 export async function inspectMachine(disk: Disk, home: string): Promise<MachineFacts> {
   const pointer = tryDecodePointer(await disk.read(join(home, 'current')))
   const launcherPid = livingPid(join(home, 'run'), 'launcher.pid')
+  const isData =
+    pointer !== null && (await readDataSpec(disk, new Home(disk, home), pointer.release)) !== null
   return {
+    ...(isData && { data: { view: await readDataView(disk, home) } }),
     home,
     uid: process.getuid?.() ?? 0,
     modes: await readPermissions(home),
@@ -184,6 +191,7 @@ async function inspectPrevious(
       return { release, fault: 'its folder is missing' }
     }
     const { argv, env } = await readRunSpec(disk, home.runSpec(release))
+    if (argv.length === 0) return { release, fault: null }
     const lookup = { cwd: home.tree(release), path: env['PATH'] ?? process.env['PATH'] ?? '' }
     const reason = await execErrno(argv[0] ?? '', lookup)
     return { release, fault: reason === null ? null : `its program "${argv[0]}" is missing` }

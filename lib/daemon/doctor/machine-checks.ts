@@ -1,5 +1,5 @@
 /** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
-import { relative } from 'node:path'
+import { join, relative } from 'node:path'
 import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
 
 /** The result of one check. */
@@ -34,7 +34,8 @@ export function diagnoseMachine(facts: MachineFacts, policy: DoctorPolicy): read
     checkLimits(facts),
     checkService(facts),
     checkOpenFiles(facts),
-    checkRollback(facts)
+    checkRollback(facts),
+    ...(facts.data === undefined ? [] : [checkData(facts)])
   ]
 }
 
@@ -174,4 +175,21 @@ function checkRollback({ previous, running }: MachineFacts): Finding {
     text,
     'fix this now: the running version cannot be rolled back'
   )
+}
+
+function checkData({ data, running, home }: MachineFacts): Finding {
+  const view = data?.view ?? null
+  if (view?.release !== running) {
+    const text = `${join(home, 'data')} does not lead to the installed release`
+    return finding(
+      'data',
+      'fail',
+      text,
+      'move anything else of that name away: the node restores the link'
+    )
+  }
+  const { path, closedFolder } = view
+  if (closedFolder === null) return finding('data', 'ok', `every user can read ${path}`)
+  const text = `other users cannot read ${path}, because they may not enter ${closedFolder}`
+  return finding('data', 'warn', text, `if they need it, run: chmod o+x ${closedFolder}`)
 }

@@ -10,6 +10,7 @@ import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 import { readShadowReport, formatShadowReport } from '../../deploy/shadow/report.ts'
 import { readActiveParams, type ActiveParams } from './app-params.ts'
 import { detailLines } from './failure-details.ts'
+import { readDataView, type DataView } from '../../deploy/data/data-link.ts'
 
 /** The `machine` field of the status response. */
 export interface DeploymentView {
@@ -27,6 +28,8 @@ export interface DeploymentView {
   readonly failures?: readonly Failure[]
   /** The active parameters, or null if the app has none. */
   readonly params: ActiveParams | null
+  /** Where other programs read a data release. Absent if none is in use. */
+  readonly data?: DataView
 }
 
 export interface DeploymentViewDeps {
@@ -55,12 +58,16 @@ export async function readDeploymentView(
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
   const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
   const group = (await managesCgroup(launcherPid)) ? home.path : null
+  const data = await readDataView(disk, home.path)
   return {
+    ...(data && { data }),
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
     configFault: configFault(),
     limits:
-      spec === null ? null : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
+      spec === null || spec.argv.length === 0
+        ? null
+        : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
     failures: failures(),
     params: await readActiveParams(disk, home, running)
@@ -71,7 +78,8 @@ export async function readDeploymentView(
 async function shadowLines(disk: Disk, home: Home, release: string, detailed: boolean) {
   const report = await readShadowReport(disk, home.path, release)
   if (report === null) {
-    const isOff = (await readSpecIfPresent(disk, home, release))?.shadow.policy === 'off'
+    const spec = await readSpecIfPresent(disk, home, release)
+    const isOff = spec?.shadow.policy === 'off' && spec.argv.length > 0
     return isOff ? ['shadow skipped: the release turns it off'] : []
   }
   const details = detailed && report.shadow === 'unavailable' ? detailLines(report) : []

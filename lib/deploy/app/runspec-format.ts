@@ -21,7 +21,10 @@ export interface RunSpec {
   readonly version: string
   /** Integration level: 0 signals, 1 passed sockets, 2 control stream. */
   readonly level: 0 | 1 | 2
+  /** Empty for a data release. */
   readonly argv: readonly string[]
+  /** The validation command of a data release. It may take `startTimeoutMs`. */
+  readonly validate?: Argv
   readonly env: Readonly<Record<string, string>>
   /** Whether the operator's command replaces the release's. */
   readonly overridden: boolean
@@ -127,6 +130,7 @@ const stored = json.object<Stored>({
   version: ['version', json.string],
   level: ['level', json.withDefault(json.oneOf(0, 1, 2), 0)],
   argv: ['argv', strings],
+  validate: ['validate', json.optional(strings)],
   env: ['env', json.record(json.string)],
   overridden: ['overridden', json.boolean],
   startTimeoutMs: ['startTimeoutMs', json.number],

@@ -11,6 +11,7 @@ import type { CheckRequirement } from '../../cutover/state.ts'
 import { stopSignals } from '../../host/launcher/types.ts'
 import * as json from '../../records/json-format.ts'
 import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
+import { isDataRelease } from '../../records/ota-json/data-release.ts'
 
 /** Operator commands that run before and after a version change, outside the jail. */
 export interface LocalHooks {
@@ -102,8 +103,10 @@ export function makeRunSpec(candidate: Candidate, local: LocalApp, facts: HostFa
 }
 
 /** Like `makeRunSpec` without the eligibility checks, for a release that already runs. */
-export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
+export function mergeRunSpec(candidate: Candidate, settings: LocalApp): RunSpec {
   const { ota, release } = candidate
+  // Of the operator's settings, only the environment applies to a validation command.
+  const local = isDataRelease(ota) ? { ...noLocalApp, env: settings.env } : settings
   for (const name of Object.keys(local.env)) {
     if (isReservedEnv(name)) {
       throw new OtaError('CONFIG_INVALID', `[app] env may not set the reserved variable ${name}`)
@@ -117,6 +120,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     version: ota.version,
     level: ota.level,
     argv: local.command ?? ota.start,
+    ...(ota.validate && { validate: ota.validate.run }),
     env: { ...Object.fromEntries(ota.env), ...local.env },
     overridden: local.command !== null,
     signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',

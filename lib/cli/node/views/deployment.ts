@@ -9,6 +9,12 @@ import type { ParamsChange, ActiveParams } from '../../../daemon/status/app-para
 export function deploymentRows(view: DeploymentView): (readonly [string, string])[] {
   const { user, limits, shadow, overridden, configFault = null } = view
   const rows: (readonly [string, string])[] = []
+  if (view.data !== undefined) {
+    const { path, closedFolder } = view.data
+    rows.push(['data', escapeText(path)])
+    if (closedFolder !== null)
+      rows.push(['', `other users cannot enter ${escapeText(closedFolder)}`])
+  }
   if (configFault !== null) {
     rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }

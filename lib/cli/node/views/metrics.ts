@@ -23,6 +23,7 @@ export function formatMetrics(status: NodeStatus): string {
 function collectMetrics(status: NodeStatus): readonly Metric[] {
   const { running, app, trust, freshness, rollout } = status
   const none: Metric['values'] = []
+  const isData = app === null && status.machine?.data !== undefined
   return [
     gauge(
       'running_info',
@@ -32,7 +33,11 @@ function collectMetrics(status: NodeStatus): readonly Metric[] {
     gauge('state_info', 'State of the upgrade.', sample(1, { state: status.state })),
     gauge('held', 'Whether the operator holds upgrades.', sample(status.held ? 1 : 0)),
     gauge('peers', 'Connected peers.', sample(status.peers)),
-    gauge('app_up', 'Whether the app has a process.', sample((app?.pid ?? null) === null ? 0 : 1)),
+    gauge(
+      'app_up',
+      'Whether the app has a process.',
+      isData ? none : sample((app?.pid ?? null) === null ? 0 : 1)
+    ),
     gauge(
       'app_well',
       'Whether the app answers its probes.',

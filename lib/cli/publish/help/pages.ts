@@ -26,7 +26,7 @@ Writes an invite for N nodes, signed by a key of role enrol. The file is a secre
   --key LABEL                the key to sign with
   -o, --output FILE          default NAME.invite${secret}
 The invite carries the addresses saved by "init", or these:${addresses}
-  --no-addresses             leave them out, so that nodes of version 0.2.0 can read it
+  --no-addresses             leave them out
 
 Example:
     $ ota-publish invite --slots 20 --label operator=demo -o demo.invite
