@@ -217,7 +217,8 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
    * Downloads a release into `folder`, which appears only after every file is verified. It may
    * already hold an unmodified release, which is replaced. An interrupted download resumes.
    * Rejects with an `OtaError` such as `NOT_ELIGIBLE` (no artifact for this platform),
-   * `THRESHOLD_NOT_MET`, `NO_PEERS`, `TIMEOUT` or `HASH_MISMATCH`.
+   * `THRESHOLD_NOT_MET`, `NO_PEERS`, `TIMEOUT` or `HASH_MISMATCH`. If the validation command of a
+   * data release fails, it reports the release as failed and rejects with `HEALTH_FAILED`.
    */
   fetch(release: string, folder: string, options?: FetchOptions): Promise<void>
   /** Records the release that the app is running. It is persisted and determines future turns. */
@@ -280,6 +281,8 @@ export interface SubscribeOptions {
   readonly labels?: Readonly<Record<string, string>>
   /** False stops this program from gossiping its status. */
   readonly shareStatus?: boolean
+  /** False skips the validation command of data releases. */
+  readonly runValidation?: boolean
   /** Names of the eras that this program supports. */
   readonly eras?: readonly string[]
   /** An existing corestore. Default: a new one in `folder`. */

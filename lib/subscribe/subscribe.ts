@@ -1,4 +1,4 @@
-import { OtaError } from '../base/errors.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
 import { inBackground } from '../base/resource.ts'
 import type { ParamValue } from '../records/ota-json/types.ts'
 import { parseJoin } from '../trust/join-string.ts'
@@ -82,7 +82,12 @@ class NetworkSubscription implements Subscription {
     const closeSignal = this.#abort.signal
     const signal =
       options.signal === undefined ? closeSignal : AbortSignal.any([options.signal, closeSignal])
-    await this.#node.fetch(release, folder, { reuse: options.reuse ?? [], signal })
+    try {
+      await this.#node.fetch(release, folder, { reuse: options.reuse ?? [], signal })
+    } catch (error) {
+      if (isOtaError(error, 'HEALTH_FAILED') && !closeSignal.aborted) this.failed(release, 'health')
+      throw error
+    }
   }
 
   running(release: string | null): void {

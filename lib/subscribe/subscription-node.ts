@@ -37,6 +37,7 @@ import type {
   ReleaseInfo,
   SubscribeOptions
 } from './subscribe-types.ts'
+import { validateData } from './validate-data.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 200
@@ -193,15 +194,21 @@ export class SubscriptionNode extends Resource {
     folder: string,
     options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'>
   ): Promise<void> {
-    const { authority, store } = this.#requireOpen()
+    const { authority, store, memory } = this.#requireOpen()
     const { trustState } = authority
     const context = { trustState, admitted: this.#admitted(), halted: this.#halted }
     const known = requirePermitted(name, context)
     const artifact = requireArtifact(known, this.#platform)
     const release = toReleaseInfo(known, this.#platform)
     const onProgress = createProgressReporter(this.#io.clock, this.#events, release)
+    const validate = async (tree: string): Promise<void> => {
+      // A release that has been in use passed before, and a rollback must not fail.
+      const isKnownGood = [memory.value.running, memory.value.previous].includes(name)
+      if (isKnownGood || this.#options.runValidation === false) return
+      await validateData(this.#io.disk, tree, { release, artifact, signal: options.signal })
+    }
     try {
-      const request = { ...options, release: name, artifact, folder, onProgress }
+      const request = { ...options, release: name, artifact, folder, onProgress, validate }
       await this.#fetcher.fetch(this.components, request)
     } catch (error) {
       this.#decisionEvents.resetTurn(known.id)

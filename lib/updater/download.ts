@@ -1,7 +1,7 @@
 /** Downloads and validates one version. */
 import { randomUUID } from 'node:crypto'
 import { toHex } from '../base/bytes.ts'
-import { errorMessage, OtaError } from '../base/errors.ts'
+import { errorMessage, isOtaError, OtaError } from '../base/errors.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { selectArtifact } from '../rollout/decide/select-artifact.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
@@ -16,7 +16,7 @@ interface DownloadDeps extends SessionDeps {
   readonly platform: string
 }
 
-/** Returns a failure if the app rejects the version. Throws as `fetch`. */
+/** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */
 export async function downloadVersion(
   { store, options, emit, node, platform }: DownloadDeps,
   { id, label, channel }: ReleaseInfo,
@@ -36,7 +36,16 @@ export async function downloadVersion(
   const reuse = current === null && options.bundled !== undefined ? [options.bundled] : []
   const others = [...artifacts].flatMap(([name, artifact]) => (name === id ? [] : [artifact]))
   const path = store.path('versions', id)
-  await node.fetch(id, path, { signal, bases, reuse, others, overwrite: true })
+  const reject = (error: OtaError): Failure => {
+    emit({ tag: 'error', error })
+    return { id: randomUUID(), release: id, cause: 'health' }
+  }
+  try {
+    await node.fetch(id, path, { signal, bases, reuse, others, overwrite: true })
+  } catch (error) {
+    if (isOtaError(error, 'HEALTH_FAILED')) return reject(error)
+    throw error
+  }
 
   const kept = [id, ...local].flatMap((name) => coresOf(artifacts.get(name)))
   const keptKeys = new Set(kept.map(({ key }) => toHex(key)))
@@ -49,8 +58,7 @@ export async function downloadVersion(
     throw new Error('validate returned false')
   } catch (cause) {
     const text = `release "${label}" failed validation: ${errorMessage(cause)}`
-    emit({ tag: 'error', error: new OtaError('HEALTH_FAILED', text, { cause }) })
-    return { id: randomUUID(), release: id, cause: 'health' }
+    return reject(new OtaError('HEALTH_FAILED', text, { cause }))
   }
 }
 

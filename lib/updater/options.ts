@@ -9,6 +9,7 @@ const optionTypes = {
   running: 'string',
   invite: 'string',
   background: 'boolean',
+  runValidation: 'boolean',
   validate: 'function'
 } as const
 

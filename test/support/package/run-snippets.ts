@@ -91,6 +91,32 @@ async function runLauncher(t: TestContext, folder: string, snippet: string): Pro
   await app.stop()
 }
 
+/** Like `appTree`, as data whose validation fails in version 3. */
+function dataTree(version: number): TreeSpec {
+  const validate = { run: ['node', '-e', `process.exit(${version === 3 ? 1 : 0})`] }
+  return { ...appTree(version), 'ota.json': JSON.stringify({ ota: 1, name: 'site', validate }) }
+}
+
+async function runData(t: TestContext, folder: string, snippet: string): Promise<void> {
+  const publisher = await LoopbackPublisher.create(t)
+  const app = new SnippetProcess(t, folder, fillPlaceholders(snippet, publisher))
+  const main = join(folder, snippet.includes('./site') ? 'site' : 'updates/current', 'main.mjs')
+  const shows = (version: number): boolean =>
+    existsSync(main) && readFileSync(main, 'utf8').includes(`runs ${version}`)
+  await publisher.release(1, dataTree(1), immediate)
+  await app.runUntil(() => shows(1))
+  const second = await publisher.release(2, dataTree(2), immediate)
+  await app.runUntil(() => app.exits.length > 0)
+  t.ok(shows(1), 'the kill left the first release in place')
+  await app.runUntil(() => shows(2))
+  const fields = { policy: longBakePolicy, supersedes: second.id }
+  const bad = await publisher.release(3, dataTree(3), fields)
+  await app.runUntil(() => publisher.reports(bad.id).some(({ result }) => result === 'fail'))
+  t.ok(shows(2), 'the invalid data was reported and never used')
+  t.alike(app.exits, ['SIGKILL'])
+  await app.stop()
+}
+
 async function runCheck(t: TestContext, folder: string, snippet: string): Promise<void> {
   const publisher = await LoopbackPublisher.create(t)
   const app = new SnippetProcess(t, folder, fillPlaceholders(snippet, publisher))
@@ -126,6 +152,12 @@ async function runReleased(t: TestContext, folder: string): Promise<void> {
   await app.stop()
 }
 
+function runnerFor(snippet: string): typeof runLauncher {
+  if (snippet.includes('{ connect }')) return runConnect
+  if (snippet.includes('{ check }')) return runCheck
+  return snippet.includes('main.mjs') ? runLauncher : runData
+}
+
 /** Runs the snippets of `pages`, and with `released` that of 0.2.0. Returns their number. */
 export async function runSnippets(
   t: TestContext,
@@ -139,12 +171,7 @@ export async function runSnippets(
     codeBlocks(pages).filter((text) => /from 'upswell(\/updater)?'/.test(text))
   )
   const runs = [...snippets].map(async (snippet, i) => {
-    const run = snippet.includes('{ connect }')
-      ? runConnect
-      : snippet.includes('{ check }')
-        ? runCheck
-        : runLauncher
-    await run(t, join(project, `snippet-${i}`), snippet)
+    await runnerFor(snippet)(t, join(project, `snippet-${i}`), snippet)
   })
   if (released) runs.push(runReleased(t, join(project, 'released')))
   for (const result of await Promise.allSettled(runs))
