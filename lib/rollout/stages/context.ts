@@ -125,7 +125,9 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
     if (band.stage >= run.stage) return true
     const have = aggregate.stages[band.stage]
     const { treatedPpm, controlsPpm } = armsAt(context, band)
-    if (have === undefined) return nodes * treatedPpm <= tinyNodes * PPM
+    const isTiny = nodes * treatedPpm <= tinyNodes * PPM
+    // An empty stage may have been skipped before its controls enrolled.
+    if (have === undefined || (isTiny && have.treated === 0)) return isTiny
     const expected = Math.min(band.kT, (nodes * treatedPpm) / PPM)
     return (
       (isFilled(have.treated, need, expected) ||
