@@ -11,6 +11,7 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 import { fromZ32, toZ32, toShortZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
+import { executableHint, mismatchNote } from './portability.ts'
 import * as json from '../records/json-format.ts'
 import { decodeLossy } from '../base/user-text.ts'
 import { otaJsonBytesMax } from '../base/limits.ts'
@@ -46,8 +47,9 @@ export async function packFolder(
   await refuseOversized(publisher, `${folder}/ota.json`)
   const pack = await packTree(publisher.disk, folder, platform, compressOnThisThread)
   const otaJson = await readOtaJson(publisher, folder)
-  checkProgram('start', otaJson.start[0] ?? '', pack.manifest.entries)
-  checkProgram('validate.run', otaJson.validate?.run[0] ?? '', pack.manifest.entries)
+  const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
+  await checkProgram('start', otaJson.start[0] ?? '', tree)
+  await checkProgram('validate.run', otaJson.validate?.run[0] ?? '', tree)
   // Catch invalid parameters before they reach nodes.
   if (otaJson.params.size > 0) await refuseOversized(publisher, `${folder}/${paramsFile}`)
   const params = otaJson.params.size === 0 ? null : await readParams(publisher, folder)
@@ -58,7 +60,11 @@ export async function packFolder(
 }
 
 /** Checks that the program named by `field` exists in the tree and is executable. */
-function checkProgram(field: string, program: string, entries: Pack['manifest']['entries']): void {
+async function checkProgram(
+  field: string,
+  program: string,
+  { disk, folder, entries }: Manifest & Pick<PublisherContext, 'disk'> & Pick<PackFile, 'folder'>
+): Promise<void> {
   const badProgram = (reason: string, hint: string): OtaError =>
     new OtaError('BAD_TREE', `ota.json: ${field}: ${reason}`, { hint, facts: { path: field } })
   // Bare names are resolved through PATH.
@@ -75,10 +81,7 @@ function checkProgram(field: string, program: string, entries: Pack['manifest'][
     throw badProgram(`the tree has no program "${program}"`, hint)
   }
   if (found.tag === 'file' && !found.exec) {
-    throw badProgram(
-      `"${program}" is not executable`,
-      `run chmod +x ${program} in the build folder`
-    )
+    throw badProgram(`"${program}" is not executable`, await executableHint(disk, folder, program))
   }
 }
 
@@ -157,7 +160,7 @@ export async function packedFolder(
   if (bytes === null) return null
   const folder = toText(bytes)
   // Unpacked archives are inside the home, and move with it.
-  const inHome = /^.*\/laid\/(.+)$/.exec(folder)?.[1]
+  const inHome = /^.*[/\\]laid[/\\](.+)$/.exec(folder)?.[1]
   if (inHome === undefined || (await publisher.disk.stat(folder)) !== null) return folder
   return `${publisher.paths.laid}/${inHome}`
 }
@@ -176,7 +179,7 @@ export async function matchBuild(
     const have = toShortZ32(pack.treeDigest)
     const need = toShortZ32(artifact.treeDigest)
     throw new OtaError('BUILD_MISMATCH', `digest of ${name} is ${have}, the release has ${need}`, {
-      hint: 'do not sign: rebuild the same source, or ask the release author what differs',
+      hint: `do not sign: rebuild the same source, or ask the release author what differs${mismatchNote(publisher.disk)}`,
       facts: { have: toZ32(pack.treeDigest), need: toZ32(artifact.treeDigest) }
     })
   }

@@ -20,6 +20,7 @@ import {
   type PatchCoreResult
 } from '../patches/build-core.ts'
 import { thisPlatform } from '../platform.ts'
+import { checkLineEndings, defaultPlatformWarning } from '../portability.ts'
 import { findSecrets, type SuspectedSecret } from '../secrets.ts'
 import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.ts'
 import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
@@ -70,7 +71,11 @@ export async function scanFolder(
   const packed = await packIncluded(publisher, folder, target, exclude)
   signal.throwIfAborted()
   const { start, validate } = packed.otaJson
-  const absentProgram = missingProgram({ start: validate?.run ?? start }, packed.pack.manifest)
+  const program = { start: validate?.run ?? start, manifest: packed.pack.manifest }
+  await checkLineEndings(publisher.disk, { folder, platform: target }, program)
+  const platformWarning = platform === null ? defaultPlatformWarning(target) : null
+  if (platformWarning !== null) out.warn(platformWarning)
+  const absentProgram = missingProgram(program, program.manifest)
   if (absentProgram !== null)
     out.warn(`ota.json starts ${escapeText(absentProgram)}, which is not in the tree`)
   const { handover, listen } = packed.otaJson
