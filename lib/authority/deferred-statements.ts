@@ -8,9 +8,10 @@ import type { AdmissionResult } from '../trust/intake/admission.ts'
 /** Maximum number of buffered statements, each at most 60 KiB. */
 const maxDeferred = 64
 
-/** Failures that a newer trust may resolve, by adding keys or raising the signature limit. */
+/** Failures that another trust may resolve, by adding keys or raising the signature limit. */
 const retryableCodes: ReadonlySet<Code> = new Set<Code>([
   'TRUST_GAP',
+  'BELOW_CHECKPOINT',
   'WRONG_EPOCH',
   'THRESHOLD_NOT_MET',
   'OVER_LIMIT'

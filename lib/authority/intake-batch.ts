@@ -2,6 +2,7 @@ import { toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeStatement, type Statement } from '../records/authority/statement.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
+import { unlinkedAncestors } from '../trust/state/unlinked-ancestors.ts'
 import { Admission, type AdmissionResult } from '../trust/intake/admission.ts'
 import { shouldDefer, type DeferredStatements } from './deferred-statements.ts'
 import type { StatementRequests } from './statement-exchange.ts'
@@ -61,13 +62,22 @@ export class IntakeBatch {
 
   take(arrival: IncomingStatement): AdmissionResult {
     let { trusts } = this.#admission.view
+    let ancestors = this.#countAncestors()
     const ruling = this.#takeOne(arrival)
     // The list is immutable, so a new identity means that the chain changed.
-    while (trusts !== this.#admission.view.trusts) {
+    while (trusts !== this.#admission.view.trusts || ancestors < this.#countAncestors()) {
       trusts = this.#admission.view.trusts
+      ancestors = this.#countAncestors()
+      // More keys are eligible now, so a copy that was tried before may count.
+      if (ancestors > 0) this.#wants.clear()
       for (const deferred of this.#deferred.takeAll()) this.#takeOne(deferred)
     }
     return ruling
+  }
+
+  #countAncestors(): number {
+    const { network, trusts, held } = this.#admission.view
+    return unlinkedAncestors(network, trusts, held).length
   }
 
   #takeOne({ bytes, from }: IncomingStatement): AdmissionResult {

@@ -3,12 +3,13 @@ import { pendingPerKeyMax } from '../../base/limits.ts'
 import type { HeldStatement } from '../state/trust-state.ts'
 import { countUnderCurrent } from '../state/evaluate-statement.ts'
 import type { Ledger } from '../state/ledger.ts'
+import { unlinkedAncestors } from '../state/unlinked-ancestors.ts'
 import { issuedMs } from './eviction.ts'
 
 /**
  * Hex ids of the pending statements to discard: those now refused, not signed by any current key of
  * their role, or not among the 16 newest of any signer (S99). Keeping the newest ensures that
- * abandoned drafts never block a new one.
+ * abandoned drafts never block a new one. Trusts that may complete the chain are kept.
  */
 export function excessPending(ledger: Ledger): ReadonlySet<string> {
   const { trust } = ledger
@@ -26,6 +27,9 @@ export function excessPending(ledger: Ledger): ReadonlySet<string> {
     for (const { parsed } of list.toSorted(newestFirst).slice(0, pendingPerKeyMax)) {
       drop.delete(toHex(parsed.known.id))
     }
+  }
+  for (const { id } of unlinkedAncestors(ledger.network, ledger.trusts, ledger.held)) {
+    drop.delete(toHex(id))
   }
   return drop
 }

@@ -19,6 +19,7 @@ import { verify } from '../keys.ts'
 import type { ParsedStatement, KnownTrust } from '../state/known-statement.ts'
 import { trustKeys, roleMembers } from '../state/quorum.ts'
 import { namedTrust } from '../state/derive-state.ts'
+import { unlinkedAncestors } from '../state/unlinked-ancestors.ts'
 
 /** The set of keys whose signatures may count on a statement. */
 export interface KeySet {
@@ -57,8 +58,9 @@ export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): K
   }
 }
 
-function chainTrusts({ trust, trusts, fork }: TrustState): readonly KnownTrust[] {
-  return [...new Set([...trusts, ...fork, ...(trust ? [trust] : [])])]
+function chainTrusts({ network, trust, trusts, fork, held }: TrustState): readonly KnownTrust[] {
+  const ancestors = unlinkedAncestors(network, trusts, held)
+  return [...new Set([...ancestors, ...trusts, ...fork, ...(trust ? [trust] : [])])]
 }
 
 /** The union of `lists`, none of which may contain duplicates. */

@@ -8,6 +8,7 @@ import {
   type EvaluationContext,
   type StatementStatus
 } from './statement-status.ts'
+import { unlinkedAncestors } from './unlinked-ancestors.ts'
 
 /** Determines the status of a trust statement relative to the current chain. */
 export function evaluateTrust(
@@ -24,6 +25,9 @@ export function evaluateTrust(
   if (isForked) {
     const isCurrent = chain.current !== null && equal(chain.current.id, trust.id)
     return isCurrent ? admitted : forked(version)
+  }
+  if (!settled && unlinkedAncestors(network, chain.path, context.items).includes(trust)) {
+    return pendingGap(`trust ${version} is not known to lead to the current trust`, 0, 1)
   }
   const refusal = checkCheckpoint(trust, context)
   if (refusal !== null) return refusal
