@@ -1,15 +1,20 @@
 import { join } from 'node:path'
 import { Authority } from '../authority/authority.ts'
+import { restoreStatements } from '../authority/statement-backup.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import { setAside } from '../deploy/repair/set-aside.ts'
 import type { Join } from '../trust/join-string.ts'
 import { toZ32 } from '../trust/z32.ts'
 
+export function statementBackupPath(home: string): string {
+  return join(home, 'daemon', 'statements')
+}
+
 /**
- * Opens a home's statements. A damaged first trust or `seen` file is moved aside, provided that the
- * home has a file named after the configured network. The network id is the hash of the first
- * trust, so no other can take its place (S25).
+ * Opens a home's statements, and restores lost ones from their second copy. A damaged first trust
+ * or `seen` file is moved aside, provided that the home has a file named after the configured
+ * network. The network id is the hash of the first trust, so no other can take its place (S25).
  */
 export async function openHomeAuthority(
   { clock, disk, log }: { readonly clock: Clock; readonly disk: Disk; readonly log: Log },
@@ -20,14 +25,19 @@ export async function openHomeAuthority(
   const firstTrust = join(home, 'trusted', toZ32(networkJoin.network))
   for (;;) {
     try {
-      return await Authority.open(disk, log, options)
+      const authority = await Authority.open(disk, log, options)
+      await restoreStatements({ disk, log, authority }, statementBackupPath(home))
+      return authority
     } catch (error) {
       if (!isOtaError(error, 'BOOTSTRAP_MISMATCH')) throw error
       const path = join(String(error.facts['file'] ?? firstTrust))
       const isReplaceable = path === firstTrust || path === join(home, 'seen')
       if (!isReplaceable || (await disk.stat(firstTrust)) === null) throw error
       await setAside(disk, home, path)
-      log('file-repaired', { path, text: 'moved to damaged/; peers or a bundle replace it' })
+      log('file-repaired', {
+        path,
+        text: 'moved to damaged/; its copy, peers or a bundle replace it'
+      })
     }
   }
 }

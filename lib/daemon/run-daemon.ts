@@ -1,9 +1,11 @@
+import { backUpStatements } from '../authority/statement-backup.ts'
 import type { Log } from '../base/ports.ts'
 import { launchedUser } from './launched-user.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { localApp } from '../config/app-settings.ts'
 import { ResourceGroup, openDaemonContext } from './context.ts'
 import { SelfUpdater } from './self-update/self-updater.ts'
+import { statementBackupPath } from './open-authority.ts'
 import { openNode } from './open-node.ts'
 import { monitorMembership } from './identity/membership-monitor.ts'
 
@@ -39,6 +41,7 @@ export async function runDaemon(
       machine: { user },
       self: async () => await selfUpdate.view()
     })
+    own(backUpStatements(context, statementBackupPath(home)))
     const isClockConfirmed = async (): Promise<boolean> => {
       const { peers, alarms } = await node.status()
       return peers > 0 && !alarms.includes('CLOCK_SKEW')
