@@ -28,7 +28,7 @@ import { appHealth } from './app-health.ts'
 const [tier1Threshold, tier2Threshold] = [34, 67]
 
 /** The node state that a rollout decision reads. */
-export interface DecisionState {
+export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
   readonly trustState: TrustState
   readonly state: CutoverState
   readonly memory: RolloutMemory
@@ -87,6 +87,8 @@ export function buildDecisionInput(
       treatment: treatment && { ...treatment, release: fromZ32(treatment.release) },
       shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
       restarted,
+      sources: current.sources,
+      highest: current.highest,
       ...current.analysis,
       health: appHealth(state, time.nowMs),
       // Computed lazily: needed only at enrolment and at the end of a bake.

@@ -8,7 +8,6 @@ import type { VoteChoice } from '../rollout/approval/draft-vote.ts'
 import type { AuthorityCheckInput } from '../rollout/decide/authority-checks.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { fromZ32, toZ32 } from '../trust/z32.ts'
-import { signedDateMs } from '../trust/queries/signed-date.ts'
 import { EraController } from './eras/era-controller.ts'
 import type {
   ApplyResult,
@@ -32,8 +31,9 @@ import { OperatorSettings } from './operator/operator-settings.ts'
 import { AlarmMonitor } from './alarm-monitor.ts'
 import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
 import { FailStopQueue } from './fail-stop-queue.ts'
-import { applyRefusal, remainingWait } from './operator/apply-checks.ts'
-import { isNotifyOnly, type NodeSnapshot } from './status/snapshot.ts'
+import { NodeTime } from './node-time.ts'
+import { applyRelease } from './operator/apply-release.ts'
+import type { NodeSnapshot } from './status/snapshot.ts'
 import { buildStatus } from './status/status.ts'
 import { EventPublisher } from './event-publisher.ts'
 import type { StatusView, WhyView } from './status/views.ts'
@@ -55,6 +55,7 @@ export class Node extends Resource {
   readonly #controller: RolloutController
   readonly #operator: OperatorSettings
   readonly #eras: EraController
+  readonly #time: NodeTime
   #evidence: EvidenceStore | null = null
 
   /** `onFatal` receives errors that require the process to exit. The next start recovers. */
@@ -72,7 +73,12 @@ export class Node extends Resource {
     const events = (this.#events = new EventPublisher(ports.log))
     const { pool, wire } = parts
     const { platform } = options
-    const nowMs = () => this.#nowMs()
+    const time = (this.#time = new NodeTime(ports, {
+      services: parts,
+      queue,
+      onJump: async (shift) => await this.#controller.shiftTimes(shift)
+    }))
+    const nowMs = () => time.nowMs()
     this.#alarms = new AlarmMonitor({ pool, wire, events, platform })
     const executor = (this.#executor = new CutoverExecutor({
       ports,
@@ -104,7 +110,7 @@ export class Node extends Resource {
       queue,
       executor,
       events,
-      nowMs,
+      nowMs: () => this.#dateMs(),
       onChange: changed
     })
     const eras = this.#eras
@@ -120,7 +126,7 @@ export class Node extends Resource {
       alarms,
       operator,
       eras,
-      nowMs,
+      time,
       saveEvidence
     })
   }
@@ -140,10 +146,11 @@ export class Node extends Resource {
     })
     // Load brakes first, because recovery may resume a handover that they should block.
     const path = `${machine.home.path}/evidence`
-    this.#evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#nowMs() })
+    this.#evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#dateMs() })
     authority.protect(() => this.#inUse())
     this.own(trackAuthority(pool, authority))
     await this.#executor.recover()
+    await this.#queue.add(async () => await this.#time.sync())
     await this.#controller.analysis.open()
     // An era may have begun while the daemon was down.
     await this.#queue.add(async () => await this.#eras.reconcile())
@@ -212,7 +219,7 @@ export class Node extends Resource {
    * for a time in the past.
    */
   async hold({ untilMs = null, reason = '' }: Partial<HoldOptions> = {}): Promise<boolean> {
-    if (untilMs !== null && untilMs <= this.#nowMs()) {
+    if (untilMs !== null && untilMs <= this.#dateMs()) {
       throw new OtaError('USAGE', 'the end of a hold must be in the future')
     }
     return await this.#operator.hold({ untilMs, reason })
@@ -284,31 +291,10 @@ export class Node extends Resource {
     const id =
       release === '' ? (this.#controller.decision?.about ?? null) : this.#resolveRelease(release)
     if (id === null) throw new OtaError('NOTHING_TO_DO', 'there is no release to apply')
-    const name = toZ32(id)
-    if (this.runs() === name) {
-      throw new OtaError('NOTHING_TO_DO', 'that release is already running')
-    }
-    // Approval lifts a host quarantine, even after its automatic retries are used up (S78).
-    const isLifted = await this.#executor.dispatch({ tag: 'apply', release: name })
-    const snapshot = await this.#snapshot()
-    const explanation = explainRelease(snapshot, id)
-    const remaining = explanation.conditions.filter(
-      (condition) => !isLifted || condition.id !== 'quarantine'
-    )
-    const why = { ...explanation, conditions: remaining }
-    const refusal = applyRefusal(why, {
-      isNotifyOnly: isNotifyOnly(snapshot, id),
-      now: options.now
-    })
-    if (refusal !== null) throw refusal
-    await this.#queue.add(async () => {
-      const { persisted } = this.#executor
-      const applied = [...new Set([...persisted.applied, name])]
-      await this.#executor.persist({ ...persisted, applied })
-    })
-    await this.#operator.recordApply(name, options)
+    const parts = { queue: this.#queue, executor: this.#executor, operator: this.#operator }
+    const result = await applyRelease({ ...parts, snapshot: () => this.#snapshot() }, id, options)
     this.#controller.scheduleReconcile()
-    return { release: name, waits: remainingWait(why, options) }
+    return result
   }
 
   /**
@@ -319,7 +305,7 @@ export class Node extends Resource {
     const { op } = this.#executor.state
     const isWaiting = op?.state === 'admitted' && op.tries > 0 && releases.includes(op.release)
     if (isWaiting) await this.#executor.dispatch({ tag: 'superseded', release: op.release })
-    this.#controller.scheduleReconcile()
+    this.#controller.onImported()
     await this.#controller.flush()
   }
 
@@ -327,9 +313,8 @@ export class Node extends Resource {
     return resolveRelease(this.#services.authority.trustState, text)
   }
 
-  #nowMs(): number {
-    // Never earlier than the newest quorum-signed date (S47).
-    return Math.max(this.#ports.clock.wallMs(), signedDateMs(this.#services.authority.trustState))
+  #dateMs(): number {
+    return this.#time.calendar.wallMs()
   }
 
   #authorityInput(): AuthorityCheckInput {
@@ -337,7 +322,7 @@ export class Node extends Resource {
     return {
       trustState: authority.trustState,
       pool,
-      nowMs: this.#nowMs(),
+      nowMs: this.#dateMs(),
       clockSkewMs: wire.clockSkewMs(),
       platform: this.#options.platform,
       attest: this.#options.attest ?? 0
@@ -386,6 +371,8 @@ export class Node extends Resource {
       alarms: [
         ...this.#events.alarms,
         ...this.#alarms.codes,
+        ...this.#time.codes,
+        ...(this.#services.alarms?.() ?? []),
         ...this.#eras.codes,
         ...this.#controller.analysis.codes
       ]

@@ -1,14 +1,20 @@
 import type { Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import type { TimeMap } from '../base/map-times.ts'
 import { nextDeadlineMs } from '../cutover/edges/deadlines.ts'
 import { FirstInstallCheck } from '../replica/first-install.ts'
+import { FirstInstallSources } from '../replica/first-install-sources.ts'
 import { Participant } from '../replica/participant.ts'
 import type { VoteRequest } from '../rollout/approval/draft-vote.ts'
 import type { Condition, Decision } from '../rollout/decide/decision.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import { mapRolloutTimes } from '../rollout/decide/memory-times.ts'
 import { mayExceedMaxPause, findOperatorBlock } from '../rollout/decide/operator-conditions.ts'
 import { findRestartBlock } from '../rollout/stages/control-restart.ts'
-import { toZ32 } from '../trust/z32.ts'
+import { admittedReleases } from '../trust/state/release-order.ts'
+import type { TrustState } from '../trust/state/trust-state.ts'
+import { fromZ32, toZ32 } from '../trust/z32.ts'
 import { AnalysisController } from './analysis/analysis-controller.ts'
 import { decisionEvents } from './rollout-events.ts'
 import type { EraController } from './eras/era-controller.ts'
@@ -24,6 +30,7 @@ import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import type { OperatorSettings } from './operator/operator-settings.ts'
 import { rolloutNote } from './journal-notes.ts'
+import type { NodeTime } from './node-time.ts'
 import { lateFailureAlarm } from './app-health.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
@@ -41,7 +48,7 @@ export interface RolloutControllerDeps {
   readonly alarms: AlarmMonitor
   readonly operator: OperatorSettings
   readonly eras: EraController
-  readonly nowMs: () => number
+  readonly time: NodeTime
   /** Saves the evidence that must survive a restart. */
   readonly saveEvidence: () => Promise<unknown>
 }
@@ -54,6 +61,10 @@ export class RolloutController {
   readonly analysis: AnalysisController
   readonly #deps: RolloutControllerDeps
   readonly #firstInstall = new FirstInstallCheck()
+  readonly #sources = new FirstInstallSources()
+  /** The trust state whose releases were last looked up in the store. */
+  #scanned: TrustState | null = null
+  #failedAttempt = ''
   readonly #participant: Participant
   readonly #diskSpace: DiskSpaceMonitor
   #memory: RolloutMemory
@@ -125,12 +136,27 @@ export class RolloutController {
     this.#firstInstall.fromFeed(feed, id)
   }
 
+  /** Call it after content was added to the store. */
+  onImported(): void {
+    this.#scanned = null
+    this.scheduleReconcile()
+  }
+
+  /** Durably moves every stored time after a jump of the clock. Must run on the queue. */
+  async shiftTimes(shift: TimeMap): Promise<void> {
+    const { executor, services } = this.#deps
+    this.#memory = mapRolloutTimes(this.#memory, shift)
+    services.readings?.shiftTimes(shift)
+    await executor.shiftTimes(shift, [rolloutNote.key, rolloutNote.encode(this.#memory)])
+    this.scheduleReconcile()
+  }
+
   /** Signs and publishes this node's vote; false if it repeats the current one. */
   async vote(ballot: VoteRequest): Promise<boolean> {
-    const { queue, nowMs } = this.#deps
+    const { queue, time } = this.#deps
     // A refused vote is the caller's error. Thrown inside the queue, it would stop the daemon.
     const [result] = await queue.add(() =>
-      Promise.allSettled([this.#participant.vote(ballot, nowMs())])
+      Promise.allSettled([this.#participant.vote(ballot, time.calendar.wallMs())])
     )
     if (result.status === 'rejected') throw result.reason
     if (result.value) this.scheduleReconcile()
@@ -157,10 +183,12 @@ export class RolloutController {
   }
 
   async #reconcile(): Promise<void> {
-    const { ports, services, options, executor, events, alarms, nowMs: now } = this.#deps
+    const { ports, services, options, executor, events, alarms, time } = this.#deps
+    await this.#updateSources()
+    await time.sync()
     const { trustState } = services.authority
     const steadyMs = ports.clock.steadyMs()
-    const nowMs = now()
+    const nowMs = time.nowMs()
     const leftMs = this.#settleMs(steadyMs)
     const { pointer } = executor.state
     const installed = {
@@ -190,9 +218,31 @@ export class RolloutController {
     this.#armTimer(nowMs, leftMs)
   }
 
+  /** Until the first install, finds out which releases the node can obtain. */
+  async #updateSources(): Promise<void> {
+    const { ports, services, options, executor } = this.#deps
+    const { trustState } = services.authority
+    const { pointer, op } = executor.state
+    if (pointer !== null) return
+    if (op?.state === 'admitted' && op.tries > 0) {
+      const attempt = `${op.op} ${op.tries}`
+      if (attempt !== this.#failedAttempt) this.#sources.recordFailure(fromZ32(op.release))
+      this.#failedAttempt = attempt
+    }
+    if (this.#scanned === trustState) return
+    this.#scanned = trustState
+    try {
+      const releases = admittedReleases(trustState, options.channel)
+      await this.#sources.scan(services.store, releases, options.platform)
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      ports.log('store-not-scanned', { code: error.code, message: error.message })
+    }
+  }
+
   #input(): DecideInput {
-    const { ports, services, options, nowMs } = this.#deps
-    const time = { nowMs: nowMs(), steadyMs: ports.clock.steadyMs() }
+    const { ports, services, options } = this.#deps
+    const time = { nowMs: this.#deps.time.nowMs(), steadyMs: ports.clock.steadyMs() }
     return buildDecisionInput(services, options, this.#decisionState(true), time)
   }
 
@@ -206,13 +256,15 @@ export class RolloutController {
   }
 
   #decisionState(trustSettled: boolean): DecisionState {
-    const { services, executor, operator, eras } = this.#deps
+    const { services, options, executor, operator, eras } = this.#deps
     return {
       trustState: services.authority.trustState,
       state: executor.state,
       memory: this.#memory,
       persisted: executor.persisted,
       trustSettled,
+      sources: this.#sources.observe(services.wire.peers().length),
+      highest: services.authority.height(options.channel),
       overrides: operator.overrides,
       unfit: [...operator.unfit, ...eras.unfit],
       analysis: this.analysis.facts,
@@ -243,7 +295,8 @@ export class RolloutController {
   }
 
   async #wake(): Promise<void> {
-    const { executor, nowMs } = this.#deps
+    const { executor, time } = this.#deps
+    const nowMs = (): number => time.nowMs()
     for (let due = nextDeadlineMs(executor.state, nowMs()); due !== null && due <= nowMs();) {
       await executor.step({ tag: 'tick' })
       const next = nextDeadlineMs(executor.state, nowMs())

@@ -2,14 +2,14 @@ import type { Bytes } from '../base/bytes.ts'
 import type { Pool } from '../evidence/pool.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import type { Identity } from '../replica/identity.ts'
-import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
+import type { DecideInput, EraFacts, NodeFacts } from '../rollout/decide/input.ts'
 import { absentFor } from '../rollout/reporting/absence.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { fromZ32 } from '../trust/z32.ts'
 import type { SubscriptionState } from './state-file.ts'
 import { toTreatment } from './trial-state.ts'
 
-interface DecisionState {
+interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
   readonly identity: Identity
   readonly trustState: TrustState
   readonly pool: Pool
@@ -55,6 +55,8 @@ export function buildSubscriptionInput(
       quarantine: failed.map((name) => ({ release: fromZ32(name), why: 'own', retryAtMs: null })),
       staged: state.staged,
       busy: null,
+      sources: state.sources,
+      highest: state.highest,
       treatment: toTreatment(persisted)
     },
     network: {

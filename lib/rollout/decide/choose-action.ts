@@ -9,6 +9,7 @@ import { evaluateConditions, listConditions, mayRollBackTo } from './conditions.
 import type { RolloutAction } from './decision.ts'
 import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { ReleaseFacts } from './release-facts.ts'
+import { chooseObtainable } from './first-release.ts'
 import { chooseLiveAction } from './live-action.ts'
 import type { Run } from './memory.ts'
 import { once } from './once.ts'
@@ -110,8 +111,14 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
   })
   const isAllowed = (facts: ReleaseFacts) =>
     passesReleaseChecks(checkInput, facts) && isCandidateRelease(input, facts)
+  const permitted = candidates.filter(
+    (facts) => (completed.includes(facts) || others.includes(facts)) && isAllowed(facts)
+  )
+  const preferred = permitted.findLast((facts) => completed.includes(facts)) ?? permitted.at(-1)
   const facts =
-    completed.findLast(isAllowed) ?? others.findLast(isAllowed) ?? completed.at(-1) ?? others.at(-1)
+    preferred === undefined
+      ? (completed.at(-1) ?? others.at(-1))
+      : chooseObtainable(input, preferred, permitted)
   return facts === undefined
     ? waitOnNewest(state)
     : actionForRelease(state, facts, { mode: 'first', turn: null })

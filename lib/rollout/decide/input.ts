@@ -88,6 +88,10 @@ export interface NodeFacts {
   /** Schema of the app's state. Null if there is no state, absent if unknown. */
   readonly schema?: number | null
   readonly previous: Bytes | null
+  /** The highest number ever admitted in the channel, which the running release cannot exceed. */
+  readonly highest?: { readonly epoch: number; readonly seq: number } | null | undefined
+  /** Used only for a first install. */
+  readonly sources?: ReleaseSources | undefined
   readonly quarantine: readonly Quarantined[]
   /** The release whose tree is unpacked and ready. */
   readonly staged: Bytes | null
@@ -106,6 +110,14 @@ export interface NodeFacts {
   readonly analysis?: { readonly release: Bytes; readonly state: AnalysisState } | null
   /** Whether the running version has been measured enough for a policy's analysis. */
   readonly hasBaseline?: (policy: Policy) => boolean
+}
+
+/** What a node knows about the availability of releases. */
+export interface ReleaseSources {
+  /** Releases that can be installed without a download. */
+  readonly stored: readonly Bytes[]
+  /** Releases that no source delivered, the most recent failure last. */
+  readonly failed: readonly Bytes[]
 }
 
 /** A restart of the running version, which gives a control the same disruption as an upgrade. */

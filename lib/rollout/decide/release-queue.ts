@@ -104,27 +104,30 @@ function isAbove(
   lastStarted: ReleaseFacts | undefined
 ): boolean {
   if (lastStarted !== undefined) return compareOrder(facts.known.body, lastStarted.known.body) > 0
-  const { running } = input.node
-  const known = running === null ? null : findHeldRelease(input.trustState, running)
-  return known === null || compareOrder(facts.known.body, known.body) >= 0
+  return compareWithRunning(input, facts) >= 0
 }
 
 /** Whether a release is newer than the running one. Upgrades never go backwards (S41). */
 export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
-  const { running } = input.node
-  if (running === null) return true
-  const known = findHeldRelease(input.trustState, running)
-  return known === null || compareOrder(facts.known.body, known.body) > 0
+  return compareWithRunning(input, facts) > 0
 }
 
 /**
  * Whether the node already runs a newer release, applied manually before this rollout ended. Such a
  * node belongs to neither arm.
  */
-export function runsNewerRelease(
-  { node, trustState }: DecideInput,
-  { known }: ReleaseFacts
-): boolean {
-  const running = node.running === null ? null : findHeldRelease(trustState, node.running)
-  return running !== null && compareOrder(running.body, known.body) > 0
+export function runsNewerRelease(input: DecideInput, facts: ReleaseFacts): boolean {
+  return compareWithRunning(input, facts) < 0
+}
+
+/**
+ * Positive if the release is newer than the running one. If the running release's statement is
+ * lost, that is certain only for the highest number the node has ever seen.
+ */
+function compareWithRunning({ node, trustState }: DecideInput, { known }: ReleaseFacts): number {
+  const { running, highest = null } = node
+  if (running === null) return 1
+  const own = findHeldRelease(trustState, running)
+  if (own !== null) return compareOrder(known.body, own.body)
+  return highest === null || compareOrder(known.body, highest) >= 0 ? 1 : -1
 }

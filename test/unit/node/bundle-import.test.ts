@@ -54,7 +54,7 @@ test('queued upgrades run in order, and one without a source waits', async (t) =
   await harness.deliver(three!)
   await harness.run(SECOND)
   const queue = (await harness.node.why(nameOf(three))).conditions.find(({ id }) => id === 'queue')
-  const waits = /^queued behind 2\.0\.0 for at least 1 h \d+ min$/
+  const waits = /^queued behind 2\.0\.0 for at least 1 h \d+ min; waiting for this node to upgrade$/
   t.ok(waits.test(queue?.text ?? ''), queue?.text)
   await harness.run(6 * HOUR)
   const ended = harness.logged

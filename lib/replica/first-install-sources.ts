@@ -1,0 +1,39 @@
+import { equal, type Bytes } from '../base/bytes.ts'
+import type { ReleaseStore } from '../feed/release-store.ts'
+import type { ReleaseSources } from '../rollout/decide/input.ts'
+import { selectArtifact } from '../rollout/decide/select-artifact.ts'
+import type { KnownRelease } from '../trust/state/known-statement.ts'
+
+/** Tracks which releases an empty node can obtain, so that it never waits for absent content. */
+export class FirstInstallSources {
+  #stored: readonly Bytes[] = []
+  #failed: readonly Bytes[] = []
+  #hadPeers = false
+
+  /** The input for a decision. Failures from before the first peer connected are forgotten. */
+  observe(peers: number): ReleaseSources {
+    if (peers > 0 && !this.#hadPeers) this.#failed = []
+    this.#hadPeers = peers > 0
+    return { stored: this.#stored, failed: this.#failed }
+  }
+
+  /** Records that no source delivered a release. */
+  recordFailure(release: Bytes): void {
+    this.#failed = [...this.#failed.filter((id) => !equal(id, release)), release]
+  }
+
+  /** Finds the releases that are complete in the store, as they are after an import. */
+  async scan(
+    store: Pick<ReleaseStore, 'hasWhole'>,
+    releases: readonly KnownRelease[],
+    platform: string
+  ): Promise<void> {
+    const stored: Bytes[] = []
+    for (const { id, body } of releases) {
+      const { artifact } = selectArtifact(body.artifacts, platform)
+      if (artifact !== null && (await store.hasWhole(artifact.tree))) stored.push(id)
+    }
+    this.#stored = stored
+    this.#failed = this.#failed.filter((failed) => !stored.some((id) => equal(id, failed)))
+  }
+}

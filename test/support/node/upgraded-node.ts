@@ -1,0 +1,55 @@
+/** Signed releases of an open network, and a node in memory that has installed some of them. */
+import type { TestContext } from 'brittle'
+import { noop } from '../../../lib/base/noop.ts'
+import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import type { Statement } from '../../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
+import {
+  foundNetwork,
+  idOfStatement,
+  makeArtifact,
+  makeRelease,
+  signRelease
+} from '../statements.ts'
+import { NodeHarness, type NodeHarnessOptions } from './node-harness.ts'
+
+export const network = foundNetwork({ membership: 'open' })
+const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
+
+export function releaseOf(seq: number): Statement {
+  const fields = { seq, label: `${seq}.0.0`, policy, artifacts: [makeArtifact(seq)] }
+  return signRelease(network.id, makeRelease(network.id, fields))
+}
+
+export function nameOf(seq: number): string {
+  return toZ32(idOfStatement(releaseOf(seq)))
+}
+
+export async function openNode(
+  t: TestContext,
+  options: NodeHarnessOptions = {}
+): Promise<NodeHarness> {
+  const harness = await NodeHarness.open(network, options)
+  t.teardown(() => harness.close())
+  return harness
+}
+
+/** Advances the clock by exactly `ms`. On its own, `run` stops at the last timer that is due. */
+export async function advance(harness: NodeHarness, ms: number): Promise<void> {
+  harness.clock.after(ms, noop)
+  await harness.run(ms)
+}
+
+/** A node that has installed releases 1 to `count`, one after the other. */
+export async function upgradedNode(t: TestContext, count: number): Promise<NodeHarness> {
+  const harness = await openNode(t)
+  await harness.deliver(network.first, releaseOf(1))
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  for (let seq = 2; seq <= count; seq++) {
+    await harness.deliver(releaseOf(seq))
+    await harness.run(2 * HOUR)
+  }
+  return harness
+}
