@@ -98,6 +98,7 @@ export function buildDecisionInput(
     },
     network: {
       peers: services.wire.peers().length,
+      nameOf: (key) => services.wire.status?.table.nameOf(key) ?? null,
       settledSince: (sinceMs) => services.wire.settled(time.steadyMs - (time.nowMs - sinceMs)),
       coverage: (release, resume) => services.wire.coverage(release, resume),
       clockSkewMs: services.wire.clockSkewMs(),
