@@ -18,6 +18,8 @@ export interface BadReleaseResult {
   readonly halted: boolean
   /** Starts after the halt; expected to be 0. */
   readonly triedAgain: number
+  /** The dashboard's summary. */
+  readonly verdict: string
   readonly seconds: number
 }
 
@@ -86,7 +88,7 @@ export function summaryRows(
     ['  halted', bad.halted ? 'yes' : 'no'],
     ['  tried again', `${bad.triedAgain}`],
     ['  took', `${bad.seconds} s`],
-    ['load', `${load.answered} answered, ${load.lost} lost${formatReasons(load.reasons)}`],
+    ['load', `${load.answered} answered, ${load.lost} failed${formatReasons(load.reasons)}`],
     [
       'memory',
       `${outcome.residentMb.daemon} MB per daemon, ${outcome.residentMb.launcher} MB per launcher`

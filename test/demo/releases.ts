@@ -41,7 +41,6 @@ function packageFolder(name: string, fromFile: string): string {
   throw new Error(`package ${name} is not installed: run npm install first`)
 }
 
-/** Uses shortened timings; a real release would keep the defaults. */
 function otaJson(version: string, program: string): object {
   return {
     ota: 1,
@@ -51,32 +50,22 @@ function otaJson(version: string, program: string): object {
     start: ['node', program, 'site', '-p', '${PORT}', '-a', '127.0.0.1', '-c-1', '-s'],
     startTimeout: 60,
     listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8080' }],
-    health: { probe: { http: 'http:/version.txt', expect: 200 }, interval: 1, badFor: 5 },
-    handover: {
-      class: 'overlap',
-      proxy: 'bytes',
-      warm: 2,
-      observe: 1,
-      linger: 1.5,
-      drainMax: 10
-    },
-    state: { class: 'none' },
-    shadow: { policy: 'off' },
-    network: { policy: 'off' }
+    health: { probe: { http: 'http:/health.txt', expect: 200 }, interval: 1 },
+    handover: { class: 'overlap', proxy: 'bytes' },
+    state: { class: 'none' }
   }
 }
 
-/** The bad version passes its health check, then exits shortly after its first request. */
-const crashingScript = `'use strict'
+/** The bad version passes its health check, and answers every second other request with 500. */
+const failingScript = `'use strict'
 const { Server } = require('http')
 const emit = Server.prototype.emit
-let armed = false
-Server.prototype.emit = function (name, ...args) {
-  if (name === 'request' && !armed) {
-    armed = true
-    setTimeout(() => process.exit(1), 700)
-  }
-  return emit.call(this, name, ...args)
+let count = 0
+Server.prototype.emit = function (name, request, response) {
+  const fails = name === 'request' && request.url !== '/health.txt' && count++ % 2 === 0
+  if (!fails) return emit.apply(this, arguments)
+  response.writeHead(500).end()
+  return true
 }
 require('../node_modules/http-server/bin/http-server')
 `
@@ -96,10 +85,11 @@ async function writeRelease(
     new Set()
   )
   await writeFile(join(folder, 'site', 'version.txt'), `${label}\n`)
+  await writeFile(join(folder, 'site', 'health.txt'), 'ok\n')
   await writeFile(join(folder, 'site', 'index.html'), `<h1>http-server ${label}</h1>\n`)
   if (bad) {
     await mkdir(join(folder, 'bin'))
-    await writeFile(join(folder, program), crashingScript)
+    await writeFile(join(folder, program), failingScript)
   }
   const text = JSON.stringify(otaJson(label, program), null, 2)
   await writeFile(join(folder, 'ota.json'), `${text}\n`)

@@ -11,6 +11,8 @@ export interface Facts {
 export class DemoReporter {
   readonly #json: boolean
   readonly #live: boolean
+  readonly #startMs = performance.now()
+  readonly #printed = new Set<string>()
   #drawn = 0
   #last = ''
 
@@ -23,17 +25,24 @@ export class DemoReporter {
   step(text: string, facts: Facts): void {
     if (this.#json) return this.#line(JSON.stringify({ tag: 'step', data: { text, ...facts } }))
     this.#erase()
-    this.#line(text)
+    const seconds = Math.round((performance.now() - this.#startMs) / 1_000)
+    this.#line(`${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}  ${text}`)
   }
 
-  /** Redraws the fleet status on a terminal; elsewhere prints only changes. */
+  /** Prints what a node has done, unless it has been printed before. */
+  event(text: string): void {
+    if (this.#printed.has(text)) return
+    this.#printed.add(text)
+    this.step(this.#json ? text : `  ${text}`, { phase: 'node' })
+  }
+
+  /** Redraws the fleet status on a terminal. With `--json`, prints its changes. */
   fleet(fleet: Fleet, load: Load | null, facts: Facts): void {
     const key = JSON.stringify(facts)
     if (this.#live) return this.#draw(fleet, load, facts)
-    if (key === this.#last) return
+    if (!this.#json || key === this.#last) return
     this.#last = key
-    if (this.#json) this.#line(JSON.stringify({ tag: 'fleet', data: facts }))
-    else this.#line(`  ${formatFacts(facts)}`)
+    this.#line(JSON.stringify({ tag: 'fleet', data: facts }))
   }
 
   /** Prints the summary table. */
@@ -52,17 +61,17 @@ export class DemoReporter {
     this.#erase()
     const cells = fleet.members.map((member) => {
       const label = member.status?.running?.label ?? '–'
-      return `${String(member.index).padStart(2)} ${label.padEnd(7)}${mark(member.status?.state)}`
+      return `${String(member.index + 1).padStart(2)} ${label.padEnd(7)}${mark(member.status?.state)}`
     })
     for (let at = 0; at < cells.length; at += 5)
       this.#paint(`  ${cells.slice(at, at + 5).join('  ')}`)
-    this.#paint(`  ${formatFacts(facts)}`)
-    if (load !== null) this.#paint(`  load: ${load.answered} answered, ${load.lost} lost`)
+    this.#paint(`  waiting for ${facts.phase}`)
+    if (load !== null) this.#paint(`  load: ${load.answered} answered, ${load.lost} failed`)
   }
 
   #paint(text: string): void {
     this.#drawn++
-    this.#line(text.slice(0, process.stdout.columns))
+    this.#line(text.slice(0, process.stdout.columns || 80))
   }
 
   #erase(): void {
@@ -81,10 +90,4 @@ function mark(state: string | undefined): string {
   if (state === 'trial' || state === 'cutover') return '*'
   if (state === 'back' || state === 'stuck') return '!'
   return ' '
-}
-
-function formatFacts(facts: Facts): string {
-  return Object.entries(facts)
-    .map(([name, value]) => (name === 'phase' ? String(value) : `${name} ${value}`))
-    .join('  ')
 }

@@ -1,148 +1,147 @@
-import type { ChildProcess } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Ceremony } from './ceremony.ts'
-import type { Fleet } from './fleet.ts'
+import type { Fleet, Member } from './fleet.ts'
 import type { Load } from './load.ts'
 import type { BadReleaseResult, GoodReleaseResult } from './outcome.ts'
-import { start, stop } from './processes.ts'
+import { stop } from './processes.ts'
+import { attemptsOf, lastEvent, nodeName } from './progress.ts'
+import { readRollout, release as publishRelease, startCommand } from './publisher.ts'
 import type { Shipped } from './releases.ts'
 import type { DemoReporter } from './reporter.ts'
 
 /** Timeout for each awaited condition. */
-const timeoutMs = 120_000
+const timeoutMs = 600_000
 /** How long to watch for retries of a halted release. */
-const quietMs = 6_000
+const quietMs = 4_000
+/** Checkpoint 1 of plan `fast`, before which no node counts as good. */
+const goodAfterMs = 5_000
 
-/** Checkpoint 1 of the plan, when a node counts as good and the next may start. */
-const goodAfterMs = 3_000
-
-/**
- * The `small` plan with minutes shortened to seconds. `settle` exceeds the time a report needs to
- * reach the last node: one second to be announced and two for a retry.
- */
-export const plan = {
-  policy: 1,
-  plan: 'small',
-  prefetch: '1s',
-  shadow: { policy: 'off' },
-  gate: { checkpoints: ['1s', '3s', '6s', '30s', '60s'], settle: '3s', windowsOpen: '1s' },
-  deadlines: { download: '60s', migrate: '10s', start: '20s', shadow: '10s' },
-  undoSpread: '2s'
+export interface DemoParts {
+  readonly reporter: DemoReporter
+  readonly ceremony: Ceremony
+  readonly fleet: Fleet
+  readonly load: Load
+  /** The dashboard's address. */
+  readonly dashboard: string
 }
 
 /** Publishes each demo release and waits for the fleet to reach the expected state. */
 export class DemoRollout {
-  readonly #reporter: DemoReporter
-  readonly #ceremony: Ceremony
-  #seeder: ChildProcess | null = null
+  readonly #parts: DemoParts
+  readonly #total: number
+  #current: { readonly id: string; readonly label: string } | null = null
 
-  constructor(reporter: DemoReporter, ceremony: Ceremony) {
-    this.#reporter = reporter
-    this.#ceremony = ceremony
+  constructor(parts: DemoParts) {
+    this.#parts = parts
+    this.#total = parts.fleet.members.length
   }
 
-  /** The first release has no fleet yet: the publisher seeds until nodes hold it. */
-  async publishFirst(shipped: Shipped, bootstrap: string): Promise<void> {
-    await this.#ceremony.release(shipped, { plan, seeds: 0 })
-    const { home } = this.#ceremony.publisher
-    this.#seeder = start('ota-publish', ['seed', '--bootstrap', bootstrap, '--host', '127.0.0.1'], {
-      cwd: home,
-      logFile: join(home, 'seed.log'),
-      env: { XDG_CONFIG_HOME: join(home, 'config'), XDG_STATE_HOME: join(home, 'state') }
-    })
-    this.#reporter.step(`http-server ${shipped.label} is published with 2 of 3 signatures`, {
-      phase: 'published',
-      label: shipped.label
-    })
+  /** A first install is outside any plan. The publisher seeds until every node runs it. */
+  async first(shipped: Shipped): Promise<void> {
+    const { reporter, ceremony, fleet } = this.#parts
+    const { label } = shipped
+    await this.#publish(shipped, 0, `http-server ${label} is published with 2 of 3 signatures`)
+    const seeder = startCommand(ceremony, ceremony.publisher, ['seed'])
+    for (const member of fleet.members) fleet.start(member)
+    await this.#until('first install', () => fleet.countRunning(label) === this.#total)
+    await stop(seeder, 8_000)
+    const facts = { phase: 'installed', nodes: this.#total }
+    reporter.step(`${this.#total} nodes run ${label}; the publisher goes offline`, facts)
   }
 
-  /** Waits for every node's first install, which is outside any plan. */
-  async installed(fleet: Fleet, shipped: Shipped): Promise<void> {
-    await this.#until(
-      fleet,
-      null,
-      'first install',
-      () => fleet.countRunning(shipped.label) === fleet.members.length
-    )
-    // The publisher's store is needed for the next commit; the nodes carry the release from here.
-    if (this.#seeder !== null) await stop(this.#seeder, 8_000)
-    this.#reporter.step(`${fleet.members.length} nodes run ${shipped.label}; publisher offline`, {
-      phase: 'installed',
-      nodes: fleet.members.length
-    })
-  }
-
-  async good(fleet: Fleet, load: Load, shipped: Shipped): Promise<GoodReleaseResult> {
+  async good(shipped: Shipped): Promise<GoodReleaseResult> {
+    const { reporter, fleet } = this.#parts
+    const { label } = shipped
     const startMs = performance.now()
-    const release = await this.#ceremony.release(shipped, { plan, seeds: 2 })
-    this.#reporter.step(
-      `${shipped.label} is published and seeded by two nodes; publisher offline`,
-      {
-        phase: 'published',
-        label: shipped.label
-      }
+    const text = `${label} is published; two nodes have a copy and pass it on`
+    const release = await this.#publish(shipped, 2, text)
+    const isCompleted = (): boolean => this.#allIn('completed', release)
+    await this.#until(
+      `rollout of ${label}`,
+      () => fleet.countRunning(label) === this.#total && isCompleted()
     )
-    await this.#until(fleet, load, `rollout of ${shipped.label}`, () => {
-      const upgraded = fleet.countRunning(shipped.label)
-      return upgraded === fleet.members.length && fleet.members.every(isDone(release))
-    })
+    reporter.step(`${label} is complete`, { phase: 'completed', label })
     return {
-      upgraded: fleet.countRunning(shipped.label),
+      upgraded: fleet.countRunning(label),
       firstStage: startedFirst(fleet, release),
-      completed: fleet.members.every(isDone(release)),
-      seconds: Math.round((performance.now() - startMs) / 1_000)
+      completed: isCompleted(),
+      seconds: secondsSince(startMs)
     }
   }
 
-  async bad(
-    fleet: Fleet,
-    load: Load,
-    shipped: { readonly good: Shipped; readonly bad: Shipped }
-  ): Promise<BadReleaseResult> {
+  async bad(good: Shipped, bad: Shipped): Promise<BadReleaseResult> {
+    const { reporter, fleet, dashboard } = this.#parts
     const startMs = performance.now()
-    const release = await this.#ceremony.release(shipped.bad, { plan, seeds: 2 })
-    this.#reporter.step(`${shipped.bad.label} is published: it reports healthy, then crashes`, {
-      phase: 'published',
-      label: shipped.bad.label
-    })
-    const halted = (): boolean =>
-      fleet.members.every((member) => phaseOf(member, release) === 'halted')
-    const total = fleet.members.length
-    await this.#until(fleet, load, `halt of ${shipped.bad.label}`, () => {
-      return halted() && fleet.countRunning(shipped.good.label) === total
-    })
+    const text = `${bad.label} is published: its health probe passes, but half of the requests fail`
+    const release = await this.#publish(bad, 2, text)
+    const isHalted = (): boolean => this.#allIn('halted', release)
+    await this.#until(
+      `halt of ${bad.label}`,
+      () => isHalted() && fleet.countRunning(good.label) === this.#total
+    )
     const before = attempts(fleet, release)
-    const end = performance.now() + quietMs
-    await this.#until(fleet, load, 'a quiet fleet', () => performance.now() > end)
+    const endMs = performance.now() + quietMs
+    let verdict = ''
+    await this.#until('a quiet fleet', async () => {
+      const rollout = await readRollout(dashboard)
+      verdict = rollout?.summary ?? ''
+      return rollout?.state === 'halted' && performance.now() > endMs
+    })
+    reporter.step(verdict, { phase: 'halted', label: bad.label })
     return {
       exposed: started(fleet, release),
-      restored: fleet.countRunning(shipped.good.label),
-      halted: halted(),
+      restored: fleet.countRunning(good.label),
+      halted: isHalted(),
       triedAgain: attempts(fleet, release) - before,
-      seconds: Math.round((performance.now() - startMs) / 1_000)
+      verdict,
+      seconds: secondsSince(startMs)
     }
   }
 
-  async #until(
-    fleet: Fleet,
-    load: Load | null,
-    phase: string,
-    reached: () => boolean
-  ): Promise<void> {
+  async #publish(shipped: Shipped, seeds: number, text: string): Promise<string> {
+    const { reporter, ceremony } = this.#parts
+    const { label } = shipped
+    const id = await publishRelease(ceremony, shipped, { nodes: this.#total, seeds })
+    this.#current = { id, label }
+    reporter.step(text, { phase: 'published', label })
+    return id
+  }
+
+  #allIn(phase: string, release: string): boolean {
+    return this.#parts.fleet.members.every((member) => phaseOf(member, release) === phase)
+  }
+
+  async #until(phase: string, reached: () => boolean | Promise<boolean>): Promise<void> {
+    const { reporter, fleet, load } = this.#parts
+    const current = phase === 'first install' ? null : this.#current
     const deadline = performance.now() + timeoutMs
     for (;;) {
       await fleet.refresh()
-      this.#reporter.fleet(fleet, load, { phase, ...summary(fleet) })
-      if (reached()) return
+      for (const member of fleet.members) {
+        if (member.launcher?.exitCode !== null) throw new Error(await describeExit(member))
+        const text = current && lastEvent(member, current.id, current.label)
+        if (text !== null) reporter.event(text)
+      }
+      reporter.fleet(fleet, load, { phase, ...summary(fleet) })
+      if (await reached()) return
       if (performance.now() > deadline) {
         throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${phase}`)
       }
-      await new Promise((resolve) => setTimeout(resolve, 1_000))
+      await sleep(500)
     }
   }
 }
 
-type Member = Fleet['members'][number]
+async function describeExit({ index, home }: Member): Promise<string> {
+  const log = await readFile(join(home, 'node.log'), 'utf8')
+  return `${nodeName(index)} has stopped:\n${log.split('\n').slice(-6).join('\n')}`
+}
+
+function secondsSince(startMs: number): number {
+  return Math.round((performance.now() - startMs) / 1_000)
+}
 
 /** How often nodes started this release, retries included. */
 function attempts(fleet: Fleet, release: string): number {
@@ -154,17 +153,9 @@ function started(fleet: Fleet, release: string): number {
   return fleet.members.filter((member) => attemptsOf(member, release) > 0).length
 }
 
-function attemptsOf(member: Member, release: string): number {
-  return member.status?.attempts.find((attempt) => attempt.release === release)?.count ?? 0
-}
-
 function phaseOf(member: Member, release: string): string {
   const rollout = member.status?.rollout
   return rollout?.release === release ? rollout.phase : ''
-}
-
-function isDone(release: string): (member: Member) => boolean {
-  return (member) => phaseOf(member, release) === 'completed'
 }
 
 /** Counts the nodes that started before the first one could have reported success. */

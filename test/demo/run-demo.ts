@@ -1,7 +1,8 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import createTestnet from '@hyperswarm/testnet'
+import { realDisk } from '../../lib/host/system/disk.ts'
 import { stopAll } from './processes.ts'
 import type { DemoReporter } from './reporter.ts'
 
@@ -30,7 +31,8 @@ export async function runDemo(
     await stopAll()
     await testnet.destroy()
     if (keep) process.stderr.write(`kept: ${root}\n`)
-    else await rm(root, { recursive: true, force: true, maxRetries: 5 })
+    // Unlike `rm`, this also removes the read-only release folders of an ordinary user.
+    else await realDisk().remove(root)
   }
   let cleaning: Promise<void> | null = null
   const cleanOnce = (): Promise<void> => (cleaning ??= clean())
@@ -48,6 +50,8 @@ export async function runDemo(
   } catch (error) {
     failed = error instanceof Error ? error.message : String(error)
   }
+  // After a signal, the scenario fails because its processes have been stopped.
+  if (cleaning !== null) failed = 'interrupted'
   await cleanOnce()
   const seconds = Math.round((performance.now() - startMs) / 1_000)
   if (result !== null) reporter.table(result.rows(seconds))

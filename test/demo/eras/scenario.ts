@@ -6,10 +6,23 @@ import { Ceremony } from '../ceremony.ts'
 import { Fleet, type Member } from '../fleet.ts'
 import { environment, start, stop, tryPublish } from '../processes.ts'
 import type { Shipped } from '../releases.ts'
-import { plan } from '../rollout.ts'
 import type { DemoReporter } from '../reporter.ts'
 
 const era = 'mesh-2'
+/**
+ * The `small` plan with minutes shortened to seconds. `settle` exceeds the time a report needs to
+ * reach the last node: one second to be announced and two for a retry.
+ */
+const plan = {
+  policy: 1,
+  plan: 'small',
+  prefetch: '1s',
+  shadow: { policy: 'off' },
+  gate: { checkpoints: ['1s', '3s', '6s', '30s', '60s'], settle: '3s', windowsOpen: '1s' },
+  deadlines: { download: '60s', migrate: '10s', start: '20s', shadow: '10s' },
+  undoSpread: '2s'
+}
+
 const timeoutMs = 120_000
 const blockMs = 200
 /** Two of five follow a channel that has no release with the era yet. */
