@@ -11,9 +11,7 @@ import { GuideShell } from './guide-shell.ts'
  * commands run.
  */
 export async function followGuide(t: TestContext, before: string | null = null): Promise<number> {
-  const startedMs = performance.now()
-  const lap = (step: string): void =>
-    t.comment(`${Math.round((performance.now() - startedMs) / 1_000)} s: ${step}`)
+  const lap = stopwatch(t)
   const project = join(await t.tmp(), 'mine')
   lap(`installed by ${installPacked(project)}`)
   const packed = join(project, 'node_modules/upswell')
@@ -28,8 +26,19 @@ export async function followGuide(t: TestContext, before: string | null = null):
   t.ok(said.includes('halted in stage 1'), 'a bad release is halted')
   lap('the first example')
 
+  return await followPage(t, shell, 'docs/guides/getting-started.md', before)
+}
+
+/** Runs the commands of a page, up to the heading `before`. Returns their number. */
+export async function followPage(
+  t: TestContext,
+  shell: GuideShell,
+  page: string,
+  before: string | null = null
+): Promise<number> {
+  const lap = stopwatch(t)
   let followed = 0
-  for (const part of readExamples('docs/guides/getting-started.md', before)) {
+  for (const part of readExamples(page, before)) {
     if (part.tag === 'shown') {
       await shell.expectOutput(part.command, part.expected)
       t.pass(part.command)
@@ -44,6 +53,11 @@ export async function followGuide(t: TestContext, before: string | null = null):
     lap(title)
   }
   return followed
+}
+
+function stopwatch(t: TestContext): (step: string) => void {
+  const startedMs = performance.now()
+  return (step) => t.comment(`${Math.round((performance.now() - startedMs) / 1_000)} s: ${step}`)
 }
 
 /** The first two lines with numbers masked, because they change when the gate is tuned. */

@@ -129,11 +129,11 @@ function split(text: string): { readonly now: string; readonly stays: string | n
 
 /** Adds flags that answer the passphrase and confirmation prompts, and makes the key cheap to open. */
 function nonInteractive(text: string): string {
-  const prompting = /^(?:npx )?ota-publish (?:init|release|rollback) .*$/gm
+  const prompting = /^(?:npx )?ota-publish (?:init|release|rollback) [^|\n]*/gm
   return text
     .replace('--wait', '$& --timeout 150s')
     .replace('--solo', '$& --memory 64MiB')
-    .replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
+    .replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass ')
 }
 
 async function until(
