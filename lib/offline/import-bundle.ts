@@ -184,7 +184,15 @@ async function importStatements(
   for (const { tag, bytes } of records) {
     if (tag === 'statement') verdicts.push(await storage.authority.intake(bytes, 'bundle'))
   }
-  return verdicts
+  // A statement that preceded the trust it needs has been retried since.
+  const { trustState } = storage.authority
+  return verdicts.map((verdict) => {
+    if ((verdict.tag !== 'refused' && verdict.tag !== 'pending') || verdict.id === null)
+      return verdict
+    const isAdmitted = trustState.held.get(toHex(verdict.id))?.status.tag === 'admitted'
+    const isRetried = isAdmitted && ['TRUST_GAP', 'BELOW_CHECKPOINT'].includes(verdict.code)
+    return isRetried ? { tag: 'admitted', id: verdict.id, alarm: null, trustState } : verdict
+  })
 }
 
 function importEvidence(

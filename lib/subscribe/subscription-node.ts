@@ -38,6 +38,7 @@ import type {
   SubscribeOptions
 } from './subscribe-types.ts'
 import { validateData } from './validate-data.ts'
+import { FirstInstallSources } from '../replica/first-install-sources.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 200
@@ -58,6 +59,7 @@ export class SubscriptionNode extends Resource {
   readonly #platform: string
   readonly #events: EventStream
   readonly #firstInstall = new FirstInstallCheck()
+  readonly #sources = new FirstInstallSources()
   readonly #decisionEvents: DecisionEvents
   readonly #evidenceEvents: EvidenceEvents
   readonly #peerEvents: PeerEvents
@@ -211,6 +213,7 @@ export class SubscriptionNode extends Resource {
       const request = { ...options, release: name, artifact, folder, onProgress, validate }
       await this.#fetcher.fetch(this.components, request)
     } catch (error) {
+      if (isOtaError(error, 'NO_PEERS')) this.#sources.recordFailure(known.id)
       this.#decisionEvents.resetTurn(known.id)
       this.#scheduleReconcile(fetchRetryMs)
       throw error
@@ -312,6 +315,8 @@ export class SubscriptionNode extends Resource {
       eras,
       platform: this.#platform,
       channel: this.#channel,
+      sources: this.#sources.observe(observed.peers.length),
+      highest: authority.height(this.#channel),
       trustSettled: this.#firstInstall.leftMs(trustState, observed, steadyMs) === 0
     }
     return buildSubscriptionInput(state, { nowMs, steadyMs })
