@@ -16,6 +16,7 @@ import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
 import { PeerExchange } from './discovery/peer-exchange.ts'
 import { TimerGroup } from './timer-group.ts'
 import { ConnectionManager } from './connection-manager.ts'
+import { LookupRetry } from './discovery/lookup-retry.ts'
 import { PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
 import type { GossipContext } from './context.ts'
@@ -59,6 +60,7 @@ export class GossipNetwork extends Resource {
   readonly #search: StatementSearch
   readonly #peerCache: PeerCache
   readonly #maintenance: SwarmMaintenance
+  readonly #lookups: LookupRetry
   readonly #timers: TimerGroup
   readonly #streams = new ReplicationStreams(() => ({
     links: this.#connections,
@@ -95,11 +97,16 @@ export class GossipNetwork extends Resource {
       report: this.#errorLogger('tending'),
       turnOver: (isDue) => this.#connections.rotateOutbound(isDue)
     })
+    this.#lookups = new LookupRetry(this.#context, {
+      lookUp: () => this.#swarm.refresh(this.#errorLogger('refresh')),
+      peerCount: () => this.#connections.peers.filter(({ ready }) => ready).length
+    })
     this.#timers = new TimerGroup(clock)
     this.own(this.#swarm)
     this.own(this.#timers)
     this.own(this.#peerCache)
     this.own(this.#maintenance)
+    this.own(this.#lookups)
     this.own(this.#search)
     this.own(this.#connections)
     for (const handler of Object.values(this.#handlers)) this.own(handler)
@@ -115,7 +122,7 @@ export class GossipNetwork extends Resource {
     this.#peerCache.visit(cachedPeerDials)
     this.#maintenance.start()
     this.#publishMembership()
-    this.#scheduleRefresh(5 * SECOND + this.#context.random.next() * 25 * SECOND)
+    this.#lookups.start()
   }
 
   /**
@@ -349,6 +356,7 @@ export class GossipNetwork extends Resource {
 
   #onPeerLeft(peer: Peer): void {
     for (const handler of [...Object.values(this.#handlers), this.#peerCache]) handler.left(peer)
+    this.#lookups.peerLeft()
     this.#emit('peers')
   }
 
@@ -373,15 +381,6 @@ export class GossipNetwork extends Resource {
     this.#timers.once('membership', membershipDelayMs, () => {
       if (this.#context.authority.heads().trustVersion > 0)
         this.#handlers.broadcast.publish(membership)
-    })
-  }
-
-  /** Nodes that start together find only earlier ones, so repeat the lookup while peers are few. */
-  #scheduleRefresh(delayMs: number): void {
-    this.#timers.once('refresh', this.#context.scaled(delayMs), () => {
-      this.#swarm.refresh(this.#errorLogger('refresh'))
-      if (this.#connections.peers.length < 4)
-        this.#scheduleRefresh(Math.min(10 * MINUTE, 2 * delayMs))
     })
   }
 
