@@ -1,0 +1,144 @@
+import { execFileSync } from 'node:child_process'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { repoRoot } from '../../support/paths.ts'
+import { CommandError } from '../install/shell.ts'
+import type { Machine } from './machine.ts'
+import type { Release } from './schedule.ts'
+
+/** The default locations of the keys and the home. */
+const folders = ['.config', '.local']
+const haltedExitCode = 17
+
+/** A sole signer. */
+export class Publisher {
+  readonly machine: Machine
+  readonly invite: string
+  readonly #network: readonly string[]
+  readonly #isQuick: boolean
+  #joinString = ''
+  #requests = 0
+  #wasKilled = false
+
+  constructor(machine: Machine, network: readonly string[], isQuick: boolean) {
+    this.#isQuick = isQuick
+    this.machine = machine
+    this.invite = machine.path('fleet.invite')
+    this.#network = network
+  }
+
+  async init(): Promise<void> {
+    const { shell } = this.machine
+    const options = ['--name', 'fleet', '--solo', '--slots', '100', '--memory', '64MiB']
+    await shell.withKey('init', ...options, ...this.#network)
+    this.#joinString = String((await shell.run('ota-publish', 'join')).at(-1)?.data['join'])
+  }
+
+  /** Publishes without going online, and returns the path of a bundle. */
+  async releaseOffline(release: Release): Promise<string> {
+    await this.machine.shell.withKey(...this.#build(release), '--alone')
+    await this.machine.shell.run('ota-publish', 'export', '-o', 'first.bundle')
+    return this.machine.path('first.bundle')
+  }
+
+  /** Publishes and seeds until the rollout ends. Repeats the command after `kill`. */
+  async release(release: Release): Promise<'completed' | 'stopped'> {
+    for (;;) {
+      this.#wasKilled = false
+      try {
+        await this.machine.shell.withKey(...this.#build(release), '--wait')
+        return 'completed'
+      } catch (error) {
+        if (error instanceof CommandError && error.exitCode === haltedExitCode) return 'stopped'
+        if (!this.#wasKilled) throw error
+      }
+    }
+  }
+
+  async kill(): Promise<void> {
+    this.#wasKilled = true
+    await this.machine.kill()
+  }
+
+  async abort({ label }: Release): Promise<void> {
+    await this.#signAndCommit('abort', label, '--reason', 'chaos test')
+  }
+
+  async renewTrust(): Promise<void> {
+    await this.#signAndCommit('trust', 'propose', '--expires', '365d')
+  }
+
+  backUp(): void {
+    this.#tar('-cf', 'backup.tar', ...folders)
+  }
+
+  restoreBackup(): void {
+    for (const folder of folders) rmSync(this.machine.path(folder), { recursive: true })
+    this.#tar('-xpf', 'backup.tar')
+  }
+
+  /** Keeps only the keys, and joins again. */
+  async loseHome(): Promise<void> {
+    rmSync(this.machine.path('.local'), { recursive: true })
+    await this.machine.shell.run('ota-publish', 'join', this.#joinString, ...this.#network)
+  }
+
+  async #signAndCommit(...draft: readonly string[]): Promise<void> {
+    const { shell } = this.machine
+    const name = `request${++this.#requests}`
+    await shell.run('ota-publish', ...draft, '-o', `${name}.req`)
+    await shell.withKey('sign', `${name}.req`, '-o', `${name}.sig`)
+    await shell.run(
+      'ota-publish',
+      'commit',
+      `${name}.req`,
+      `${name}.sig`,
+      '--yes',
+      ...this.#network
+    )
+  }
+
+  #tar(...args: readonly string[]): void {
+    execFileSync('tar', args, { cwd: this.machine.shell.folder })
+  }
+
+  /** Overwrites the previous build, and returns the command that releases the new one. */
+  #build(release: Release): readonly string[] {
+    const { machine } = this
+    cpSync(join(repoRoot, 'fixtures/apps/ledger'), machine.path('app'), { recursive: true })
+    writeFileSync(machine.path('app/release.json'), JSON.stringify(release))
+    writeFileSync(machine.path('app/ota.json'), JSON.stringify(otaJsonOf(release)))
+    writeFileSync(machine.path('plan.json'), JSON.stringify(planOf(release, this.#isQuick)))
+    return ['release', 'app', '--plan', 'plan.json', ...this.#network]
+  }
+}
+
+function otaJsonOf({ label, schema, proxy, fault }: Release): object {
+  const earlier = Array.from({ length: schema - 1 }, (_, index) => index + 1)
+  const kinds = { items: { is: 'durable', count: 'same' } }
+  const migrate = { run: ['node', 'hook.cjs', 'migrate'], down: ['node', 'hook.cjs', 'down'] }
+  // These faults must fall within the trial however slow the machine is.
+  const keepsDefaultTrial = fault === 'crashes' || fault === 'unhealthy'
+  return {
+    ota: 1,
+    name: 'ledger',
+    version: label,
+    start: ['node', 'server.cjs'],
+    listen: [{ name: 'http', default: '0.0.0.0:8080' }],
+    health: { probe: { http: 'http:/health' }, interval: 1, badFor: 5 },
+    handover: { proxy, drainMax: 2, ...(!keepsDefaultTrial && { warm: 1, observe: 2 }) },
+    shadow: { window: 1 },
+    state: { class: 'snapshot', schema, from: earlier, downTo: earlier, kinds },
+    check: { run: ['node', 'hook.cjs', 'check'] },
+    ...(schema > 1 && { migrate })
+  }
+}
+
+/** The default plan with shorter timers. A fault must show before the second checkpoint. */
+function planOf({ fault }: Release, isQuick: boolean): object {
+  const middle = fault === null || fault === 'aborted' ? ['5s', '6s'] : ['45s', '46s']
+  const gate = { checkpoints: ['2s', ...middle, '1m', '90s'], settle: '1s' }
+  const off = isQuick &&
+    fault !== 'errors' && { shadow: { policy: 'off' }, analysis: { policy: 'off' } }
+  return { policy: 1, plan: 'small', prefetch: '1s', undoSpread: '1s', gate, ...off }
+}
