@@ -206,11 +206,12 @@ export class GossipNetwork extends Resource {
 
   /**
    * Whether two anti-entropy rounds that began after `sinceSteadyMs` have completed with two
-   * different outbound or member peers. With only one such peer, both may be with that peer.
+   * different outbound or member peers. With only one such peer, both may be with that peer. With
+   * `anyPeer`, or in an open network, inbound peers count if there are no others.
    */
-  settled(sinceSteadyMs: number): boolean {
+  settled(sinceSteadyMs: number, { anyPeer = false } = {}): boolean {
     const nowMs = this.#context.clock.steadyMs()
-    const query = { sinceSteadyMs, nowMs, isOpen: this.#context.authority.isOpen() }
+    const query = { sinceSteadyMs, nowMs, isOpen: anyPeer || this.#context.authority.isOpen() }
     return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, query)
   }
 
