@@ -151,7 +151,7 @@ test('review shows download sizes and notes that patches are not rebuilt', async
   t.alike([artifact?.updates[0]?.way, artifact?.updates[0]?.from], ['patch', first])
 })
 
-test('a locked or missing patch base is reported', async (t) => {
+test('a patch base is read while seed runs, and a missing one is reported', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   await signers.createNetwork(['a'])
   const [linux] = platforms
@@ -162,16 +162,9 @@ test('a locked or missing patch base is reported', async (t) => {
   const args = ['pack', `file:${linux}`, '-o', 'file:x.pack']
   const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
   const stop = await signers.person('a').start('seeding', 'seed', ...local)
-  const whileSeeding = await signers.run('a', ...args)
-  t.is(whileSeeding.exit, 0, 'pack succeeds without the patch')
-  t.ok(
-    whileSeeding.stderr.includes(
-      `warning: no patch from ${first.slice(0, 8)}: stop ota-publish seed`
-    )
-  )
-  const named = await signers.run('a', ...args, '--patch-from', first)
-  t.is(named.exit, 30, errorOf(named))
-  t.ok(hintOf(named).startsWith('stop ota-publish seed'))
+  const whileSeeding = await signers.run('a', ...args, '--patch-from', first)
+  t.is(whileSeeding.exit, 0, errorOf(whileSeeding))
+  t.ok(whileSeeding.stdout.includes(first.slice(0, 8)), 'the seeder gives up the store')
   await stop()
 
   rmSync(signers.file('home-a/store'), { recursive: true })
