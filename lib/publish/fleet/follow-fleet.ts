@@ -25,7 +25,8 @@ export function followFleet(
   if (known === undefined) for (const { hex } of releases.slice(index)) delete runs[hex]
   const run: Run = known?.resume === resume ? known : newRun(resume, nowMs)
   const verdict = pool.verdicts(started.hex)
-  const stage = Math.max(run.stage, 'stage' in verdict ? verdict.stage : 0)
+  // Reports prove that the first stage has opened.
+  const stage = Math.max(1, run.stage, 'stage' in verdict ? verdict.stage : 0)
   if (verdict.tag === 'halted' || verdict.tag === 'completed') {
     runs[started.hex] = { ...run, phase: verdict.tag, stage }
   } else if (stage > run.stage) {

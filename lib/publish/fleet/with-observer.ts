@@ -63,7 +63,7 @@ async function syncView(
     const nowMs = clock.steadyMs()
     if (nowMs - startMs >= (context.timeoutMs ?? (peers === 0 ? 1 : 2) * timeoutMs)) return
     if (peers === 0 || nodes.length !== count) [count, changedMs] = [nodes.length, nowMs]
-    const hasEvidence = !needsEvidence || peer.wire?.settled(startMs) === true
+    const hasEvidence = !needsEvidence || peer.isSettled(startMs)
     if (nowMs - changedMs >= quietMs && observer.nodes.isComplete && hasEvidence) return
     // Evidence is accepted only after its memberships, which takes a second round.
     if (tick % 4 === 0 && observer.nodes.connectedForMs < 3 * SECOND) peer.wire?.walk()

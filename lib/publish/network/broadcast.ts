@@ -49,7 +49,7 @@ export async function waitForPeers(
       wire.walk()
     }
     context.out.progress(`sending ${what}`, pluralize(ready(), 'peer'))
-    return ready() >= reach && wire.settled(sinceSteadyMs)
+    return ready() >= reach && localPeer.isSettled(sinceSteadyMs)
   }
   await waitUntil(publisher, isDelivered, {
     withinMs: context.timeoutMs ?? WAIT_MS,

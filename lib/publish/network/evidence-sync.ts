@@ -35,7 +35,7 @@ export async function waitForInitialSync(
   const startMs = publisher.clock.steadyMs()
   const endMs = startMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
   while (!context.signal.aborted && publisher.clock.steadyMs() < endMs) {
-    if (peer.wire?.settled(startMs) === true) return
+    if (peer.isSettled(startMs)) return
     context.out.progress('syncing with peers', pluralize(peer.wire?.peers().length ?? 0, 'peer'))
     await sleep(publisher.clock, POLL_MS / 4, context.signal)
   }
@@ -58,7 +58,7 @@ export async function syncUntilStable(
   for (let tick = 0; !context.signal.aborted && clock.steadyMs() < endMs; tick++) {
     const { wire, pool } = peer
     const count = countNodes(pool)
-    if (wire?.settled(sinceMs) === true) {
+    if (peer.isSettled(sinceMs)) {
       if (count > 0 && count === before) return
       before = count
       sinceMs = clock.steadyMs()

@@ -3,6 +3,8 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { Resource, inBackground, type Closable } from '../../base/resource.ts'
 import type { Authority } from '../../authority/authority.ts'
+import { SerialQueue } from '../../base/queue.ts'
+import type { PersistedRecord } from '../../evidence/roles/types.ts'
 import { sleep } from '../../base/sleep.ts'
 import { Pool } from '../../evidence/pool.ts'
 import type { OfferResult } from '../../evidence/gossip-interface.ts'
@@ -63,6 +65,9 @@ export class PublisherPeer extends Resource {
   readonly #connected: Closable[] = []
   /** The swarm key while seeding without a fixed port. */
   #seedingKeyPair: KeyPair | null = null
+  readonly #saving = new SerialQueue()
+  #saved: readonly PersistedRecord[] | null = null
+  #loaded: Bytes = alloc(0)
   readonly pool: Pool
   #network: PublisherNetworkOptions | null = null
   #store: ReleaseStore | null = null
@@ -99,6 +104,7 @@ export class PublisherPeer extends Resource {
     await recoverRestoredHome(this.#publisher)
     this.own(trackAuthority(this.pool, this.#authority))
     this.#evidence = this.own(await openEvidenceStore(this.#publisher, this.pool, this.#log))
+    this.own({ close: async () => await this.#saveEvidence() })
     this.own({ close: () => wipe(this.#seedingKeyPair?.secret ?? alloc(0)) })
     this.own({ close: async () => await this.disconnect() })
   }
@@ -112,7 +118,7 @@ export class PublisherPeer extends Resource {
     if (wire !== null) this.#connected.push(wire)
     const { clock } = this.#publisher
     const deps = { clock, authority: this.#authority, pool: this.pool, store: this.#store, wire }
-    const onChange = (): void => void this.#evidence?.write().catch(inBackground)
+    const onChange = (): void => void this.#saveEvidence().catch(inBackground)
     const replication = new Replication(deps, { onChange })
     this.#connected.push(replication)
     await replication.ready()
@@ -219,9 +225,41 @@ export class PublisherPeer extends Resource {
 
   /** Adds evidence to the pool, persists it and sends it to peers. Returns the pool's result. */
   async publish({ wire }: Evidence): Promise<OfferResult> {
-    const offer = this.#wire?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
-    await this.#evidence?.write()
+    const offer = this.#offer(wire)
+    await this.#saveEvidence()
     return offer
+  }
+
+  /** Adopts and relays evidence that other commands have stored, such as an offline brake. */
+  async reloadEvidence(): Promise<void> {
+    const { disk, paths } = this.#publisher
+    const bytes = await disk.read(`${paths.home}/evidence`)
+    if (bytes === null || equal(bytes, this.#loaded)) return
+    this.#loaded = bytes
+    this.#saved = null
+    await this.#saveEvidence()
+  }
+
+  /** Other commands of the home write the same file, so their records are merged in first. */
+  async #saveEvidence(): Promise<void> {
+    await this.#saving.run(async () => {
+      if (this.pool.kept() === this.#saved) return
+      const stored = new Pool(this.#authority.trustState)
+      await openEvidenceStore(this.#publisher, stored, this.#log)
+      // One-byte records are the pool's own markers.
+      for (const { wire } of stored.kept()) if (wire.byteLength > 1) this.#offer(wire)
+      this.#saved = this.pool.kept()
+      await this.#evidence?.write()
+    })
+  }
+
+  #offer(wire: Bytes): OfferResult {
+    return this.#wire?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
+  }
+
+  /** Whether evidence has been exchanged since then. Nodes that dial in count, unlike on a node. */
+  isSettled(sinceSteadyMs: number): boolean {
+    return this.#wire?.settled(sinceSteadyMs) ?? false
   }
 
   /** Counts peers with the same authority digest. */

@@ -235,7 +235,7 @@ export class RolloutObserver {
       network: {
         peers: wire?.peers().length ?? 0,
         nameOf: (key) => wire?.status.table.nameOf(key) ?? null,
-        settledSince: () => wire?.settled(0) ?? false,
+        settledSince: () => this.#peer.isSettled(0),
         coverage: (release, resume) => wire?.coverage(release, resume) ?? 0,
         clockSkewMs: wire?.clockSkewMs() ?? null,
         trustSettled: true

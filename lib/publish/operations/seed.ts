@@ -3,6 +3,7 @@ import type { Authority } from '../../authority/authority.ts'
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { escapeText } from '../../base/format-text.ts'
+import { inBackground } from '../../base/resource.ts'
 import { sleep } from '../../base/sleep.ts'
 import { SECOND } from '../../base/units.ts'
 import type { PublisherContext } from '../context.ts'
@@ -62,6 +63,7 @@ export async function startSeeding(
       await whileFetchingMissingTrees(operation, home, async () => {
         while (!signal.aborted) {
           warnOfExpiry(operation, publisher, authority.trustState)
+          await peer.reloadEvidence().catch(inBackground)
           await mirror?.update()
           await sleep(publisher.clock, POLL_MS, signal)
         }

@@ -60,7 +60,7 @@ export async function countChannel(
     const own = nodes.filter((node) => node.member && (node.channel ?? channel) === channel)
     const estimate = Math.round((own.length * total) / Math.max(1, nodes.length))
     if (estimate !== count) [count, changedMs] = [estimate, clock.steadyMs()]
-    if (clock.steadyMs() >= changedMs + STABLE_MS && peer.wire?.settled(startMs) === true) break
+    if (clock.steadyMs() >= changedMs + STABLE_MS && peer.isSettled(startMs)) break
     // Memberships and the census that depends on them take separate rounds.
     if (tick % 2 === 0 && tick <= 4) peer.wire?.walk()
     out.progress('counting', pluralize(count, 'node'))

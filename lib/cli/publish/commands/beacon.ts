@@ -11,19 +11,21 @@ import { formatDuration } from '../../../base/quantities.ts'
 import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
+import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
+import type { SessionOptions } from '../../../publish/network/peer-session.ts'
 import { withPeer } from '../../../publish/network/with-peer.ts'
 import { beaconEveryMs, runBeacon } from '../../../publish/network/beacon-loop.ts'
 import { waitForInitialSync } from '../../../publish/network/evidence-sync.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
-import { refuseRunningSeeder } from '../../../publish/network/seeder-record.ts'
+import { tryHomeLock } from '../../../publish/home-locks.ts'
 
 /** With a longer interval, one missed beacon makes nodes stale. */
 const EVERY_MAX_MS = 30 * MINUTE
 
 /** `beacon run`: publishes the trust state periodically until stopped. */
 export async function beaconRun(context: CommandContext): Promise<CommandResult> {
-  const { flags, out, signal } = context
+  const { flags } = context
   const publisher = createPublisherContext(context)
   const authority = await requireAuthority(publisher)
   const trust = currentTrust(authority.trustState).body
@@ -38,11 +40,28 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   const { label } = keyInfo
   const data = { key: label, everyMs, network: authority.trustState.network }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
+  const lock = await tryHomeLock(publisher, `beacon-${label}`)
+  if (lock === null) throw new OtaError('LOCKED', `this home already runs a beacon as ${label}`)
+  try {
+    await publishBeacons(context, { publisher, authority }, keyInfo, everyMs)
+  } finally {
+    await lock.close()
+  }
+  return { data }
+}
+
+async function publishBeacons(
+  context: CommandContext,
+  { publisher, authority }: Pick<SessionOptions, 'publisher' | 'authority'>,
+  keyInfo: KeyInfo,
+  everyMs: number
+): Promise<void> {
+  const { out, signal } = context
+  const { label } = keyInfo
   const key = await openRoleKey(context, publisher, keyInfo)
   try {
     const network = await readNetworkOptions(context, publisher)
-    await refuseRunningSeeder(publisher)
-    await withPeer(context, { publisher, authority, network }, async (peer) => {
+    await withPeer(context, { publisher, authority, network, feeds: false }, async (peer) => {
       // Sync first to learn of a newer trust or sequence numbers used elsewhere.
       await waitForInitialSync(context, publisher, peer)
       warnSkew(context, peer)
@@ -55,7 +74,6 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
       }
       await runBeacon(publisher, ports, { key, everyMs, signal })
     })
-    return { data }
   } finally {
     wipeKey(key)
   }
