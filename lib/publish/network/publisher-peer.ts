@@ -259,7 +259,7 @@ export class PublisherPeer extends Resource {
 
   /** Whether evidence has been exchanged since then. Nodes that dial in count, unlike on a node. */
   isSettled(sinceSteadyMs: number): boolean {
-    return this.#wire?.settled(sinceSteadyMs) ?? false
+    return this.#wire?.settled(sinceSteadyMs, { anyPeer: true }) ?? false
   }
 
   /** Counts peers with the same authority digest. */
