@@ -8,7 +8,7 @@ import type { Pack } from '../artifact/pack.ts'
 import type { PatchPack } from '../artifact/patch/pack-patches.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import type { KeyPair } from '../trust/keys.ts'
-import { isStoreFull } from './store-errors.ts'
+import { isStoreFull, translateStoreError } from './store-errors.ts'
 import type { BlockListener, FeedView } from './signer-feeds/feed-set.ts'
 import { StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
 import type { OwnFeed } from './signer-feeds/own-feed.ts'
@@ -184,6 +184,7 @@ export class ReleaseStore extends Resource {
     try {
       return await action(this.#requireSession().trees)
     } catch (error) {
+      if (this.closing !== null) throw translateStoreError(error, 'the store is closing')
       if (isStoreFull(error)) this.#wasFull = true
       if (!this.#resetIfCorrupt(error)) throw error
     }
