@@ -12,6 +12,8 @@ const minIntervalMs = SECOND
 const debounceMs = 100
 /** The age of a record leaves out its time in transit. */
 const transitMs = SECOND
+/** Delay of a second record, which a clone that has only just started cannot take for an old one. */
+const confirmMs = 3 * SECOND
 
 export interface StatusSource {
   readonly pair: KeyPair
@@ -87,6 +89,7 @@ export class StatusReporter {
     this.#supersededMs = nowMs
     this.#body = null
     this.refresh()
+    this.#timers.once('confirm', confirmMs, () => this.renew())
   }
 
   close(): void {
