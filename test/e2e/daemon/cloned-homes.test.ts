@@ -1,0 +1,95 @@
+// Cloned machines and golden images, as described in docs/guides/recovery.md.
+import test from 'brittle'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { Site, type SiteNode } from '../../support/damage/site.ts'
+import { reservePort } from '../../support/ports.ts'
+
+const options = { timeout: 300_000 }
+
+/** Starts a node that others can dial, and returns their swarm settings. */
+async function listen(node: SiteNode): Promise<object> {
+  await node.start({ port: await reservePort() })
+  return { peers: [String(node.logged('ready')?.['address'])] }
+}
+
+async function hasClash(node: SiteNode): Promise<boolean> {
+  return (await node.status())?.alarms.includes('SLOT_CLASH') === true
+}
+
+function hasKey({ home }: SiteNode): boolean {
+  return existsSync(join(home, 'daemon/keys/node'))
+}
+
+test('a clone is detected, and reset-identity separates it', options, async (t) => {
+  const site = await Site.create(t)
+  const { node: original } = await site.install()
+  await original.stop()
+  const clone = site.node(original)
+  const swarm = await listen(original)
+  await clone.start(swarm)
+  for (const node of [original, clone]) await node.until('SLOT_CLASH', () => hasClash(node))
+
+  const refusal = async (...flags: string[]) =>
+    (await clone.command('reset-identity', ...flags)).stdout
+  t.ok((await refusal('--slot', '2')).includes('LOCKED'), 'not while it runs')
+  await clone.stop()
+  t.ok((await refusal()).includes('needs a new one'))
+  t.ok((await refusal('--slot', '1')).includes('belongs to the old key'))
+  t.is(clone.read('daemon/keys/node'), original.read('daemon/keys/node'), 'nothing changed')
+
+  await clone.must('reset-identity', '--slot', '2')
+  await clone.start(swarm)
+  await clone.serves('1.0.0 has data')
+  await clone.until('a peer', async () => (await clone.status())?.peers === 1)
+  t.not(clone.read('daemon/keys/node'), original.read('daemon/keys/node'))
+  const { slot } = (await clone.status())!
+  t.alike([slot?.slot, slot?.state], [2, 'held'])
+  t.absent(await hasClash(clone))
+})
+
+test('each copy of a golden image enrols at its first start', options, async (t) => {
+  const site = await Site.create(t)
+  await site.release('1.0.0')
+  const bundle = await site.release('2.0.0')
+  const image = site.node()
+  await image.must('join', site.invite)
+  await image.must('import', bundle)
+  t.absent(hasKey(image), 'joining and importing create no identity')
+
+  const first = site.node(image)
+  await first.start()
+  await first.serves('2.0.0 has ')
+  await first.stop()
+  const keys = new Set([first.read('daemon/keys/node')])
+  await first.must('reset-identity', '--image')
+  t.absent(hasKey(first), 'a node that has run becomes an image again')
+
+  for (const node of [site.node(image), site.node(first), site.node(first)]) {
+    await node.start()
+    await node.serves('2.0.0 has ')
+    t.is((await node.status())?.slot?.state, 'held')
+    keys.add(node.read('daemon/keys/node'))
+    await node.stop()
+  }
+  t.is(keys.size, 4)
+})
+
+test('two machines that drew one slot move to free ones', options, async (t) => {
+  const site = await Site.create(t)
+  const image = site.node()
+  await image.must('join', site.invite)
+  await image.must('import', await site.release('1.0.0'))
+  const nodes = [site.node(image), site.node(image)] as const
+  // A slot that is not in the configuration counts as drawn.
+  for (const node of nodes) await node.must('reset-identity', '--slot', '7')
+  await nodes[1].start(await listen(nodes[0]))
+  for (const node of nodes) {
+    await node.until('another slot', async () => {
+      const slot = (await node.status())?.slot
+      return slot?.state === 'held' && slot.slot !== 7
+    })
+    await node.serves('1.0.0 has ')
+    t.ok(node.logged('membership-renewed'))
+  }
+})
