@@ -1,6 +1,6 @@
 /**
- * Rollouts under modelled traffic. Each node runs the production analysis, and its result goes to
- * the gate's e-process. Turns follow the plan, without the gossip and downloads of `rehearse`.
+ * A fast model of rollouts under modelled traffic, for any per-node check. Each node's result goes
+ * to the gate's e-process. Turns follow the plan, without the gossip and downloads of `rehearse`.
  */
 import { DAY, MINUTE, PPM, SECOND } from '../../../lib/base/units.ts'
 import { computeBands } from '../../../lib/evidence/stage-bands.ts'
