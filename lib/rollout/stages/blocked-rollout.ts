@@ -1,10 +1,13 @@
 /** Determines which nodes a rollout waits for, and whether a newer release should wait with it. */
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
+import { equal } from '../../base/bytes.ts'
+import { requiresData } from '../analysis/gate-input.ts'
 import type { Run } from '../decide/memory.ts'
 import type { ReleaseFacts } from '../decide/release-facts.ts'
-import { bandAt, type RolloutContext } from './context.ts'
+import { bandAt, checkpointMs, isSettled, type RolloutContext } from './context.ts'
 import { nodeNames } from './node-names.ts'
+import { isOffline, nodesYetToUpgrade } from './presence.ts'
 import { finalReportsAwaited, reportDueMs, smallPlanProgress } from './small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
 
@@ -23,6 +26,8 @@ export function yieldsTo(
   const { input, facts } = context
   if (queued.length === 0) return false
   if (run.phase === 'stalled') return true
+  if (run.phase === 'waiting') return isLastNode(context, run, queued)
+  if (run.phase === 'shadow') return !run.stood && isShadowOverdue(context, run)
   if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
   const { bands } = facts.rollout
   const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
@@ -34,8 +39,36 @@ export function yieldsTo(
   if (treated.length > 0 && treated.every(isWithdrawn)) return true
   if (run.stood) return false
   if (bands.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
+  if (run.phase === 'filling') return cannotFill(context, run)
   const isSilent = () => input.pool.fold(facts.hex).silence(input.nowMs).treated > 0
   return run.phase === 'hold' && (run.held || isSilent())
+}
+
+/** Whether this node has no peer to sync with, and a queued release is planned for it alone. */
+function isLastNode(context: RolloutContext, run: Run, queued: readonly ReleaseFacts[]): boolean {
+  if (queued.at(-1)?.rollout.policy.plan.nodes !== 1 || isSettled(context, run.seenMs)) return false
+  return context.wakeup.reached(run.seenMs + checkpointMs(context, 0))
+}
+
+/** A plan that requires a shadow waits for one indefinitely. */
+function isShadowOverdue({ facts, wakeup }: RolloutContext, run: Run): boolean {
+  return wakeup.reached(run.startMs + facts.rollout.policy.others.waitMs)
+}
+
+/** Whether all turns of a stage have passed, and only offline nodes could complete its quota. */
+function cannotFill(context: RolloutContext, run: Run): boolean {
+  if (run.solo && context.input.pool.fold(context.facts.hex).n > 0) return false
+  if (!haveTurnsPassed(context, run)) return false
+  const missing = nodesYetToUpgrade(context, run)
+  return missing !== null && missing.every((member) => isOffline(context, run, member))
+}
+
+/** Whether a stage has had time to fill, or to be skipped because it is empty. */
+export function haveTurnsPassed(context: RolloutContext, run: Run): boolean {
+  const { plan, time } = context.facts.rollout.policy
+  const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
+  const turnsMs = bakeMs * Math.max(0.5, plan.jitter / 1_000)
+  return context.wakeup.reached(run.startMs + turnsMs + time.reportMs)
 }
 
 /** Whether every node has had its turn and no further report is expected. */
@@ -43,6 +76,10 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   const { wakeup } = context
   const progress = smallPlanProgress(context, run)
   const { inFlight, required, waiting, good } = progress
+  // A plan that requires data never skips a node, even one that has been retired.
+  if (requiresData(context) && inFlight.length > 0) {
+    return inFlight.every(({ receivedMs }) => wakeup.reached(receivedMs + reportDueMs(context, 2)))
+  }
   const awaited = good.length > 0 ? required : waiting
   return (
     inFlight.length === 0 &&
@@ -57,10 +94,22 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
 
 /** Names the nodes that an open rollout is waiting for, or returns null. */
 export function describeAwaited(context: RolloutContext, run: Run): string | null {
-  if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return null
+  const { input, facts } = context
   const describe = (nodes: Parameters<typeof nodeNames>[1], action: string): string | null =>
-    nodes.length === 0 ? null : `waiting for ${nodeNames(context.input, nodes)} to ${action}`
-  if (!context.facts.rollout.bands.small) return describe(stillBaking(context, run), 'report')
+    nodes.length === 0 ? null : `waiting for ${nodeNames(input, nodes)} to ${action}`
+  if (run.phase === 'waiting') {
+    if (input.network.peers > 0 || facts.rollout.policy.plan.nodes <= 1) return null
+    const members = input.pool.members(input.nowMs)
+    const others = members.filter(({ key }) => !equal(key, input.self.nodeKey))
+    return describe(others, 'connect')
+  }
+  const isActive = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
+  if (!facts.rollout.bands.small && (isActive || run.phase === 'stalled')) {
+    const isFilling = run.bakeMs === null && !(run.solo && input.pool.fold(facts.hex).n > 0)
+    const missing = isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []
+    return describe(missing, 'upgrade') ?? describe(stillBaking(context, run), 'report')
+  }
+  if (!isActive) return null
   const progress = smallPlanProgress(context, run)
   const { retrying, inFlight, required, waiting, silent, withdrawn, free } = progress
   return (

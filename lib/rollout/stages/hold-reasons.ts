@@ -25,14 +25,15 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   // Require 90 % of the nodes that were enrolled when the bake began and have not withdrawn.
   const withdrawn = treated < run.enrolledAtBake ? countWithdrawn(context, run) : 0
   const need = Math.ceil(((run.enrolledAtBake - withdrawn) * 9) / 10)
-  if (next === undefined && aggregate.done === aggregate.failed)
+  // Nodes on a broken release never wait for proof: staying is no safer.
+  const needsProof = band?.who !== 1 && !isHoldExpired
+  const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
+  if (needsSuccess && aggregate.done === aggregate.failed)
     reasons.push('no node has reported success')
   if (done < need && !isHoldExpired)
     reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
   const stepPpm = nextStepPpm(context, run)
-  // Skip the safety test for nodes on a broken release: staying is no safer.
-  const needsSafetyTest = band?.who !== 1 && !isHoldExpired
-  if (needsSafetyTest && !isNextStepSafe(aggregate, rollout, { stepPpm, nowMs: input.nowMs })) {
+  if (needsProof && !isNextStepSafe(aggregate, rollout, { stepPpm, nowMs: input.nowMs })) {
     reasons.push('too few reports to be sure of the next step')
   }
   if (next?.approve === 1 && facts.widenTo < next.stage) {

@@ -5,6 +5,7 @@ import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Run } from '../decide/memory.ts'
+import { countOnlineNodes, isStageEmpty } from './presence.ts'
 import { applySuspension } from './suspension.ts'
 import {
   bandAt,
@@ -29,8 +30,9 @@ function shadowState(context: RolloutContext, run: Run): ShadowState {
   const results = input.pool.shadows(facts.hex)
   if (isFailed(context, results)) return 'failed'
   const finished = results.ok + results.failed
-  if (results.ok > 0 && finished >= requiredShadows(context)) return 'passed'
-  if (!wakeup.reached(run.startMs + others.waitMs)) return 'open'
+  if (results.ok > 0 && finished >= requiredShadows(context, run)) return 'passed'
+  const isOver = wakeup.reached(run.startMs + others.waitMs) || isStageEmpty(context, run, 1)
+  if (!isOver) return 'open'
   return results.ok > 0 ? 'passed' : 'unchecked'
 }
 
@@ -145,9 +147,10 @@ function isFailed(context: RolloutContext, results: ShadowSummary): boolean {
   return operators.size < operatorsMin
 }
 
-/** The number of shadows the policy requires, capped at the expected size of stage 1. */
-function requiredShadows(context: RolloutContext): number {
+/** The number of shadows the policy requires, capped at the size of stage 1. */
+function requiredShadows(context: RolloutContext, run: Run): number {
   const { bands, policy } = context.facts.rollout
   const expected = Math.round((bands.nodes * (bandAt(context, 1)?.widthPpm ?? PPM)) / PPM)
-  return Math.max(1, Math.min(policy.others.first, expected))
+  const online = countOnlineNodes(context, run, 1) ?? expected
+  return Math.max(1, Math.min(policy.others.first, expected, online))
 }

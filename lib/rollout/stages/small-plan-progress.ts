@@ -1,12 +1,11 @@
 /** Sorts the members of a small plan by what they have reported. */
-import { equal } from '../../base/bytes.ts'
-import { SECOND } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { requiresData } from '../analysis/gate-input.ts'
 import type { Run } from '../decide/memory.ts'
 import { smallWidth } from '../plan/validate-policy.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
+import { isOffline } from './presence.ts'
 import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
 
 type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn'
@@ -23,9 +22,6 @@ export interface SmallPlanProgress extends Readonly<Record<ReporterState, readon
   readonly free: number
   readonly members: number
 }
-
-/** A running node joins the census of a new rollout within one settle period. */
-const censusSettles = 5
 
 export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanProgress {
   const { input, facts } = context
@@ -86,15 +82,6 @@ function queueOf(
   const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
   const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
   return { waiting, required, members: order.length }
-}
-
-/** A census entry outlives its node by hours, so one that predates the rollout is not awaited. */
-function isOffline(context: RolloutContext, run: Run, member: CensusMember): boolean {
-  const { input, facts, wakeup } = context
-  // Entries are dated in whole seconds.
-  const isCurrent = facts.hex.startsWith(member.about) || member.signedMs + SECOND > run.seenMs
-  if (isCurrent || equal(member.key, input.self.nodeKey)) return false
-  return wakeup.reached(run.startMs + censusSettles * facts.rollout.policy.gate.settleMs)
 }
 
 /**

@@ -10,26 +10,40 @@ import type { DecideInput } from '../decide/input.ts'
  * for a third.
  */
 export function countAssignedNodes(
-  { pool, nowMs }: Pick<DecideInput, 'pool' | 'nowMs'>,
+  input: Pick<DecideInput, 'pool' | 'nowMs'>,
   rollout: Rollout,
   stage: number
 ): number | null {
+  const isExact = isCensusExact(input.pool.members(input.nowMs).length, rollout)
+  return isExact ? (assignedNodes(input, rollout, stage)?.length ?? null) : null
+}
+
+/** Whether a census of this many members lists nearly all nodes of the plan. */
+export function isCensusExact(members: number, { bands }: Rollout): boolean {
+  return members < censusMax && members * 10 >= bands.nodes * 9
+}
+
+/** The census members in a stage's treated arm. Null for a sampled census or a stage of a fix. */
+export function assignedNodes(
+  { pool, nowMs }: Pick<DecideInput, 'pool' | 'nowMs'>,
+  rollout: Rollout,
+  stage: number
+): readonly CensusMember[] | null {
   const members = pool.members(nowMs)
-  const isExact = members.length < censusMax && members.length * 10 >= rollout.bands.nodes * 9
-  if (!isExact || rollout.bands.list[stage - 1]?.who === 1) return null
-  const byStage = cache.get(members) ?? new Map<string, number>()
+  if (members.length >= censusMax || rollout.bands.list[stage - 1]?.who === 1) return null
+  const byStage = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
   cache.set(members, byStage)
   const key = `${rollout.hex} ${stage}`
   const cached = byStage.get(key)
   if (cached !== undefined) return cached
-  const count = members.filter((member) => {
+  const assigned = members.filter((member) => {
     const seat = pool.seatOf(member.key)
     const lag = seat === null ? 0 : stageLag(rollout, seat)
     const u = drawPosition(rollout.lottery.seed, member.key)
     return armOf(rollout.bands, stage, { u, who: 0, lag }) === 'treated'
-  }).length
-  byStage.set(key, count)
-  return count
+  })
+  byStage.set(key, assigned)
+  return assigned
 }
 
-const cache = new WeakMap<readonly CensusMember[], Map<string, number>>()
+const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()

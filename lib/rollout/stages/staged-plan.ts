@@ -6,6 +6,7 @@ import { jitterMs } from '../../evidence/draws.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { treatedQuota } from '../plan/presets.ts'
+import { countOnlineNodes, isStageEmpty } from './presence.ts'
 import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
@@ -93,7 +94,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const aggregate = input.pool.fold(facts.hex)
   const bounds = thresholds(facts.rollout)
   // With open membership evidence never halts, or Sybil nodes could freeze the fleet (S61).
-  if (!input.pool.isOpen && hasHaltEvidence(context)) {
+  if (!input.pool.isOpen && hasHaltEvidence(context, run)) {
     return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
   }
   const lg = holdLg(aggregate, facts.rollout, input.nowMs)
@@ -105,26 +106,45 @@ function stepActive(context: RolloutContext, run: Run): Run {
 }
 
 /** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
-function hasHaltEvidence(context: RolloutContext): boolean {
+function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { haltLg } = evaluateGate(input.pool.fold(facts.hex), facts.rollout)
-  return haltLg >= thresholds(facts.rollout).halt || failFast(context) || hasFailedShadows(context)
+  if (haltLg >= thresholds(facts.rollout).halt) return true
+  return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
+}
+
+/**
+ * Whether every node so far has failed, twice in total, and the stage has no other. The draw can
+ * leave a first stage with too few nodes for the gate's test, whatever its expected size.
+ */
+function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { n, failed, stages } = input.pool.fold(facts.hex)
+  if (facts.rollout.policy.gate.failFast === 'off' || n === 0 || failed < n) return false
+  const online = countOnlineNodes(context, run, run.stage)
+  if (online === null || (stages[run.stage]?.treated ?? 0) < online) return false
+  return failedAttempts(context, () => true) >= 2
+}
+
+function failedAttempts(
+  { input, facts }: RolloutContext,
+  isCounted: (stage: number) => boolean
+): number {
+  return input.pool
+    .reporters(facts.hex)
+    .filter(({ arm, stage }) => arm === 'treated' && isCounted(stage))
+    .reduce((sum, { live }) => sum + live.tries, 0)
 }
 
 /**
  * In tiny first stages, a second failed attempt is enough to halt. Controls are ignored because
  * they run the old version. In larger stages the rule would let the first reporters decide alone.
  */
-function failFast({ input, facts }: RolloutContext): boolean {
-  const { policy, bands } = facts.rollout
+function failFast(context: RolloutContext): boolean {
+  const { policy, bands } = context.facts.rollout
   if (policy.gate.failFast === 'off') return false
   const isTiny = (stage: number) => isFailFastStage(bands, stage)
-  if (!isTiny(1)) return false
-  const tries = input.pool
-    .reporters(facts.hex)
-    .filter(({ arm, stage }) => arm === 'treated' && isTiny(stage))
-    .reduce((sum, { live }) => sum + live.tries, 0)
-  return tries >= 2
+  return isTiny(1) && failedAttempts(context, isTiny) >= 2
 }
 
 export function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
@@ -139,7 +159,7 @@ export function isFailFastStage({ list, nodes }: Bands, stage: number): boolean 
 function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
   if (facts.widenTo <= run.stage || run.stage < 1 || suspensionReason(context) !== null) return null
-  if (hasHaltEvidence(context)) return null
+  if (hasHaltEvidence(context, run)) return null
   const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.bakeTimes
   const baked = run.stage > 1 || (run.bakeMs !== null && input.nowMs >= run.bakeMs + firstMs)
   return baked ? startStage(run, facts.widenTo, input.nowMs) : null
@@ -163,16 +183,14 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     : band.qT
   if (
     !run.solo &&
-    treated >= effectiveQuota(context, run.stage, { qT, treated }) &&
+    treated >= effectiveQuota(context, run, { qT, treated }) &&
     controls >= band.qC
   ) {
     return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
   }
   if (run.stood) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
-  // Skip a tiny stage that the draw left empty. Silence in a larger stage is not chance.
-  const isTiny = nodes * treatedPpm <= tinyNodes * PPM
-  if (treated === 0 && isTiny && wakeup.reached(run.startMs + band.bakeMs / 2)) {
+  if (treated === 0 && maySkip(context, run, band)) {
     return bandAt(context, run.stage + 1) === undefined
       ? run
       : startStage(run, run.stage + 1, nowMs)
@@ -187,13 +205,28 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     : { ...run, phase: 'stalled' }
 }
 
+/**
+ * Whether to skip a stage in which no node has enrolled. The draw can leave a tiny stage empty. In
+ * a larger one silence is not chance, so the census must confirm it.
+ */
+function maySkip(context: RolloutContext, run: Run, band: Band): boolean {
+  const { facts, wakeup } = context
+  const isTiny = facts.rollout.bands.nodes * armsAt(context, band).treatedPpm <= tinyNodes * PPM
+  const isEmpty = isStageEmpty(context, run, run.stage)
+  if (isTiny && isEmpty) return true
+  return (isTiny || isEmpty) && wakeup.reached(run.startMs + band.bakeMs / 2)
+}
+
 /** Caps the quota at half the nodes actually assigned to the stage, if that number is known. */
 function effectiveQuota(
-  { input, facts }: RolloutContext,
-  stage: number,
+  context: RolloutContext,
+  run: Run,
   { qT, treated }: { readonly qT: number; readonly treated: number }
 ): number {
-  const drawn = treated >= qT ? null : countAssignedNodes(input, facts.rollout, stage)
+  if (treated >= qT) return qT
+  const drawn =
+    countOnlineNodes(context, run, run.stage) ??
+    countAssignedNodes(context.input, context.facts.rollout, run.stage)
   return drawn === null ? qT : Math.min(qT, Math.max(1, Math.ceil(drawn / 2)))
 }
 
@@ -263,7 +296,7 @@ function followMajority({ input, facts }: RolloutContext, run: Run): Run {
  */
 function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
   const { input, wakeup } = context
-  if (input.pool.isOpen || !hasHaltEvidence(context)) return null
+  if (input.pool.isOpen || !hasHaltEvidence(context, run)) return null
   // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
   wakeup.reached(input.nowMs + checkpointMs(context, 1))
   const isComplete = isCovered({ ...context, wakeup: new NextWakeup(input.nowMs) }, run)
@@ -275,7 +308,7 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const { nowMs } = input
   const crossedMs = run.crossedMs ?? nowMs
-  if (!hasHaltEvidence(context)) {
+  if (!hasHaltEvidence(context, run)) {
     if (run.stage === 0) return { ...run, phase: 'shadow', crossedMs: null }
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs, held: true }
   }

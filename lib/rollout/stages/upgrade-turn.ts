@@ -17,7 +17,7 @@ import {
   effectiveStartMs
 } from './returning-node.ts'
 import { armText } from './control-restart.ts'
-import { describeAwaited } from './blocked-rollout.ts'
+import { describeAwaited, haveTurnsPassed } from './blocked-rollout.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
 import { smallPlanProgress } from './small-plan-progress.ts'
 import { evidenceToHold } from './hold-reasons.ts'
@@ -67,7 +67,11 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   if (enrolment !== undefined && !hasWithdrawn)
     return { ...base, place: run.phase === 'filling', text: () => "it is this node's turn" }
   if (run.phase === 'waiting')
-    return { ...base, place: false, text: () => 'syncing with the fleet' }
+    return {
+      ...base,
+      place: false,
+      text: () => withAwaited(context, run, 'syncing with the fleet')
+    }
   const progress = smallPlanProgress(context, run)
   const ownKey = toHex(context.input.self.nodeKey)
   const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
@@ -89,10 +93,15 @@ function withAwaited(context: RolloutContext, run: Run, text: string): string {
   return awaited === null ? text : `${text}; ${awaited}`
 }
 
+function isDelayed(context: RolloutContext, run: Run): boolean {
+  if (run.phase === 'filling') return haveTurnsPassed(context, run)
+  return run.phase === 'hold' || run.phase === 'stalled'
+}
+
 function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { stage, u } = position
   const text = () =>
-    run.phase === 'hold'
+    isDelayed(context, run)
       ? withAwaited(context, run, placeText(context, run, position))
       : placeText(context, run, position)
   const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'

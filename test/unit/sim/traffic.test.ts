@@ -24,6 +24,25 @@ test('errors and latency halt at the first node or stage', longTimeout, (t) => {
   t.alike([ending, stage, upgraded], ['halted', 1, 0])
 })
 
+test('the analysis stops a bad release in every plan and at every size', longTimeout, (t) => {
+  const effect = { tag: 'errors', times: 50 } as const
+  const custom = { plan: 'custom', stages: [10, 100].map((share) => ({ share, bake: '1h' })) }
+  const plans = [
+    ...[1, 2, 3, 50].map((nodes) => ({ nodes, file: { plan: 'small' } })),
+    ...[1, 3, 60].flatMap((nodes) => ['urgent', 'fast'].map((plan) => ({ nodes, file: { plan } }))),
+    { nodes: 60, file: { plan: 'short' } },
+    { nodes: 60, file: custom },
+    { nodes: 200, file: { plan: 'standard' } }
+  ]
+  for (const { nodes, file } of plans) {
+    const { policy } = readPolicyFile(file, { nodes })
+    const run = createSimulation({ ...base, nodes, policy, effect }).run()
+    const name = `${file.plan}, ${nodes} nodes`
+    t.alike([run.ending, run.upgraded], ['halted', 0], name)
+    t.ok(run.exposed <= (policy.plan.small ? 1 : 0.15 * nodes), `${name}: ${run.exposed} exposed`)
+  }
+})
+
 test('a plan can require data or turn the analysis off', longTimeout, (t) => {
   const policy = planWith({ policy: 'require' })
   const exposedAt = (requestRate: number) =>

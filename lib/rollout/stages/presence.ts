@@ -1,0 +1,54 @@
+/** Tells which members of the census are online, and so worth waiting for. */
+import { equal } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
+import type { CensusMember } from '../../evidence/census/census-set.ts'
+import type { Run } from '../decide/memory.ts'
+import type { RolloutContext } from './context.ts'
+import { assignedNodes, isCensusExact } from './stage-size.ts'
+
+/** A running node joins the census of a new rollout within one settle period. */
+const censusSettles = 5
+
+/** A census entry outlives its node by hours, so one that predates the rollout is not awaited. */
+export function isOffline(context: RolloutContext, run: Run, member: CensusMember): boolean {
+  const { input, facts } = context
+  // Entries are dated in whole seconds.
+  const isCurrent = facts.hex.startsWith(member.about) || member.signedMs + SECOND > run.seenMs
+  if (isCurrent || equal(member.key, input.self.nodeKey)) return false
+  return isCensusOver(context, run)
+}
+
+function isCensusOver({ facts, wakeup }: RolloutContext, { startMs }: Run): boolean {
+  return wakeup.reached(startMs + censusSettles * facts.rollout.policy.gate.settleMs)
+}
+
+/** Whether the census shows that no node of a stage is online. */
+export function isStageEmpty(context: RolloutContext, run: Run, stage: number): boolean {
+  return countOnlineNodes(context, run, stage) === 0 && isCensusOver(context, run)
+}
+
+/**
+ * The number of online nodes in a stage. Null if a tenth of the fleet is missing, because this node
+ * may be the one that is cut off.
+ */
+export function countOnlineNodes(context: RolloutContext, run: Run, stage: number): number | null {
+  const { input, facts } = context
+  const assigned = assignedNodes(input, facts.rollout, stage)
+  if (assigned === null) return null
+  const countOnline = (members: readonly CensusMember[]): number =>
+    members.filter((member) => !isOffline(context, run, member)).length
+  const isExact = isCensusExact(countOnline(input.pool.members(input.nowMs)), facts.rollout)
+  return isExact ? countOnline(assigned) : null
+}
+
+/** The nodes of the current stage that have not enrolled, or null if they are unknown. */
+export function nodesYetToUpgrade(
+  { input, facts }: RolloutContext,
+  { stage }: Run
+): readonly CensusMember[] | null {
+  const assigned = assignedNodes(input, facts.rollout, stage)
+  if (assigned === null) return null
+  const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
+  const enrolled = new Set(treated.map(({ hex }) => hex))
+  return assigned.filter(({ hex }) => !enrolled.has(hex))
+}
