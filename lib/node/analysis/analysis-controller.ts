@@ -1,7 +1,7 @@
 import type { Code } from '../../base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../base/units.ts'
 import { canRollBackRegression } from '../../cutover/edges/analysis.ts'
-import type { Pointer } from '../../records/current-pointer.ts'
+import { canMigrateDown } from '../../deploy/state/down-migration-check.ts'
 import type { TrafficPort } from '../../records/measurement.ts'
 import { baselineOf } from '../../rollout/analysis/baseline.ts'
 import { emptySample } from '../../rollout/analysis/sample.ts'
@@ -13,7 +13,8 @@ import {
   isMeasurable,
   isObserving,
   observeWindow,
-  type Analysis
+  type Analysis,
+  type AnalysisWindow
 } from '../../rollout/analysis/state-machine.ts'
 import type { AnalysisView } from '../../rollout/analysis/types.ts'
 import { analysisView } from '../../rollout/analysis/view.ts'
@@ -38,9 +39,7 @@ const noTraffic: TrafficPort = {
 
 interface AnalysisControllerDeps {
   readonly ports: NodePorts
-  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'traffic'> & {
-    readonly canMigrateDown?: (pointer: Pointer) => Promise<boolean>
-  }
+  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'traffic'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -127,10 +126,11 @@ export class AnalysisController {
 
   /** A regression never justifies losing writes, even if the release sets `lossOk`. */
   async #canRollBack(): Promise<boolean> {
-    const { executor, services } = this.#deps
+    const { executor, ports, services } = this.#deps
     const { pointer } = executor.state
     if (pointer === null || !canRollBackRegression(executor.state)) return false
-    return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
+    if (pointer.prev?.back === 'code') return true
+    return await canMigrateDown(ports.disk, services.machine.home, pointer)
   }
 
   async #beginIfUpgraded(): Promise<void> {
@@ -189,13 +189,14 @@ export class AnalysisController {
       await this.#update(record, await this.#split(record, settings))
       return
     }
-    const observed = {
-      // A stalled daemon must not use up the period in a few windows.
-      durationMs: Math.min(window.durationMs, 1.5 * settings.windowMs),
+    const samples = {
       old: window.samples.get(previous) ?? emptySample,
       new: window.samples.get(release) ?? emptySample
     }
-    const next = observeWindow(analysis, observed, settings)
+    // A stalled daemon must not use up the period in a few windows.
+    const limitMs = isDraining(analysis, samples) ? 0 : 1.5 * settings.windowMs
+    const durationMs = Math.min(window.durationMs, limitMs)
+    const next = observeWindow(analysis, { ...samples, durationMs }, settings)
     // After a regression the rollback ends the split, without sending more traffic to the release.
     if (window.isSplit && !usesSplit(next) && next.state !== 'regressed')
       await this.#traffic.split(null)
@@ -239,4 +240,14 @@ export class AnalysisController {
 
 function usesSplit({ state, method }: Analysis): boolean {
   return state === 'measuring' && method === 'split'
+}
+
+/**
+ * Whether most requests still reach the version that was replaced, over keep-alive connections. The
+ * few on new connections, such as a load balancer's health checks, must not use up the period.
+ */
+function isDraining(analysis: Analysis, window: Pick<AnalysisWindow, 'old' | 'new'>): boolean {
+  const surplus = window.old.requests - window.new.requests
+  if (analysis.state === 'verifying') return surplus < 0
+  return analysis.state === 'measuring' && !usesSplit(analysis) && surplus > 0
 }

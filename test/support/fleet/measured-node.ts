@@ -26,7 +26,7 @@ const latency = { margin: '250ms' }
 /** Installs 1.0.0 and sends it requests until it has a baseline. */
 export async function startMeasuredNode(
   t: TestContext,
-  { databasePort = 0, warm = 1, keepAlive = false } = {}
+  { databasePort = 0, warm = 1, drainMax = 3, keepAlive = false } = {}
 ) {
   const testbed = await createTestFleet(t, 1)
   const { ceremony, fleet } = testbed
@@ -36,7 +36,7 @@ export async function startMeasuredNode(
     const start = ['node', 'server.cjs', '${PORT}', label, errorShare, delayMs, databasePort].map(
       String
     )
-    const handover = { class: 'overlap', proxy: 'bytes', warm, observe: 1, drainMax: 3 }
+    const handover = { class: 'overlap', proxy: 'bytes', warm, observe: 1, drainMax }
     const shipped = await writeAppRelease(testbed, label, { start, handover })
     await cp(join(repoRoot, 'fixtures', 'apps', 'measured'), shipped.folder, { recursive: true })
     return shipped
