@@ -5,7 +5,7 @@ import type { Reason } from '../../cutover/failure-reasons.ts'
 import { systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 import type { Pair } from '../../records/current-pointer.ts'
-import { readOtaJson, readRunSpec, type LocalApp } from '../app/runspec.ts'
+import { mergeRunSpec, readOtaJson, readRunSpec, type LocalApp } from '../app/runspec.ts'
 import type { Failure } from '../diagnostics/failure-store.ts'
 import type { Home } from '../home/home.ts'
 import { checkRequirement } from './check-requirement.ts'
@@ -88,6 +88,15 @@ export class Diagnosis {
       ...programSuspects(hintOf(failure), program),
       ...names.map(program)
     ])
+  }
+
+  /** For an `[app] command` that was not found. */
+  async ofLocalCommand(release: string): Promise<HostFault | null> {
+    const { disk, home, local } = this.#deps
+    const ota = await readOtaJson(disk, home.tree(release))
+    const spec = mergeRunSpec({ release, ota }, local())
+    const app = { spec, paths: home.places(release, ''), home: home.path }
+    return await this.firstFault(declaredPrograms(app))
   }
 
   /** For a write of the daemon that was denied. */

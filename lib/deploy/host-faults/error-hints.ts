@@ -33,6 +33,8 @@ const pathPatterns = [
 
 /** Stack frames, error properties and what runtimes print after an error. */
 const detailPattern = /^(?:\s|[}\]]|$|Node\.js v\d|Emitted 'error' event|npm (?:error|ERR!))/
+/** A property that repeats the error's code without its path or address. */
+const codePattern = /^\s+"?(?:code|errno)"?: /
 const errorPattern = /(?:Error|Exception)\b|\bpanic\b/
 
 /**
@@ -42,7 +44,7 @@ const errorPattern = /(?:Error|Exception)\b|\bpanic\b/
 export function findErrorHint(output: string, slack: number): ErrorHint | null {
   let others = 0
   for (const line of stripVTControlCharacters(output).split(/\r?\n/).toReversed()) {
-    const hint = parseLine(line)
+    const hint = codePattern.test(line) ? null : parseLine(line)
     if (hint !== null) return hint
     if (detailPattern.test(line)) continue
     if (errorPattern.test(line) || ++others > slack) break

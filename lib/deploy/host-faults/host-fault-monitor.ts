@@ -105,7 +105,8 @@ export class HostFaultMonitor {
     const pair = slot === null || slot.status === 'ending' ? null : pairOf(state, slot.release)
     if (pair === null) return null
     const diagnose: Diagnose = async (failure) => await this.#diagnosis.ofProcess(pair, failure)
-    const fault = await this.#explain(pair.release, ['app'], diagnose)
+    const isValidation = event.tag === 'start-failed' && event.reason === 'validation'
+    const fault = await this.#explain(pair.release, [isValidation ? 'install' : 'app'], diagnose)
     if (fault === null) return null
     if (event.tag === 'start-failed') return { ...event, reason: hostReason(event.reason, fault) }
     return { ...event, fault: fault.reason }
@@ -129,6 +130,8 @@ export class HostFaultMonitor {
     const { release } = op
     if (reason === 'denied')
       return await this.#explain(release, ['install', 'shadow'], () => diagnosis.ofHome())
+    if (reason === 'command')
+      return await this.#explain(release, ['install'], () => diagnosis.ofLocalCommand(release))
     if (reason === 'hook')
       return await this.#explain(release, ['hook'], (hook) => diagnosis.ofOperatorHook(hook))
     if (reason === 'migrate' || reason === 'check') {

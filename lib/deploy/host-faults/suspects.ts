@@ -36,9 +36,9 @@ export function appProgram({ spec, paths }: Installation, name: string): Require
 
 /** The programs of the start command and the probes, except those that the app itself creates. */
 export function declaredPrograms(app: Installation): readonly Requirement[] {
-  const { argv, probes } = app.spec
-  return [argv, ...probes.flatMap((probe) => (probe.tag === 'command' ? [probe.run] : []))]
-    .map(([name = '']) => appProgram(app, name))
+  const { argv, validate = argv, probes } = app.spec
+  return [validate, ...probes.flatMap((probe) => (probe.tag === 'command' ? [probe.run] : []))]
+    .flatMap((command) => command.slice(0, 1).map((name) => appProgram(app, name)))
     .filter(({ name }) => !isWithin(app.paths.state, name) && !isWithin(app.paths.tmp, name))
 }
 

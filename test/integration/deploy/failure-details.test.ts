@@ -62,7 +62,7 @@ test(
     }
     const cases = [
       [{ start: exits }, {}, /app at .*code 7\n\| MISSING_SETTING$/],
-      [{ start: ['no-such-program'] }, {}, /cannot start "no-such-program" \(ENOENT\)$/],
+      [{ start: ['./missing'] }, {}, /cannot start "\.\/missing" \(ENOENT\)$/],
       [unready, {}, /probe: command exited with code 7: MISSING_SETTING\n\| waiting$/],
       [{}, hook(exits), /\[hooks\] before: .* 7\n\| MISSING_SETTING$/],
       [{}, hook(['/no/such/hook']), /ENOENT/]

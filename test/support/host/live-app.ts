@@ -11,9 +11,10 @@ const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 export const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off' } as const
 
 /** A home with an in-process launcher; the test acts as the daemon. */
-export async function home(t: TestContext): Promise<string> {
+export async function home(t: TestContext, prepare?: (path: string) => void): Promise<string> {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
+  prepare?.(path)
   const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
   await launcher.start()
   t.teardown(async () => await launcher.stop(), { order: 10 })

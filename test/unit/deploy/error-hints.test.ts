@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { findErrorHint } from '../../../lib/deploy/host-faults/error-hints.ts'
 
-const nodeTail = '\n    at open (node:fs:1:1) {\n  errno: -2\n}\n\nNode.js v22.0.0\n'
+const nodeTail = "\n    at open (node:fs:1:1) {\n  code: 'ENOENT'\n}\n\nNode.js v22.0.0\n"
 
 test('system errors are recognised in the messages of common runtimes', (t) => {
   const program = { kind: 'program', name: 'ruby' }
