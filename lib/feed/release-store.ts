@@ -186,7 +186,8 @@ export class ReleaseStore extends Resource {
     } catch (error) {
       if (this.closing !== null) throw translateStoreError(error, 'the store is closing')
       if (isStoreFull(error)) this.#wasFull = true
-      if (!this.#resetIfCorrupt(error)) throw error
+      // A failed write can look like damage until the store is reopened.
+      if (this.#wasFull || !this.#resetIfCorrupt(error)) throw error
     }
     await this.#reopening
     return await action(this.#requireSession().trees)

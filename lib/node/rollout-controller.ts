@@ -233,7 +233,8 @@ export class RolloutController {
     this.#scanned = trustState
     try {
       const releases = admittedReleases(trustState, options.channel)
-      await this.#sources.scan(services.store, releases, options.platform)
+      const unpacked = await ports.disk.list(`${services.machine.home.path}/versions`)
+      await this.#sources.scan(releases, { ...options, store: services.store, unpacked })
     } catch (error) {
       if (!isOtaError(error)) throw error
       ports.log('store-not-scanned', { code: error.code, message: error.message })

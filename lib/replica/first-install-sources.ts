@@ -3,6 +3,14 @@ import type { ReleaseStore } from '../feed/release-store.ts'
 import type { ReleaseSources } from '../rollout/decide/input.ts'
 import { selectArtifact } from '../rollout/decide/select-artifact.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
+import { toZ32 } from '../trust/z32.ts'
+
+interface LocalContent {
+  readonly store: Pick<ReleaseStore, 'hasWhole'>
+  /** The z32 ids of the trees on disk, which remain when a node forgets what it ran. */
+  readonly unpacked: readonly string[]
+  readonly platform: string
+}
 
 /** Tracks which releases an empty node can obtain, so that it never waits for absent content. */
 export class FirstInstallSources {
@@ -22,16 +30,16 @@ export class FirstInstallSources {
     this.#failed = [...this.#failed.filter((id) => !equal(id, release)), release]
   }
 
-  /** Finds the releases that are complete in the store, as they are after an import. */
+  /** Finds the releases that need no download: imported ones, and those still unpacked. */
   async scan(
-    store: Pick<ReleaseStore, 'hasWhole'>,
     releases: readonly KnownRelease[],
-    platform: string
+    { store, unpacked, platform }: LocalContent
   ): Promise<void> {
     const stored: Bytes[] = []
     for (const { id, body } of releases) {
       const { artifact } = selectArtifact(body.artifacts, platform)
-      if (artifact !== null && (await store.hasWhole(artifact.tree))) stored.push(id)
+      if (artifact === null) continue
+      if (unpacked.includes(toZ32(id)) || (await store.hasWhole(artifact.tree))) stored.push(id)
     }
     this.#stored = stored
     this.#failed = this.#failed.filter((failed) => !stored.some((id) => equal(id, failed)))

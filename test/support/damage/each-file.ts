@@ -28,7 +28,8 @@ export function damage(home: string, name: string, kind: (typeof kinds)[number])
 
 /**
  * After each damage the node must serve its data without any peer, keep its identity and hold,
- * roll back, and install a new release. `count` limits the test to a seeded sample.
+ * roll back, and install a new release. `count` limits the test to a seeded sample, which always
+ * includes the running release's statement.
  */
 export async function damageEachFile(t: TestContext, count = Infinity): Promise<void> {
   const site = await Site.create(t)
@@ -41,12 +42,14 @@ export async function damageEachFile(t: TestContext, count = Infinity): Promise<
   await original.serves('2.0.0 has data')
   await original.stop()
   const next = await site.release('3.0.0')
+  const running = String(original.logged('ready')?.['release'])
+  const rank = (title: string): number => (title === `delete trusted/${running}` ? -1 : draw(title))
   const cases = readdirSync(original.home, { recursive: true, encoding: 'utf8' })
     .filter(
       (name) => !lstatSync(join(original.home, name)).isDirectory() && !name.endsWith('/data')
     )
     .flatMap((name) => kinds.map((kind) => ({ name, kind, title: `${kind} ${name}` })))
-    .toSorted((a, b) => draw(a.title) - draw(b.title))
+    .toSorted((a, b) => rank(a.title) - rank(b.title))
     .slice(0, count)
   const check = async (node: SiteNode, name: string): Promise<void> => {
     await node.start().catch(async (error: unknown) => {
@@ -61,6 +64,7 @@ export async function damageEachFile(t: TestContext, count = Infinity): Promise<
       if (node.read(key) !== original.read(key)) throw new Error(`${key} changed`)
     }
     if ((await node.status())?.held !== true) throw new Error('the hold is lost')
+    if (node.logged('edge') !== undefined) throw new Error('the node changed its release')
     await node.must('unhold')
     await node.must('rollback', '--yes')
     await node.serves('1.0.0 has data')
