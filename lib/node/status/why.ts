@@ -19,6 +19,7 @@ import type { NodeSnapshot } from './snapshot.ts'
 import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
 import type { CheckOutcome } from '../../rollout/decide/check-outcome.ts'
 import { artifactsFor } from '../../records/authority/platforms.ts'
+import { describeFailureReason } from '../../cutover/failure-descriptions.ts'
 
 /**
  * Builds the result of `ota-node why`, by default for the next release. For any other release, only
@@ -317,5 +318,6 @@ function quarantineCondition({ state }: NodeSnapshot, { id }: KnownRelease): Con
 }
 
 function quarantineText({ why, code }: NodeSnapshot['state']['quarantine'][number]): string {
-  return `quarantined: ${why}, ${reasonCode(code)}`
+  const cause = why === 'host' ? `: ${describeFailureReason(code)}` : ''
+  return `quarantined: ${why}, ${reasonCode(code)}${cause}`
 }
