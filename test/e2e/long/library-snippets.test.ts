@@ -4,5 +4,5 @@ import { manualPages } from '../../support/docs/pages.ts'
 
 test('every library snippet runs from the tarball', { timeout: 600_000 }, async (t) => {
   const count = await runSnippets(t, manualPages(), { released: true })
-  t.ok(count >= 9, `${count} snippets`)
+  t.ok(count >= 10, `${count} snippets`)
 })

@@ -11,6 +11,7 @@ import { installPacked } from './install-packed.ts'
 import { fillPlaceholders, ordinaryUser, SnippetProcess } from './snippet-process.ts'
 import { immediatePolicy, LoopbackPublisher } from '../subscribe/loopback-publisher.ts'
 import { longBakePolicy, quickSmallPolicy } from '../subscribe/updater-helpers.ts'
+import { runPublish } from './run-publish-snippet.ts'
 
 function codeBlocks(pages: readonly string[]): readonly string[] {
   return pages.flatMap((page) =>
@@ -153,6 +154,7 @@ async function runReleased(t: TestContext, folder: string): Promise<void> {
 }
 
 function runnerFor(snippet: string): typeof runLauncher {
+  if (snippet.includes('{ createPublisher }')) return runPublish
   if (snippet.includes('{ connect }')) return runConnect
   if (snippet.includes('{ check }')) return runCheck
   return snippet.includes('main.mjs') ? runLauncher : runData
@@ -167,9 +169,8 @@ export async function runSnippets(
   const project = await t.tmp()
   chmodSync(project, 0o755)
   t.comment(`installed by ${installPacked(project)}`)
-  const snippets = new Set(
-    codeBlocks(pages).filter((text) => /from 'upswell(\/updater)?'/.test(text))
-  )
+  // Examples of `upswell/app` are fragments of a program that a node runs.
+  const snippets = new Set(codeBlocks(pages).filter((text) => /from 'upswell(?!\/app')/.test(text)))
   const runs = [...snippets].map(async (snippet, i) => {
     await runnerFor(snippet)(t, join(project, `snippet-${i}`), snippet)
   })

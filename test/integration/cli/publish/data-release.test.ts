@@ -1,0 +1,86 @@
+// Packing and drafting releases that have no start command.
+import { writeFileSync } from 'node:fs'
+import test, { type TestContext } from 'brittle'
+import { createPublisher } from '../../../../lib/publish/api/index.ts'
+import { openContext } from '../../../../lib/publish/open-context.ts'
+import { thisPlatform } from '../../../../lib/publish/platform.ts'
+import { suggestOtaJson } from '../../../../lib/publish/release/suggest-ota-json.ts'
+import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
+import { admittedReleases } from '../../../../lib/trust/state/release-order.ts'
+import { disk, writeTree, type TreeSpec } from '../../../support/artifact/trees.ts'
+import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+
+useFastKeyDerivation()
+
+const slow = { timeout: 180_000 }
+const data = { ota: 1, name: 'demo' }
+const release = (folder: string) => ['release', `file:${folder}`, '--alone', '--no-patches', '-y']
+
+async function solo(t: TestContext): Promise<InProcessSigners> {
+  const signers = new InProcessSigners(await t.tmp())
+  const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
+  await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback)
+  signers.writeBuild('build', '1.0.0')
+  await writeTree(signers.file('site'), { 'index.html': '1', 'ota.json': JSON.stringify(data) })
+  return signers
+}
+
+test('data is released for any platform, with a warning if it stops a program', slow, async (t) => {
+  const signers = await solo(t)
+  await signers.must('a', ...release('build'), '--platform', 'any')
+  const first = await signers.run('a', ...release('site'), '--nodes', '5000')
+  t.ok(first.stderr.includes('nodes will stop the program'), first.stderr)
+  t.ok(first.stdout.includes('data release: nodes start no program'))
+  const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
+  const [newest] = admittedReleases(trustState, 'stable')
+  t.alike([newest?.body.artifacts[0]?.platform, newest?.body.policy.others.shadow], ['any', 'off'])
+
+  writeFileSync(signers.file('site/ota.json'), `\ufeff${JSON.stringify(data)}\r\n`)
+  const second = await signers.run('a', ...release('site'))
+  t.is(second.exit, 0, 'a byte order mark is accepted')
+  t.ok(second.stderr.includes('0.2.0 reject ota.json') && !second.stderr.includes('will stop'))
+})
+
+test('data that no node could install is refused', slow, async (t) => {
+  const signers = await solo(t)
+  const plan = { policy: 1, plan: 'standard', shadow: { policy: 'require' } }
+  writeFileSync(signers.file('plan.json'), JSON.stringify(plan))
+  const flags = ['--plan', 'file:plan.json', '--nodes', '5000']
+  const shadowed = await signers.run('a', ...release('site'), ...flags)
+  t.ok(shadowed.exit !== 0 && shadowed.stderr.includes('requires shadow runs'), shadowed.stderr)
+  for (const [change, message] of [
+    [{ validate: { run: ['./check'] } }, 'validate.run: the tree has no program "./check"'],
+    [{ validate: { run: ['./index.html'] } }, 'is not executable'],
+    [{ listen: [{ name: 'http', default: 'h:1' }] }, 'start: is missing, but "listen" needs']
+  ] as const) {
+    writeFileSync(signers.file('site/ota.json'), JSON.stringify({ ...data, ...change }))
+    const { exit, stderr } = await signers.run('a', ...release('site'))
+    t.ok(exit === 15 && stderr.includes(message), stderr)
+  }
+})
+
+test('upswell/publish chooses the platform as the commands do', slow, async (t) => {
+  const signers = await solo(t)
+  const publisher = createPublisher({ home: signers.person('a').home, network: false })
+  const platformOf = async (folder: string, options = {}): Promise<string> =>
+    (await publisher.pack(signers.file(folder), { patchFrom: false, ...options })).platform
+  t.is(await platformOf('site'), 'any')
+  t.is(await platformOf('site', { platform: 'linux-arm64' }), 'linux-arm64')
+  t.is(await platformOf('build'), thisPlatform())
+})
+
+test('the suggested ota.json has no start only if nothing looks like a program', async (t) => {
+  const cases: readonly (readonly [boolean, TreeSpec])[] = [
+    [true, { 'model.onnx': '', 'labels.txt': '' }],
+    [true, { 'index.html': '', 'main.js': 'document.title = "a"' }],
+    [false, { 'index.html': '', 'app.js': 'require("http").createServer().listen(80)' }],
+    [false, { 'index.html': '', 'package.json': '{ "scripts": { "start": "serve" } }' }],
+    [false, { 'worker.py': '' }],
+    [false, { first: { exec: '' }, second: { exec: '' } }],
+    [false, {}]
+  ]
+  for (const [isData, files] of cases) {
+    const { text } = await suggestOtaJson(disk, await writeTree(await t.tmp(), files))
+    t.is(!text.includes('"start"'), isData, Object.keys(files).join(' '))
+  }
+})
