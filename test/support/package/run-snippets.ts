@@ -114,7 +114,7 @@ async function runData(t: TestContext, folder: string, snippet: string): Promise
   const bad = await publisher.release(3, dataTree(3), fields)
   await app.runUntil(() => publisher.reports(bad.id).some(({ result }) => result === 'fail'))
   t.ok(shows(2), 'the invalid data was reported and never used')
-  t.alike(app.exits, ['SIGKILL'])
+  t.alike(app.exits, ['SIGKILL'], app.output)
   await app.stop()
 }
 
