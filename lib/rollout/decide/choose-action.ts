@@ -21,7 +21,7 @@ import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
  * release, the live rollout, catching up with a completed release.
  */
 export function chooseAction(state: DecisionState): ChosenAction {
-  const { builder, releases, live, wakeup } = state
+  const { builder, live } = state
   const undo = chooseRollback(state)
   if (undo !== null) return { act: undo, about: null, conditions: () => [] }
   const { input } = builder
@@ -30,19 +30,40 @@ export function chooseAction(state: DecisionState): ChosenAction {
   if (manual !== null && manual.act.tag !== 'wait') return manual
   const liveAction =
     live === null || runsNewerRelease(input, live) ? null : chooseLiveAction(state, live)
-  if (liveAction !== null && liveAction.act.tag !== 'wait') return liveAction
+  if (liveAction !== null && isActing(liveAction)) return liveAction
+  const catchUp = chooseCatchUp(state)
+  if (catchUp !== null && isActing(catchUp)) return catchUp
+  const actions = [manual, liveAction, catchUp].filter((action) => action !== null)
+  const isFetching = actions.some(({ act }) => act.tag === 'fetch')
+  return (isFetching ? chooseStaged(actions) : actions[0]) ?? waitOnNewest(state)
+}
+
+function isActing({ act }: ChosenAction): boolean {
+  return act.tag !== 'wait' && act.tag !== 'fetch'
+}
+
+/**
+ * Only one release is staged at a time. The choice must not depend on which one is, or two would
+ * evict each other without end. The first whose turn has come wins, or else the older prefetch.
+ */
+function chooseStaged(actions: readonly ChosenAction[]): ChosenAction | undefined {
+  return (
+    actions.find(({ staging }) => staging?.() === 'turn') ??
+    actions.findLast(({ staging }) => staging?.() === 'prefetch')
+  )
+}
+
+function chooseCatchUp(state: DecisionState): ChosenAction | null {
+  const { builder, releases, live, wakeup } = state
+  const { input } = builder
   const completed = releases.filter(
     (facts) => rolloutStatus(input, facts) === 'completed' && isNewer(input, facts)
   )
   // Install a pending barrier first, and pass over releases excluded by a pin or skip (S50).
   const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
-  if (late !== undefined && late !== live) {
-    const run = builder.getRun(late.hex)
-    const turn = lateTurn({ input, facts: late, wakeup }, run)
-    const catchUp = actionForRelease(state, late, { mode: 'catch-up', turn })
-    if (catchUp.act.tag !== 'wait' || (liveAction === null && manual === null)) return catchUp
-  }
-  return manual ?? liveAction ?? waitOnNewest(state)
+  if (late === undefined || late === live) return null
+  const turn = lateTurn({ input, facts: late, wakeup }, builder.getRun(late.hex))
+  return actionForRelease(state, late, { mode: 'catch-up', turn })
 }
 
 /**

@@ -13,11 +13,10 @@ import {
 } from './conditions.ts'
 import type { RolloutAction, Condition } from './decision.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
-import { channelReleases, type ReleaseFacts } from './release-facts.ts'
+import type { ReleaseFacts } from './release-facts.ts'
 import type { Run } from './memory.ts'
 import { once } from './once.ts'
 import { isCandidateRelease } from './operator-conditions.ts'
-import { isNewer, rolloutStatus } from './release-queue.ts'
 
 /** The decision so far and the channel's releases. */
 export interface DecisionState {
@@ -32,6 +31,8 @@ export interface ChosenAction {
   readonly about: Bytes | null
   /** Lazy, because most decisions are to wait and are never displayed. */
   readonly conditions: () => readonly Condition[]
+  /** Why the release should be staged, whether or not it is yet; null if it should not. */
+  readonly staging?: () => 'turn' | 'prefetch' | null
 }
 
 /** An action together with the condition results it is based on. */
@@ -57,20 +58,22 @@ export function actionForRelease(
   const results = once(() => evaluateConditions(context, { mode, run, turn, behind: null }))
   const conditions = once(() => listConditions(results()))
   const act: RolloutAction = { tag: 'wait', untilMs: null }
-  const wait: ReleaseAction = { about: facts.id, results, conditions, act }
   const { busy, staged } = input.node
   const isTurn = shadows || turn === null || (turn.place && turn.shadow && turn.jitter)
-  if (busy !== null) return wait
-  const isStaged = staged !== null && equal(staged, facts.id)
-  if (!isStaged) {
+  const staging = once(() => {
     // Eligible nodes prefetch ahead of their turn, after a per-node delay.
     const isNotify = input.self.level === 'notify' || facts.rollout.policy.how.level === 'notify'
-    if (isNotify || !(isTurn || shouldPrefetch(context, run))) return wait
+    if (isNotify || !(isTurn || shouldPrefetch(context, run))) return null
     // A hold still allows the download; a skip or a pin to another release does not.
     const mayFetch =
       isCandidateRelease(input, facts) && areConditionsMet(results(), ignoredForFetch)
-    return mayFetch ? { ...wait, act: { tag: 'fetch', release: facts.id } } : wait
-  }
+    if (!mayFetch) return null
+    return isTurn ? 'turn' : 'prefetch'
+  })
+  const wait: ReleaseAction = { about: facts.id, results, conditions, staging, act }
+  if (busy !== null) return wait
+  if (staged === null || !equal(staged, facts.id))
+    return staging() === null ? wait : { ...wait, act: { tag: 'fetch', release: facts.id } }
   if (shadows) {
     const mayShadow = areConditionsMet(results(), ignoredForShadow) && !hasShadowed(context)
     return mayShadow ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
@@ -113,13 +116,6 @@ const ignoredForFetch = [
 ] as const
 
 function shouldPrefetch({ input, facts, wakeup }: RolloutContext, run: Run | null): boolean {
-  // Only one tree is staged at a time. If it is a completed release still waiting out its delay, a
-  // prefetch would make the two releases evict each other repeatedly.
-  const staged = channelReleases(input.trustState, input.self.channel).find(
-    ({ id }) => input.node.staged !== null && equal(id, input.node.staged)
-  )
-  const isLate = staged !== undefined && rolloutStatus(input, staged) === 'completed'
-  if (isLate && staged !== facts && isNewer(input, staged)) return false
   if (run === null) return true
   const { plan } = facts.rollout.policy
   return wakeup.reached(run.seenMs + prefetchMs(facts.id, input.self.nodeKey, plan.prefetchMs))
