@@ -7,6 +7,7 @@ import { attemptUpgrade, expectHostFault, idle, shell } from '../../support/host
 import { skipTest } from '../../support/skip.ts'
 
 const timeout = 180_000
+const write = (path: string) => shell(`cp ota.json ${path}/copy && ${idle}`)
 
 function mountDisk(t: TestContext, path: string, options: string): void {
   mkdirSync(path, { recursive: true })
@@ -31,7 +32,6 @@ test('noexec, read-only and full file systems are host faults', { timeout }, asy
   mountDisk(t, full, 'size=64k')
   writeFileSync(join(full, 'filler'), new Uint8Array(65_536))
   const homes = { noexec: '', state: '' }
-  const write = (path: string) => shell(`cp ota.json ${path}/copy && ${idle}`)
   await Promise.all([
     expectHostFault(
       t,

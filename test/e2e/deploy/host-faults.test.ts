@@ -24,21 +24,21 @@ const listenOn = (port: number) => [
   '-e',
   `net.createServer().listen(${port}, '127.0.0.1', console.log)`
 ]
+const script = (text: string) => ({ ota: { start: ['./run'] }, files: { run: text } })
 const tcpProbe = { probe: { tcp: 'http' }, interval: 0.2 }
 
 /** A program that the app needs is missing until the repair. */
 async function expectMissingProgram(
   t: TestContext,
   upgrade: (program: string) => Upgrade,
-  { reason = 'runtime', script = runs } = {}
+  { reason = 'runtime', text = runs } = {}
 ): Promise<void> {
   const program = join(await t.tmp(), 'a-runtime')
-  const repair = () => writeScript(program, script)
+  const repair = () => writeScript(program, text)
   await expectHostFault(t, upgrade(program), { reason, text: program, repair })
 }
 
 test('a missing runtime, interpreter or tool is a host fault', { timeout }, async (t) => {
-  const script = (text: string) => ({ ota: { start: ['./run'] }, files: { run: text } })
   const declared = [
     { start: ['a-runtime'] },
     { health: { probe: { command: ['a-runtime'] } } }
@@ -51,7 +51,7 @@ test('a missing runtime, interpreter or tool is a host fault', { timeout }, asyn
     ...declared,
     expectMissingProgram(t, (program) => script(`#!/bin/sh\nexec ${program} sleep 600\n`)),
     expectMissingProgram(t, (program) => script(`#!/usr/bin/env ${program}\n`), {
-      script: `#!/bin/sh\n${idle}\n`
+      text: `#!/bin/sh\n${idle}\n`
     }),
     expectMissingProgram(t, (program) => script(`#!${program} sh\n${idle}\n`)),
     expectMissingProgram(
