@@ -74,7 +74,7 @@ export class Ceremony {
       /** False skips patches, which is faster. */
       readonly patches?: boolean
       readonly channel?: string
-      readonly kind?: 'params'
+      readonly kind?: 'params' | 'code' | 'stateful'
     }
   ): Promise<string> {
     const name = join(this.#sharedFolder, `r${++this.#releases}`)

@@ -1,6 +1,7 @@
 import type { Code } from '../../base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../base/units.ts'
 import { canRollBackRegression } from '../../cutover/edges/analysis.ts'
+import { isBefore } from '../../cutover/edges/operation.ts'
 import { canMigrateDown } from '../../deploy/state/down-migration-check.ts'
 import type { TrafficPort } from '../../records/measurement.ts'
 import { baselineOf } from '../../rollout/analysis/baseline.ts'
@@ -103,6 +104,7 @@ export class AnalysisController {
   /** Follows upgrades and rollbacks. Must run on the queue, before each rollout decision. */
   async reconcile(): Promise<void> {
     if (!this.#isOpen) return
+    await this.#updateBaseline()
     await this.#beginIfUpgraded()
     const { executor } = this.#deps
     const { record } = this.#store
@@ -122,6 +124,15 @@ export class AnalysisController {
       await this.#sampler.read()
       await this.#update(record, afterRollback(analysis))
     }
+  }
+
+  /** An exclusive handover stops the old version, and its counters are lost with it. */
+  async #updateBaseline(): Promise<void> {
+    const { op } = this.#deps.executor.state
+    const { record } = this.#store
+    if (op?.handover !== 'exclusive' || !isBefore(op.state, 'cutover')) return
+    const isIdle = record === null || !isObserving(record.analysis)
+    if (isIdle && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
   }
 
   /** A regression never justifies losing writes, even if the release sets `lossOk`. */
@@ -209,7 +220,8 @@ export class AnalysisController {
     const { state, attempt } = analysis
     const hasChanged = this.#store.record?.analysis.state !== state
     // The journal comes first: after a crash in between, the analysis only repeats its last step.
-    if (hasChanged && (state === 'failed' || state === 'inconclusive')) {
+    const isRolledBack = executor.state.pointer?.release !== release
+    if (hasChanged && isRolledBack && (state === 'failed' || state === 'inconclusive')) {
       const reason = state === 'failed' ? 'regression' : 'inconclusive'
       await executor.step({ tag: 'analysis', release, action: 'quarantine', reason })
     }

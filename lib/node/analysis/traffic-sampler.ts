@@ -38,6 +38,11 @@ export class TrafficSampler {
     return reason === null ? null : unmeasuredText[reason]
   }
 
+  /** The time since the last reading. */
+  get ageMs(): number {
+    return this.#clock.steadyMs() - this.#readMs
+  }
+
   async read(): Promise<TrafficWindow> {
     const { apps, split } = await this.#traffic.read()
     const store = this.#store

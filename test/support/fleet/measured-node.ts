@@ -18,6 +18,8 @@ import {
 interface Behaviour {
   readonly errorShare?: number
   readonly delayMs?: number
+  /** Replaces sections of `ota.json`. */
+  readonly ota?: object
 }
 
 /** Wide enough for the delays of a loaded test machine. */
@@ -26,22 +28,22 @@ const latency = { margin: '250ms' }
 /** Installs 1.0.0 and sends it requests until it has a baseline. */
 export async function startMeasuredNode(
   t: TestContext,
-  { databasePort = 0, warm = 1, drainMax = 3, keepAlive = false } = {}
+  { databasePort = 0, warm = 1, drainMax = 3, keepAlive = false, firstOta = {} } = {}
 ) {
   const testbed = await createTestFleet(t, 1)
   const { ceremony, fleet } = testbed
   const [member] = fleet.members
   assert(member !== undefined, 'the fleet has one node')
-  const write = async (label: string, { errorShare = 0, delayMs = 0 }: Behaviour) => {
+  const write = async (label: string, { errorShare = 0, delayMs = 0, ota }: Behaviour) => {
     const start = ['node', 'server.cjs', '${PORT}', label, errorShare, delayMs, databasePort].map(
       String
     )
     const handover = { class: 'overlap', proxy: 'bytes', warm, observe: 1, drainMax }
-    const shipped = await writeAppRelease(testbed, label, { start, handover })
+    const shipped = await writeAppRelease(testbed, label, { start, handover, ...ota })
     await cp(join(repoRoot, 'fixtures', 'apps', 'measured'), shipped.folder, { recursive: true })
     return shipped
   }
-  await installFirst(testbed, await write('1.0.0', {}))
+  await installFirst(testbed, await write('1.0.0', { ota: firstOta }))
   /** The version that sent each response. */
   const answers: string[] = []
   const agent = new Agent({ keepAlive })
@@ -62,8 +64,12 @@ export async function startMeasuredNode(
     answers,
     waitFor,
     /** Publishes 2.0.0 with the given `analysis` section and returns its id. */
-    release: async (behaviour: Behaviour, analysis: object = {}): Promise<string> => {
-      const options = { plan: { ...plan, analysis: { latency, ...analysis } }, seeds: 0 }
+    release: async (
+      behaviour: Behaviour,
+      analysis: object = {},
+      kind: 'code' | 'stateful' = 'code'
+    ): Promise<string> => {
+      const options = { plan: { ...plan, analysis: { latency, ...analysis } }, seeds: 0, kind }
       const release = await ceremony.release(await write('2.0.0', behaviour), options)
       seed(testbed)
       return release
