@@ -1,3 +1,4 @@
+import { equal } from '../base/bytes.ts'
 import { mayRestart } from '../cutover/edges/control-restart.ts'
 import { isControlRestart } from '../cutover/edges/operation.ts'
 import { isHealthyTrial } from '../cutover/edges/rollback-requests.ts'
@@ -110,14 +111,16 @@ function completionEvents(
 
 /** A release with plan `fast` does not wait for the trial of one whose rollout is over. */
 function trialEvents(
-  { act, completed }: Decision,
+  { about, completed, halted }: Decision,
   state: CutoverState,
   trustState: TrustState
 ): readonly Event[] {
-  if ((act.tag !== 'fetch' && act.tag !== 'upgrade') || !isHealthyTrial(state)) return []
-  const running = state.pointer?.release ?? ''
-  const next = findHeldRelease(trustState, act.release)
-  if (next === null || toZ32(next.id) === running || !isFastPlan(next.body.policy)) return []
+  // A node in a trial is busy, so its action is to wait.
+  if (!about || state.pointer === null || !isHealthyTrial(state)) return []
+  const running = state.pointer.release
+  const [next, current] = [about, fromZ32(running)].map((id) => findHeldRelease(trustState, id))
+  if (!next || !current || compareOrder(next.body, current.body) <= 0) return []
+  if (!isFastPlan(next.body.policy) || halted.some((id) => equal(id, about))) return []
   const isOver =
     completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
   return isOver ? [{ tag: 'keep' }] : []

@@ -240,7 +240,9 @@ function fleetConditions(
   // The tree is also present if the release is being installed or is running.
   const { staged, busy, running } = input.node
   const isStaged = [staged, busy, running].some((entry) => entry !== null && equal(entry, facts.id))
-  const ready = result(isStaged, isStaged ? 'downloaded' : 'not downloaded yet')
+  const pending =
+    busy === null ? 'not downloaded yet' : 'the previous upgrade or trial has not ended'
+  const ready = result(isStaged, isStaged ? 'downloaded' : pending)
   if (mode === 'first') {
     const outside = result(true, 'first install, outside the plan')
     return { place: outside, shadow: outside, gate: outside, jitter: outside, ready }

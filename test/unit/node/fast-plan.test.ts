@@ -64,7 +64,8 @@ test('a fast release ends the trial of a completed one', (t) => {
   const host = installed(toZ32(first))
   upgrade(host, toZ32(running))
   const decide = (release: Bytes, completed: readonly Bytes[]): string[] => {
-    const decision = { act: { tag: 'upgrade', release }, halted: [], completed }
+    const act = host.state.op?.state === 'trial' ? { tag: 'wait' } : { tag: 'upgrade', release }
+    const decision = { act, about: release, halted: [], completed }
     const events = cutoverEvents(decision as unknown as Decision, host.state, trustState)
     for (const event of events) host.dispatch(event)
     return events.map(({ tag }) => tag)

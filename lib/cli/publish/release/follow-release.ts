@@ -124,7 +124,9 @@ class ReleaseProgress {
   readonly #release: KnownRelease
   readonly #observer: RolloutObserver
   readonly #failed = new Set<string>()
-  #shown = ''
+  /** What has been printed since the rollout last moved. */
+  readonly #shown = new Set<string>()
+  #position = ''
 
   constructor(
     context: CommandContext,
@@ -155,8 +157,11 @@ class ReleaseProgress {
     if (compareOrder(status.release.body, this.#release.body) < 0) {
       lines.push(`  ${releaseName(this.#release)} starts when that rollout has ended.`)
     }
-    if (lines.join() !== this.#shown) out.result('rollout', rolloutData(status), lines)
-    this.#shown = lines.join()
+    const position = [status.state, status.running, status.view.failures].join()
+    if (position !== this.#position) this.#shown.clear()
+    this.#position = position
+    if (!this.#shown.has(lines.join())) out.result('rollout', rolloutData(status), lines)
+    this.#shown.add(lines.join())
     const id = toZ32(this.#release.id)
     for (const { key, name, state, target, detail, reason } of status.nodeRows) {
       if (state !== 'failed' || target !== id || this.#failed.has(key)) continue
