@@ -47,10 +47,13 @@ export function withoutFlags(args: readonly string[], flags: readonly string[]):
 }
 
 /** Joins arguments into a shell command line. */
-export function shellJoin(args: readonly string[]): string {
-  return args.map(shellQuote).join(' ')
+export function shellJoin(args: readonly string[], platform = process.platform): string {
+  return args.map((arg) => shellQuote(arg, platform)).join(' ')
 }
 
-function shellQuote(arg: string): string {
+function shellQuote(arg: string, platform = process.platform): string {
+  // Only double quotes work in both cmd and PowerShell.
+  if (platform === 'win32')
+    return /^[\w./\\:+-]+$/.test(arg) ? arg : `"${arg.replaceAll('"', '""')}"`
   return /^[\w./:@%+=,-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`
 }

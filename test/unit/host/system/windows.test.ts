@@ -4,6 +4,7 @@ import test from 'brittle'
 import { fromText } from '../../../../lib/base/bytes.ts'
 import { OtaError } from '../../../../lib/base/errors.ts'
 import { nodeProgram } from '../../../../lib/cli/node/program.ts'
+import { shellJoin } from '../../../../lib/cli/shared/command-hints.ts'
 import { runProgram } from '../../../../lib/cli/shared/program.ts'
 import { userFolders } from '../../../../lib/host/system/user-folders.ts'
 import { windowsDisk } from '../../../../lib/host/system/windows-disk.ts'
@@ -101,6 +102,10 @@ test('a signing command keeps its backslashes on Windows', (t) => {
     'D:\\keys\\',
     '\\\\host\\share\\'
   ])
+})
+
+test('commands in hints are quoted for the shells of Windows', (t) => {
+  t.is(shellJoin(['C:\\a.req', 'C:\\my app'], 'win32'), String.raw`C:\a.req "C:\my app"`)
 })
 
 async function run(platform: NodeJS.Platform, ...argv: string[]): Promise<string> {
