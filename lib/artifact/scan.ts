@@ -9,9 +9,7 @@ import { TaskPool } from './task-pool.ts'
 import type { Manifest, TreeEntry } from './manifest.ts'
 import { badPath } from './path-rules.ts'
 import { readInto } from './content-sequence.ts'
-import { looksExecutable, magicBytes } from './executables.ts'
-import { restoreLinks } from './link-copies.ts'
-import { attributesFile, readAttributes } from './windows-attributes.ts'
+import type { WindowsScan } from './windows-scan.ts'
 
 /** Read buffer size, so that large files are never fully in memory. */
 const bufferBytes = MIB
@@ -26,17 +24,18 @@ const ownerExec = 0o100
 export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
   const root = await disk.stat(folder)
   if (root === null || root.type !== 'folder') throw badPath(folder, 'is not a folder')
-  const attributes = disk.isWindows === true ? await readAttributes(disk, folder) : null
-  const executables = attributes && new Set(attributes.executables)
-  const walk: Walk = { disk, folder, executables, entries: [], pool: new TaskPool(), buffers: [] }
+  const windows =
+    disk.isWindows === true
+      ? await (await import('./windows-scan.ts')).openWindowsScan(disk, folder)
+      : null
+  const walk: Walk = { disk, folder, windows, entries: [], pool: new TaskPool(), buffers: [] }
   try {
     await scanFolder(walk, '')
     await walk.pool.end()
   } finally {
     await walk.pool.settle()
   }
-  const links = new Map(attributes?.copiedLinks)
-  return { entries: sortEntries(links.size > 0 ? restoreLinks(walk.entries, links) : walk.entries) }
+  return { entries: sortEntries(windows?.withLinks(walk.entries) ?? walk.entries) }
 }
 
 /** Sorts in manifest order, by the bytes of the full path: `a-b` comes before `a/b`. */
@@ -50,8 +49,7 @@ function sortEntries(entries: readonly TreeEntry[]): readonly TreeEntry[] {
 interface Walk {
   readonly disk: Disk
   readonly folder: string
-  /** From the attributes file of a tree unpacked on Windows; null without one. */
-  readonly executables: ReadonlySet<string> | null
+  readonly windows: WindowsScan | null
   readonly entries: TreeEntry[]
   /** Hashes files concurrently, so entries are appended in completion order. */
   readonly pool: TaskPool
@@ -64,7 +62,7 @@ async function scanFolder(walk: Walk, path: string): Promise<void> {
   const names = await walk.disk.list(`${walk.folder}/${path}`)
   if (names.length === 0 && path !== '') walk.entries.push({ tag: 'folder', path })
   for (const name of names) {
-    if (walk.executables !== null && prefix + name === attributesFile) continue
+    if (walk.windows?.isHidden(prefix + name) === true) continue
     if (walk.entries.length >= treeEntriesMax) {
       throw new OtaError('BAD_TREE', `the tree has more than ${treeEntriesMax} entries`)
     }
@@ -85,7 +83,8 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
         const buffer = walk.buffers.pop() ?? alloc(bufferBytes)
         const fileHash = await hashFile(disk, fullPath, stat.size, buffer)
         walk.buffers.push(buffer)
-        const exec = stat.exec ?? (await isExecutable(walk, path, stat))
+        const exec =
+          stat.exec ?? (await walk.windows?.isExecutable(path)) ?? (stat.mode & ownerExec) !== 0
         entries.push({ tag: 'file', path, exec, size: stat.size, hash: fileHash })
       })
       return
@@ -101,13 +100,6 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
     case 'other':
       throw badPath(path, 'is a device, fifo or socket', 'leave it out of the folder')
   }
-}
-
-async function isExecutable(walk: Walk, path: string, { mode }: Stat): Promise<boolean> {
-  const { disk, folder, executables } = walk
-  if (disk.isWindows !== true) return (mode & ownerExec) !== 0
-  if (executables !== null) return executables.has(path)
-  return looksExecutable(path, await disk.readAt(`${folder}/${path}`, 0, magicBytes))
 }
 
 function checkFile(path: string, stat: Stat): void {

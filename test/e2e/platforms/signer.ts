@@ -13,7 +13,7 @@ export interface Machines {
   readonly log: (text: string) => void
 }
 
-export const nodePlatform = ['--platform', `${process.platform}-${process.arch}`]
+const nodePlatform = ['--platform', `${process.platform}-${process.arch}`]
 
 /** The flags of `init` for a network on loopback. */
 export function networkFlags(name: string, port: number): readonly string[] {
