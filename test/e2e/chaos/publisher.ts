@@ -116,7 +116,11 @@ export class Publisher {
 function otaJsonOf({ label, schema, proxy, fault }: Release): object {
   const earlier = Array.from({ length: schema - 1 }, (_, index) => index + 1)
   const kinds = { items: { is: 'durable', count: 'same' } }
-  const migrate = { run: ['node', 'hook.cjs', 'migrate'], down: ['node', 'hook.cjs', 'down'] }
+  const migrate = {
+    run: ['node', 'hook.cjs', 'migrate'],
+    down: ['node', 'hook.cjs', 'down'],
+    timeout: 30
+  }
   // These faults must fall within the trial however slow the machine is.
   const keepsDefaultTrial = fault === 'crashes' || fault === 'unhealthy'
   return {
@@ -124,6 +128,7 @@ function otaJsonOf({ label, schema, proxy, fault }: Release): object {
     name: 'ledger',
     version: label,
     start: ['node', 'server.cjs'],
+    startTimeout: 30,
     listen: [{ name: 'http', default: '0.0.0.0:8080' }],
     health: { probe: { http: 'http:/health' }, interval: 1, badFor: 5 },
     handover: { proxy, drainMax: 2, ...(!keepsDefaultTrial && { warm: 1, observe: 2 }) },
@@ -138,7 +143,8 @@ function otaJsonOf({ label, schema, proxy, fault }: Release): object {
 function planOf({ fault }: Release, isQuick: boolean): object {
   const middle = fault === null || fault === 'aborted' ? ['5s', '6s'] : ['45s', '46s']
   const gate = { checkpoints: ['2s', ...middle, '1m', '90s'], settle: '1s' }
+  const deadlines = { migrate: '30s', start: '30s', shadow: '10s' }
   const off = isQuick &&
     fault !== 'errors' && { shadow: { policy: 'off' }, analysis: { policy: 'off' } }
-  return { policy: 1, plan: 'small', prefetch: '1s', undoSpread: '1s', gate, ...off }
+  return { policy: 1, plan: 'small', prefetch: '1s', undoSpread: '1s', gate, deadlines, ...off }
 }
