@@ -1,5 +1,6 @@
-import { equal } from '../../base/bytes.ts'
+import { equal, fromChars } from '../../base/bytes.ts'
 import { jitterMs } from '../../evidence/draws.ts'
+import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import { enrol } from '../reporting/own-evidence.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../stages/control-restart.ts'
@@ -18,9 +19,11 @@ import { hasHostFault } from '../reporting/fault-attribution.ts'
 export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
   const { builder, wakeup } = state
   const context = { input: builder.input, facts, wakeup }
-  const run = builder.getRun(facts.hex)
+  const stored = builder.getRun(facts.hex)
   const { running } = builder.input.node
-  if (run === null) return null
+  if (stored === null) return null
+  const run = recoverEnrolment(context, stored)
+  if (run !== stored) builder.setRun(facts.hex, run)
   const position = rolloutPosition(context)
   if (running !== null && equal(running, facts.id)) {
     enrolRunning(context, builder, { run, position })
@@ -60,6 +63,24 @@ export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): Cho
   // The host runs one operation at a time, and a pending download goes first.
   const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
   return shouldRestart ? { ...chosen, act: { tag: 'restart', release: facts.id } } : chosen
+}
+
+/**
+ * A restored home may not know that it had enrolled in a small plan. The queue has passed it and the
+ * fleet awaits its report, so it continues from its own reports in the pool.
+ */
+function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
+  if (!facts.rollout.bands.small || run.stage < 1 || isTreated(run)) return run
+  const own = input.pool
+    .reporters(facts.hex)
+    .find(({ key, stage }) => stage === run.stage && equal(key, input.self.nodeKey))
+  if (own === undefined || own.live.result === 'fail') return run
+  const { arm, stage, live, receivedMs: enrolMs } = own
+  const { body, seq } = decodeEvidence(fromChars(live.chars), input.trustState.network)
+  if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
+  const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
+  const enrolment = { arm, stage, stratum, enrolMs, speaks: true, seq, over: seq >= 5 }
+  return { ...run, mine: [...run.mine, enrolment] }
 }
 
 /** After a resume without rollback, nodes already on the release enrol as treated. */

@@ -1,6 +1,7 @@
 /** The state machine of plan `small`, in which nodes upgrade in rank order without controls. */
 import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
+import { censusInterval } from '../../evidence/census/census-set.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
 import { nodeNames } from './node-names.ts'
 import { updateQueue } from './small-plan-queue.ts'
@@ -148,12 +149,16 @@ function proceedIndependently({ input }: RolloutContext, run: Run): Run {
 
 /** Complete when all required members succeeded and the last one has reached checkpoint 2. */
 function isCompleted(context: RolloutContext, progress: SmallPlanProgress): boolean {
-  const { input, wakeup } = context
+  const { input, facts, wakeup } = context
   const { good, inFlight, retrying, required, silent } = progress
   if (good.length === 0 || inFlight.length + retrying.length + required.length > 0) return false
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
-  // A node that has just returned counts as waiting, even before its own census appears.
-  if (input.self.member && !live.has(toHex(input.self.nodeKey))) return false
+  // A node that has just returned counts as waiting, even before its own census appears. The entry
+  // may never appear: a restored home or a clone signs a second one, which cancels both.
+  const { census } = input.memory
+  const isSigned =
+    census?.interval === censusInterval(input.nowMs) && census.told.includes(facts.hex)
+  if (input.self.member && !isSigned && !live.has(toHex(input.self.nodeKey))) return false
   // A live node that never reports is awaited only until the last checkpoint.
   const isReportAwaited = silent.some(
     ({ hex, receivedMs }) => live.has(hex) && !wakeup.reached(receivedMs + checkpointMs(context, 4))
