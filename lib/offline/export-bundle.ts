@@ -1,5 +1,5 @@
 /** Exports statements and release content to a bundle file. */
-import { equal, type Bytes } from '../base/bytes.ts'
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { packTree } from '../artifact/pack.ts'
@@ -8,6 +8,7 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
+import { refusals } from '../trust/queries/release-permission.ts'
 import { formatJoin } from '../trust/join-string.ts'
 import { toZ32, toShortZ32 } from '../trust/z32.ts'
 import { resolveRelease } from '../node/operator/overrides.ts'
@@ -54,14 +55,18 @@ export async function exportBundle(
   const { authority, disk } = storage
   const { trustState } = authority
   await checkOutputPath(disk, options.file)
-  const releases =
-    options.release === null ? latestReleases(trustState, options.channel) : [options.release]
+  const selected =
+    options.release === null ? latestReleases(storage, options.channel) : [options.release]
   const records = selectRecords(storage, options.release)
   const cores: CoreSource[] = []
-  for (const release of releases) {
-    cores.push(
-      ...(await collectCores(storage, release, { platform: options.platform, partial: false }))
-    )
+  const releases: KnownRelease[] = []
+  for (const release of selected) {
+    // The statement that stops a release must get out even if the one before it is gone.
+    const [latest] = admittedReleases(trustState, release.body.channel)
+    const partial = options.release === null && release !== latest
+    const found = await collectCores(storage, release, { platform: options.platform, partial })
+    cores.push(...found)
+    if (!partial || found.length > 0) releases.push(release)
   }
   const { network } = trustState
   const { file, signal, onBytes } = options
@@ -102,9 +107,20 @@ export function selectExportRelease(trustState: TrustState, query: string): Know
   })
 }
 
-function latestReleases(trustState: TrustState, channel: string | null): readonly KnownRelease[] {
+/**
+ * Each channel's latest release that is not known to be aborted or halted. A bundle carries no
+ * reports, so a new node would install a halted release.
+ */
+function latestReleases(
+  { authority: { trustState }, pool }: BundleStorage,
+  channel: string | null
+): readonly KnownRelease[] {
   const all = channel === null ? trustState.releases.map(({ body }) => body.channel) : [channel]
-  return [...new Set(all)].flatMap((name) => admittedReleases(trustState, name).slice(0, 1))
+  const isStopped = ({ id }: KnownRelease): boolean =>
+    refusals(trustState, id).aborted.length > 0 || pool.verdicts(toHex(id)).tag === 'halted'
+  return [...new Set(all)].flatMap(
+    (name) => admittedReleases(trustState, name).find((known) => !isStopped(known)) ?? []
+  )
 }
 
 /**

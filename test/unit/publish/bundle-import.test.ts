@@ -68,7 +68,7 @@ async function setUp(
     },
     home,
     authority: node.authority,
-    pool: { kept: () => [] },
+    pool: { kept: () => [], verdicts: () => ({ tag: 'none', voters: 0 }) },
     store: {
       hasWhole: async ({ key }) => await Promise.resolve(stored.has(toHex(key))),
       blocks: () => {

@@ -23,8 +23,8 @@ Example:
     usage: `Usage: ota-node export [RELEASE] -o FILE | --mirror DIR [--home DIR] [--json]
 
 Writes a bundle for an offline node: all statements, plus the content and available patches of
-RELEASE for this platform. RELEASE defaults to the latest release of this channel. Prints the
-latest join string with its checkpoint.
+RELEASE for this platform. RELEASE defaults to the latest release of this channel that is not
+known to be halted or aborted. Prints the latest join string with its checkpoint.
   -o, --output FILE          the bundle to write; an existing file is replaced
   --mirror DIR               update a mirror folder instead, with the locally available content of
                              this channel's latest ten releases; serve it from a web server or

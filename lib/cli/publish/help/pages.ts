@@ -131,7 +131,7 @@ Example:
   export: `Usage: ota-publish export [RELEASE] -o FILE | --mirror DIR
 
 Writes a bundle for offline nodes: all statements, plus the trees and patches of RELEASE for every
-platform (default: the latest release of each channel). "ota-node import FILE" verifies it like data
+platform (default: each channel's latest that is not aborted). "ota-node import FILE" verifies it like data
 from a peer. Prints the latest join string with its checkpoint.
   -o, --output FILE          the bundle to write; replaces an existing file
   --mirror DIR               update a mirror folder with the last ten releases of each channel, or
