@@ -25,12 +25,19 @@ export function monitorMembership(
   const check = async (): Promise<void> => {
     if (identity.membership === null) return
     cancel = schedule()
-    if (pool.seatOf(identity.pair.key) !== null || !(await isClockConfirmed())) return
-    if (await renew(context, decodeMembership(identity.membership))) onRenewed()
+    // The pool keeps a certificate that it accepted before the clock was corrected.
+    const own = decodeMembership(identity.membership)
+    const isCounted = pool.seatOf(identity.pair.key) !== null && !isPostdated(own, clock.wallMs())
+    if (isCounted || !(await isClockConfirmed())) return
+    if (await renew(context, own)) onRenewed()
   }
   const schedule = () => clock.after(intervalMs, () => void check().catch(inBackground))
   let cancel = schedule()
   return { close: () => cancel() }
+}
+
+function isPostdated({ invite, certificate }: Membership, nowMs: number): boolean {
+  return certificate.issuedMs > Math.max(nowMs, invite.issuedMs) + maxClockSkewMs
 }
 
 async function renew(context: DaemonContext, own: Membership): Promise<boolean> {
@@ -39,15 +46,15 @@ async function renew(context: DaemonContext, own: Membership): Promise<boolean> 
   const file = await configuredInvite(disk, home, config)
   if (file === null || !equal(file.invite.invite, certificate.invite)) return false
   const nowMs = clock.wallMs()
-  const isPostdated = certificate.issuedMs > Math.max(nowMs, file.invite.issuedMs) + maxClockSkewMs
-  const slot = isPostdated ? certificate.slot : replacementSlot(context, own)
+  const isMisdated = isPostdated(own, nowMs)
+  const slot = isMisdated ? certificate.slot : replacementSlot(context, own)
   if (slot === null) return false
   checkInvite(file, { slot, nowMs })
   // The earlier date keeps the node's right to report on releases published since.
   const claim = { pair: identity.pair, slot, nowMs: Math.min(nowMs, certificate.issuedMs) }
   const text = `${toZ32(claimSlot(file, random, claim))}\n`
   await disk.writeDurable(keyPath(home, 'membership'), fromText(text))
-  const why = isPostdated
+  const why = isMisdated
     ? 'its certificate was dated in the future'
     : `another node claims slot ${certificate.slot}`
   log('membership-renewed', { slot, text: `the node now uses slot ${slot}: ${why}` })

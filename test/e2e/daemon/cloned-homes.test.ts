@@ -1,7 +1,8 @@
-// Cloned machines and golden images, as described in docs/guides/recovery.md.
+// Cloned machines, golden images and enrolment, as described in docs/guides/recovery.md.
 import test from 'brittle'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { DAY } from '../../../lib/base/units.ts'
 import { Site, type SiteNode } from '../../support/damage/site.ts'
 import { reservePort } from '../../support/ports.ts'
 
@@ -92,4 +93,25 @@ test('two machines that drew one slot move to free ones', options, async (t) => 
     await node.serves('1.0.0 has ')
     t.ok(node.logged('membership-renewed'))
   }
+})
+
+test('a certificate dated by a clock that was ahead is renewed', options, async (t) => {
+  const site = await Site.create(t)
+  const { node: peer, bundle } = await site.install()
+  await peer.stop()
+  const swarm = await listen(peer)
+  const node = site.node()
+  await node.must('join', site.invite, '--slot', '2')
+  await node.must('import', bundle)
+  const { now } = Date
+  t.teardown(() => void (Date.now = now))
+  Date.now = () => now() + 30 * DAY
+  await node.start(swarm)
+  await node.serves('1.0.0 has ')
+  const postdated = node.read('daemon/keys/membership')
+  Date.now = now
+  await node.until('the renewal', () => node.logged('membership-renewed'))
+  await node.until('its slot', async () => (await node.status())?.slot?.state === 'held')
+  t.not(node.read('daemon/keys/membership'), postdated)
+  t.is(node.logged('membership-renewed')?.['slot'], 2)
 })
