@@ -63,8 +63,11 @@ export class ProgressCurve {
   #lastMs = -Infinity
 
   record(atMs: number, counts: FleetCounts): void {
-    if (atMs < this.#lastMs + this.#stepMs) return
-    this.#lastMs = atMs
+    const isDue = atMs >= this.#lastMs + this.#stepMs
+    // A canary can upgrade and roll back within one step.
+    const wasUnused = (this.points.at(-1)?.upgraded ?? 0) === 0
+    if (!isDue && wasUnused === (counts.upgraded === 0)) return
+    if (isDue) this.#lastMs = atMs
     this.points = [...this.points, { atMs, ...counts }]
     if (this.points.length <= pointsMax) return
     this.points = this.points.filter((_, i) => i % 2 === 0)

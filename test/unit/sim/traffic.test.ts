@@ -13,6 +13,10 @@ test('errors and latency halt at the first node or stage', longTimeout, (t) => {
       createSimulation({ ...base, seed: 1 + i, effect }).run()
     )
     t.ok(runs.every(({ ending, upgraded }) => ending === 'halted' && upgraded === 0))
+    t.ok(
+      runs.every(({ curve }) => curve.some(({ upgraded }) => upgraded > 0)),
+      'it is plotted'
+    )
     // On about 2 % of nodes, errors are so rare that five times as many are near the margin.
     t.ok(runs.filter(({ exposed }) => exposed === 1).length >= 9, 'the first node stops it')
   }
