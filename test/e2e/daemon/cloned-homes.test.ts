@@ -1,6 +1,6 @@
 // Cloned machines, golden images and enrolment, as described in docs/guides/recovery.md.
 import test from 'brittle'
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { DAY } from '../../../lib/base/units.ts'
 import { Site, type SiteNode } from '../../support/damage/site.ts'
@@ -47,12 +47,29 @@ test('a clone is detected, and reset-identity separates it', options, async (t) 
   const { slot } = (await clone.status())!
   t.alike([slot?.slot, slot?.state], [2, 'held'])
   t.absent(await hasClash(clone))
+
+  const key = clone.read('daemon/keys/node')
+  await clone.stop()
+  await clone.must('reset-identity', '--keep-key', '--slot', '3')
+  await clone.start()
+  t.alike([clone.read('daemon/keys/node'), (await clone.status())?.slot?.slot], [key, 3])
 })
 
 test('each copy of a golden image enrols at its first start', options, async (t) => {
   const site = await Site.create(t)
-  await site.release('1.0.0')
-  const bundle = await site.release('2.0.0')
+  for (const version of ['1.0.0', '2.0.0']) await site.release(version)
+  const bundle = await site.release('3.0.0')
+  const { signers } = site.publisher
+  await signers.must('a', 'abort', '3.0.0', '--reason', 'faulty', '-o', 'file:abort.req')
+  await signers.must(
+    'a',
+    'commit',
+    'file:abort.req',
+    ...(await signers.sign('abort', 'a')),
+    '--alone'
+  )
+  rmSync(bundle)
+  await signers.must('a', 'export', '-o', bundle)
   const image = site.node()
   await image.must('join', site.invite)
   await image.must('import', bundle)

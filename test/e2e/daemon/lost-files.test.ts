@@ -68,6 +68,12 @@ test('a node that loses several files recovers', { timeout: 600_000 }, async (t)
   await recovers(node, 'the tree and the store, with a peer')
   await peer.stop()
 
+  const mirror = site.publisher.signers.file('mirror')
+  await site.publisher.signers.must('a', 'export', '--mirror', mirror)
+  node = after(`${loseTree} && rm -r trusted/${String(release)} daemon/statements`)
+  await node.start({}, [mirror])
+  await recovers(node, 'the tree, the store and the statement, with a mirror')
+
   node = after('echo x > daemon/keys/node && rm daemon/keys/backup')
   const error = await node.start().catch((cause: unknown) => cause)
   await node.stop()
