@@ -103,9 +103,8 @@ export class Node extends Resource {
       onChange: changed
     })
     this.#operator = operator
-    const { clock } = ports
     this.#eras = new EraController({
-      clock,
+      clock: ports.clock,
       services: parts,
       queue,
       executor,
@@ -113,8 +112,6 @@ export class Node extends Resource {
       nowMs: () => this.#dateMs(),
       onChange: changed
     })
-    const eras = this.#eras
-    const alarms = this.#alarms
     const saveEvidence = async () => await this.#evidence?.write()
     this.#controller = new RolloutController({
       ports,
@@ -123,9 +120,9 @@ export class Node extends Resource {
       queue,
       executor,
       events,
-      alarms,
+      alarms: this.#alarms,
       operator,
-      eras,
+      eras: this.#eras,
       time,
       saveEvidence
     })

@@ -8,6 +8,10 @@ import { upgrade } from '../../support/damage/each-file.ts'
 import { Site, type SiteNode } from '../../support/damage/site.ts'
 import { reservePort } from '../../support/ports.ts'
 
+async function hasAlarm(node: SiteNode): Promise<boolean> {
+  return (await node.status())?.alarms.includes('BAD_TREE') === true
+}
+
 test('a node that loses several files recovers', { timeout: 600_000 }, async (t) => {
   const site = await Site.create(t)
   const { node: original, bundle: oldBundle } = await site.install()
@@ -29,7 +33,6 @@ test('a node that loses several files recovers', { timeout: 600_000 }, async (t)
     t.alike(others, [], title)
     await node.stop()
   }
-  const hasAlarm = async (node: SiteNode) => (await node.status())?.alarms.includes('BAD_TREE')
   const loseTree = `chmod -R u+w ${tree} && rm -r ${tree} daemon/cores`
 
   let node = after('rm -r trusted seen digests')
