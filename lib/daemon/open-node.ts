@@ -7,6 +7,7 @@ import { ControlServer } from '../control/server.ts'
 import type { LocalApp } from '../deploy/app/runspec.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
 import { Deployer } from '../deploy/deployer.ts'
+import { canMigrateDown } from '../deploy/state/down-migration-check.ts'
 import type { ReleaseFacts } from '../deploy/file-executor.ts'
 import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import { describeRunningRelease } from '../gossip/versions/running-release.ts'
@@ -75,6 +76,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ownEvidence,
       readings,
       ...deployerDeps(deployer),
+      canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
       alarms: () => hostAlarms(deployer, wire),
       store,
       wire,

@@ -10,6 +10,7 @@ import type { StatusTable } from '../gossip/status/status-table.ts'
 import type { Deployer } from '../deploy/deployer.ts'
 import type { SourceBuilder } from '../builder/source-builder.ts'
 import type { Window } from '../records/authority/policy.ts'
+import type { Pointer } from '../records/current-pointer.ts'
 import type { TrafficPort } from '../records/measurement.ts'
 import type { ZoneOffset } from '../rollout/decide/maintenance-windows.ts'
 import type { KeyPair } from '../trust/keys.ts'
@@ -63,6 +64,8 @@ export interface NodeDeps {
   readonly readings?: MetricHistory
   /** Request and resource counters of the running versions, and the split between them. */
   readonly traffic?: TrafficPort
+  /** Whether the installed release has a down migration to the previous one. Default: false. */
+  readonly canMigrateDown?: (pointer: Pointer) => Promise<boolean>
   /** Describes the requirements of a release that this host does not meet. */
   readonly explainIneligible?: (release: string) => Promise<string>
   /** Host support for eras. Without it the app is neither checked nor notified. */

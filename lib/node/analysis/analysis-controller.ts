@@ -2,7 +2,6 @@ import type { Code } from '../../base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../base/units.ts'
 import { canRollBackRegression } from '../../cutover/edges/analysis.ts'
 import { isBefore } from '../../cutover/edges/operation.ts'
-import { canMigrateDown } from '../../deploy/state/down-migration-check.ts'
 import type { TrafficPort } from '../../records/measurement.ts'
 import { baselineOf } from '../../rollout/analysis/baseline.ts'
 import { emptySample } from '../../rollout/analysis/sample.ts'
@@ -40,7 +39,7 @@ const noTraffic: TrafficPort = {
 
 interface AnalysisControllerDeps {
   readonly ports: NodePorts
-  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'traffic'>
+  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'traffic' | 'canMigrateDown'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -137,11 +136,10 @@ export class AnalysisController {
 
   /** A regression never justifies losing writes, even if the release sets `lossOk`. */
   async #canRollBack(): Promise<boolean> {
-    const { executor, ports, services } = this.#deps
+    const { executor, services } = this.#deps
     const { pointer } = executor.state
     if (pointer === null || !canRollBackRegression(executor.state)) return false
-    if (pointer.prev?.back === 'code') return true
-    return await canMigrateDown(ports.disk, services.machine.home, pointer)
+    return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
   }
 
   async #beginIfUpgraded(): Promise<void> {
