@@ -135,7 +135,7 @@ export class ChaosNode {
       rollout === null
         ? 'no rollout'
         : `${rollout.label} ${rollout.phase} ${rollout.reasons.join()}`,
-      ...quarantine.map(({ why, code }) => `quarantine ${why} ${code}`),
+      ...quarantine.filter(({ why }) => why !== 'fleet').map(({ code }) => `quarantine ${code}`),
       ...alarms
     ]
     return `${this.name}: ${facts.join('; ')}`

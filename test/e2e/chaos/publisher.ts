@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { EXIT } from '../../../lib/base/error-codes.ts'
 import { repoRoot } from '../../support/paths.ts'
 import { CommandError } from '../install/shell.ts'
 import type { Machine } from './machine.ts'
@@ -8,7 +9,6 @@ import type { Release } from './schedule.ts'
 
 /** The default locations of the keys and the home. */
 const folders = ['.config', '.local']
-const haltedExitCode = 17
 
 /** A sole signer. */
 export class Publisher {
@@ -49,7 +49,7 @@ export class Publisher {
         await this.machine.shell.withKey(...this.#build(release), '--wait')
         return 'completed'
       } catch (error) {
-        if (error instanceof CommandError && error.exitCode === haltedExitCode) return 'stopped'
+        if (error instanceof CommandError && error.exitCode === EXIT.HALTED) return 'stopped'
         if (!this.#wasKilled) throw error
       }
     }
@@ -65,7 +65,14 @@ export class Publisher {
   }
 
   async renewTrust(): Promise<void> {
-    await this.#signAndCommit('trust', 'propose', '--expires', '365d')
+    const draft = ['trust', 'propose', '--expires', '365d']
+    try {
+      await this.#signAndCommit(...draft)
+    } catch (error) {
+      // A restored home learns at the commit that the number is taken.
+      if (!(error instanceof CommandError) || !error.message.includes('EQUIVOCATION')) throw error
+      await this.#signAndCommit(...draft)
+    }
   }
 
   backUp(): void {

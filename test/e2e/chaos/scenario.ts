@@ -53,8 +53,6 @@ async function rollOut(
 ): Promise<void> {
   for (const accident of before) await runAccident(fleet, accident, fleet.nodes[accident.node]!)
   const { label, fault } = release
-  const phases = (): readonly string[] =>
-    fleet.all.map(({ status }) => (status?.rollout?.label === label ? status.rollout.phase : ''))
   let result: string | null = null
   const publish = async (): Promise<void> => {
     result = await fleet.publisher.release(release)
@@ -86,11 +84,16 @@ async function rollOut(
   }
   const publisherIdle = fault === 'aborted' ? abort() : Promise.resolve()
   const disturb = async (): Promise<void> => {
-    await fleet.until('convergence', `a node to learn of ${label}`, () => phases().some(Boolean))
+    const findId = (): string | undefined =>
+      fleet.all.find(({ status }) => status?.rollout?.label === label)?.status?.rollout?.release
+    await fleet.until('convergence', `a node to learn of ${label}`, () => findId() !== undefined)
+    const id = findId()
     await Promise.all(during.map(strike))
     if (fault !== null) {
-      await fleet.until('containment', `all nodes to stop ${label}`, () =>
-        phases().every((phase) => phase === 'halted' || phase === 'ended')
+      await fleet.until('containment', `all nodes to reject ${label}`, () =>
+        fleet.all.every(({ status }) =>
+          status?.quarantine.some((entry) => entry.release === id && entry.why === 'fleet')
+        )
       )
     }
     await untilSettled(fleet, fault === null ? release : good)
