@@ -123,7 +123,11 @@ const accidents: Record<AccidentKind, (context: Context) => Promise<void>> = {
     await fleet.network.partition([node.machine], async () => {
       await node.command('import', bundle)
       await node.start()
-      await fleet.until('remedy', `${node.name} to install offline`, () => node.isSettledOn(label))
+      // It is not idle if it also tries to download a release that it does not know to be halted.
+      await fleet.until('remedy', `${node.name} to install offline`, () => {
+        const { running, app, state } = node.status ?? {}
+        return running?.label === label && app?.health === 'well' && state !== 'trial'
+      })
     })
   },
 
