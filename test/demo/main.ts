@@ -36,8 +36,9 @@ process.exitCode = await runDemo(reporter, { name: 'demo', keep }, async ({ root
     const rollout = new DemoRollout({ reporter, ceremony, fleet, load, dashboard })
     await rollout.first(shipped.first)
     load.start()
-    const good = { ...(await rollout.good(shipped.good)), lost: load.lost }
-    const bad = await rollout.bad(shipped.good, shipped.bad)
+    const [result, signed] = await rollout.good(shipped.good, shipped.bad)
+    const good = { ...result, lost: load.lost }
+    const bad = await rollout.bad(shipped.good, signed)
     await load.stop()
     const outcome = await evaluateDemo(options, fleet, load, { good, bad })
     return { outcome, rows: (seconds) => summaryRows(outcome, seconds) }

@@ -12,7 +12,7 @@ const usage = `Usage:
   npm run demo -- [--nodes N] [--json] [--keep]
 
 Ships http-server 14.1.0, 14.1.1 and a version that returns errors to N nodes on
-this machine (2 to 50, default 4), under load, and reports the results.
+this machine (2 to 50, default 3), under load, and reports the results.
 
 Example:
   $ npm run demo -- --json | tail -n 1
@@ -34,7 +34,7 @@ function parse(argv: readonly string[]): Options {
     args: [...argv],
     options: {
       json: { type: 'boolean', default: false },
-      nodes: { type: 'string', default: '4' },
+      nodes: { type: 'string', default: '3' },
       keep: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false }
     }

@@ -10,15 +10,18 @@ import type { Shipped } from './releases.ts'
 
 const passphrase = ['--passphrase-fd', '3']
 
-/**
- * One signer drafts the release, a second checks and signs it, and the first publishes it. Waits
- * until `seeds` nodes have a copy, and returns its id.
- */
-export async function release(
+/** A release with both signatures, not published yet. */
+export interface Signed {
+  readonly label: string
+  readonly files: readonly string[]
+}
+
+/** One signer drafts and signs the release, and a second checks and signs it. */
+export async function signRelease(
   ceremony: Ceremony,
   { folder, label }: Shipped,
-  { nodes, seeds }: { readonly nodes: number; readonly seeds: number }
-): Promise<string> {
+  nodes: number
+): Promise<Signed> {
   const [request, signature] = [ceremony.file(`${label}.req`), ceremony.file(`${label}.sig`)]
   const plan = ['--plan', 'fast', '--nodes', String(nodes)]
   const draft = ['release', folder, ...plan, '--alone', ...passphrase, '-o', request]
@@ -26,8 +29,17 @@ export async function release(
   if (final?.code !== 'THRESHOLD_NOT_MET') throw new Error(final?.message ?? stderr)
   const sign = ['sign', request, '--build', folder, ...passphrase, '-o', signature]
   await publish(ceremony.person(1), sign)
+  return { label, files: [request, signature] }
+}
+
+/** Waits until `seeds` nodes have a copy, and returns the release's id. */
+export async function publishRelease(
+  ceremony: Ceremony,
+  { files }: Signed,
+  seeds: number
+): Promise<string> {
   const copies = seeds === 0 ? ['--alone'] : ['--seeds', String(seeds), '--timeout', '2m']
-  const resume = ['release', request, signature, ...copies, ...ceremony.network]
+  const resume = ['release', ...files, ...copies, ...ceremony.network]
   return String((await publish(ceremony.publisher, resume)).data['release'])
 }
 

@@ -7,7 +7,7 @@ import type { Load } from './load.ts'
 import type { BadReleaseResult, GoodReleaseResult } from './outcome.ts'
 import { stop } from './processes.ts'
 import { attemptsOf, lastEvent, nodeName } from './progress.ts'
-import { readRollout, release as publishRelease, startCommand } from './publisher.ts'
+import { publishRelease, readRollout, signRelease, startCommand, type Signed } from './publisher.ts'
 import type { Shipped } from './releases.ts'
 import type { DemoReporter } from './reporter.ts'
 
@@ -42,7 +42,11 @@ export class DemoRollout {
   async first(shipped: Shipped): Promise<void> {
     const { reporter, ceremony, fleet } = this.#parts
     const { label } = shipped
-    await this.#publish(shipped, 0, `http-server ${label} is published with 2 of 3 signatures`)
+    await this.#publish(
+      await this.#sign(shipped),
+      0,
+      `http-server ${label} is published with 2 of 3 signatures`
+    )
     const seeder = startCommand(ceremony, ceremony.publisher, ['seed'])
     for (const member of fleet.members) fleet.start(member)
     await this.#until('first install', () => fleet.countRunning(label) === this.#total)
@@ -51,27 +55,30 @@ export class DemoRollout {
     reporter.step(`${this.#total} nodes run ${label}; the publisher goes offline`, facts)
   }
 
-  async good(shipped: Shipped): Promise<GoodReleaseResult> {
+  /** The signers prepare `next` during this rollout. */
+  async good(shipped: Shipped, next: Shipped): Promise<readonly [GoodReleaseResult, Signed]> {
     const { reporter, fleet } = this.#parts
     const { label } = shipped
     const startMs = performance.now()
     const text = `${label} is published; two nodes have a copy and pass it on`
-    const release = await this.#publish(shipped, 2, text)
+    const release = await this.#publish(await this.#sign(shipped), 2, text)
     const isCompleted = (): boolean => this.#allIn('completed', release)
-    await this.#until(
-      `rollout of ${label}`,
-      () => fleet.countRunning(label) === this.#total && isCompleted()
-    )
+    const isDone = (): boolean => fleet.countRunning(label) === this.#total && isCompleted()
+    const [signed] = await Promise.all([
+      this.#sign(next),
+      this.#until(`rollout of ${label}`, isDone)
+    ])
     reporter.step(`${label} is complete`, { phase: 'completed', label })
-    return {
+    const result = {
       upgraded: fleet.countRunning(label),
       firstStage: startedFirst(fleet, release),
       completed: isCompleted(),
       seconds: secondsSince(startMs)
     }
+    return [result, signed]
   }
 
-  async bad(good: Shipped, bad: Shipped): Promise<BadReleaseResult> {
+  async bad(good: Shipped, bad: Signed): Promise<BadReleaseResult> {
     const { reporter, fleet, dashboard } = this.#parts
     const startMs = performance.now()
     const text = `${bad.label} is published: its health probe passes, but half of the requests fail`
@@ -100,10 +107,14 @@ export class DemoRollout {
     }
   }
 
-  async #publish(shipped: Shipped, seeds: number, text: string): Promise<string> {
+  async #sign(shipped: Shipped): Promise<Signed> {
+    return await signRelease(this.#parts.ceremony, shipped, this.#total)
+  }
+
+  async #publish(signed: Signed, seeds: number, text: string): Promise<string> {
     const { reporter, ceremony } = this.#parts
-    const { label } = shipped
-    const id = await publishRelease(ceremony, shipped, { nodes: this.#total, seeds })
+    const { label } = signed
+    const id = await publishRelease(ceremony, signed, seeds)
     this.#current = { id, label }
     reporter.step(text, { phase: 'published', label })
     return id
