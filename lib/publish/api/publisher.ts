@@ -13,14 +13,13 @@ import type {
   PublisherOptions,
   ReleaseRequest,
   RequestSignature,
-  Seeder,
   SignOptions
 } from './types.ts'
 import { copy, equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { HOUR } from '../../base/units.ts'
 import type { Operation } from '../operation.ts'
-import { OtaError, errorMessage } from '../../base/errors.ts'
-import { PeerSession, withSession, type SessionOptions } from '../network/peer-session.ts'
+import { OtaError } from '../../base/errors.ts'
+import { withSession } from '../network/peer-session.ts'
 import type { PublisherContext } from '../context.ts'
 import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
 import { baseTreeFinder } from '../release/published-trees.ts'
@@ -39,23 +38,17 @@ import { loadTrusts, signWithKey } from '../operations/sign.ts'
 import { openContext } from '../open-context.ts'
 import { openExternalKey, unlockKey } from '../keys/key-store.ts'
 import { parseCount } from '../../base/quantities.ts'
-import { publishCommit, verifyCommit } from '../operations/commit.ts'
-import { readJoin, requireAuthority } from '../trust-store.ts'
-import { readPlanHead } from '../read-plan.ts'
-import { readSeederRecord, refuseRunningSeeder } from '../network/seeder-record.ts'
+import { publishCommit, verifySigned } from '../operations/commit.ts'
+import { readJoin } from '../trust-store.ts'
+import { inferKind, withChannel } from '../release/channel-defaults.ts'
+import { readSeederRecord } from '../network/seeder-record.ts'
 import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
 import { selectSigningKeys } from '../sign.ts'
-import { startSeeding } from '../operations/seed.ts'
+import { sessionOptions, type Home } from './home.ts'
+import { openSeeder } from './seeder.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
-import { tally } from '../tally.ts'
 import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { unpackInput } from '../../builder/unpack-input.ts'
-
-interface Home {
-  readonly operation: Operation
-  readonly publisher: PublisherContext
-  readonly network: NetworkOptions | false
-}
 
 /** Opens nothing until a method is called. */
 export function createPublisher(options: PublisherOptions = {}): Publisher {
@@ -68,10 +61,11 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
     detail: noop,
     id: (bytes) => toShortZ32(bytes)
   }
+  const publisher = openContext(options.home ?? null, process.env)
   const home: Home = {
     operation: { signal, out, timeoutMs: null, dryRun: false },
-    publisher: openContext(options.home ?? null, process.env),
-    network
+    publisher,
+    network: network === false ? null : () => resolveNetwork(publisher, network)
   }
   return {
     pack: (path, settings = {}) => keepAlive(signal, () => pack(home, path, settings)),
@@ -80,7 +74,7 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
     sign: (request, settings) => keepAlive(signal, () => sign(home, request, settings)),
     commit: (request, signatures, settings = {}) =>
       keepAlive(signal, () => commit(home, request, signatures, settings)),
-    seed: () => keepAlive(signal, () => seed(home))
+    seed: (settings = {}) => keepAlive(signal, () => openSeeder(home, settings))
   }
 }
 
@@ -135,30 +129,36 @@ async function propose(
   const { plan = null, nodes = null, label = null, notes = '' } = options
   const { supersedes = null, fixes = null, floor = null, draw: drawers = [] } = options
   if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
-  const head = await readPlanHead(publisher, plan)
-  const channel = options.channel ?? head.channel ?? 'stable'
-  const kind = options.kind ?? head.kind ?? 'code'
+  const { channel = null, kind = null } = options
+  const settings = await withChannel(publisher, {
+    channel,
+    kind,
+    plan,
+    nodes,
+    label,
+    notes,
+    supersedes,
+    fixes,
+    floor,
+    drawers,
+    seq: null
+  })
   const files = packs.map((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
   const content = {
     packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))),
     source: null
   }
-  const { trustState, size } = await withSession(
-    operation,
-    await sessionOptions(home),
-    async (session) => {
-      await session.connect(null)
-      await syncFleet(operation, session)
-      const count = nodes ?? (await countChannel(operation, session, channel))
-      return { trustState: session.authority.trustState, size: count }
+  const session = await sessionOptions(home)
+  const { draft, release } = await withSession(operation, session, async (peers) => {
+    await peers.connect(null)
+    await syncFleet(operation, peers)
+    const request = {
+      ...settings,
+      ...content,
+      nodes: nodes ?? (await countChannel(operation, peers, settings.channel)),
+      kind: await inferKind(operation, peers, settings, content)
     }
-  )
-  const settings = { channel, kind, plan, label, notes, supersedes, fixes, floor, drawers }
-  const { draft, release } = await draftRelease(operation, publisher, trustState, {
-    ...settings,
-    ...content,
-    nodes: size,
-    seq: null
+    return await draftRelease(operation, publisher, peers.authority.trustState, request)
   })
   const text = toText(toLine(encodeDraftRequest(draft)))
   return {
@@ -220,69 +220,29 @@ async function commit(
   const { publisher } = home
   const operation = { ...home.operation, timeoutMs: timeoutMs ?? null }
   parseCount(String(seeds), 'seeds', { min: 0, max: 64 })
-  if (seeds > 0 && home.network === false) throw new OtaError('USAGE', 'seeds needs a network')
+  if (seeds > 0 && home.network === null) throw new OtaError('USAGE', 'seeds needs a network')
   const draft = draftFromStatement(decodeRequest(decodeFile(request, 'request')))
   const answers = [signatures].flat().map((file) => decodeAnswer(decodeFile(file, 'answer')))
   if (answers.some(({ statement }) => !equal(statement, draft.id))) {
     throw new OtaError('BAD_SIGNATURE', `a signature is not for ${draftName(draft)}`)
   }
   const entries = [...draft.statement.entries, ...answers.map(({ entry }) => entry)]
-  const verified = await verifyCommit(
-    operation,
-    publisher,
-    {
-      draft,
-      entries,
-      requestName: 'REQ',
-      wait: seeds || 'alone',
-      carryover: { dropped: [], answers: [] }
-    },
-    tally(draft, entries, await loadTrusts(publisher, draft))
-  )
+  const verified = await verifySigned(operation, publisher, draft, entries)
   // A running seeder has kept the home in sync, and announces the statement.
   const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
   const { copies } = await publishCommit(
     operation,
     publisher,
-    verified,
-    isSeeded ? null : await networkOf(home)
+    { ...verified, wait: seeds || 'alone' },
+    isSeeded ? null : ((await home.network?.()) ?? null)
   )
   return { id: toZ32(draft.id), copies: copies.whole }
 }
 
-async function seed(home: Home): Promise<Seeder> {
-  const { operation, publisher } = home
-  if (home.network === false) throw new OtaError('USAGE', 'seed needs a network')
-  await refuseRunningSeeder(publisher)
-  const session = new PeerSession(operation, await sessionOptions(home))
-  const timer = setInterval(noop, HOUR)
-  let closing: Promise<void> | null = null
-  const close = async (): Promise<void> => {
-    operation.signal.removeEventListener('abort', onAbort)
-    await (closing ??= session.close().finally(() => clearInterval(timer)))
-  }
-  const onAbort = (): void =>
-    void close().catch((error: unknown) => operation.out.warn(errorMessage(error)))
-  try {
-    await session.peer.ready()
-    await startSeeding(operation, session)
-    operation.signal.throwIfAborted()
-  } catch (error) {
-    await close()
-    throw error
-  }
-  operation.signal.addEventListener('abort', onAbort)
-  const { peer } = session
-  return { address: peer.wire?.address() ?? '', peers: () => peer.wire?.peers().length ?? 0, close }
-}
-
-async function sessionOptions(home: Home): Promise<SessionOptions> {
-  const { publisher } = home
-  return { publisher, authority: await requireAuthority(publisher), network: await networkOf(home) }
-}
-
-async function networkOf({ publisher, network }: Home): Promise<PublisherNetworkOptions | null> {
-  if (network === false) return null
+async function resolveNetwork(
+  publisher: PublisherContext,
+  network: NetworkOptions
+): Promise<PublisherNetworkOptions> {
   const bootstrap = network.bootstrap?.length === 0 ? 'none' : network.bootstrap?.join(',')
   const seeder = await readSeederRecord(publisher)
   const settings = await resolveSettings(publisher, { ...network, bootstrap }, null, seeder)

@@ -19,7 +19,8 @@ import { pruneOldCores } from '../network/release-cores.ts'
 import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
 import { withPeer } from '../network/with-peer.ts'
 import type { Operation } from '../operation.ts'
-import { requireQuorum, type Tally } from '../tally.ts'
+import { requireQuorum, tally, type Tally } from '../tally.ts'
+import { loadTrusts } from './sign.ts'
 import {
   openAuthorityFor,
   refuseOtherNetwork,
@@ -78,6 +79,19 @@ export async function verifyCommit(
   if (!isZero(draft.statement.network))
     await validateCommit(operation, publisher, commit, count.entries)
   return { ...commit, entries: count.entries }
+}
+
+/** Like `verifyCommit`, for a draft that carries nothing over and waits for no copies. */
+export async function verifySigned(
+  operation: Operation,
+  publisher: PublisherContext,
+  draft: Draft,
+  entries: readonly Entry[]
+): Promise<Commit> {
+  const carryover = { dropped: [], answers: [] }
+  const commit = { draft, entries, requestName: 'REQ', wait: 'alone', carryover } as const
+  const count = tally(draft, entries, await loadTrusts(publisher, draft))
+  return await verifyCommit(operation, publisher, commit, count)
 }
 
 /** Opens the home's store and publishes a verified commit. A null `network` stays offline. */

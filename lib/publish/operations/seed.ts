@@ -61,7 +61,9 @@ export async function startSeeding(
     },
     async run(signal) {
       await whileFetchingMissingTrees(operation, home, async () => {
-        while (!signal.aborted) {
+        for (let census = 0; !signal.aborted;) {
+          if (census !== peer.census()) await peer.saveCensus()
+          census = peer.census()
           warnOfExpiry(operation, publisher, authority.trustState)
           await peer.reloadEvidence().catch(inBackground)
           await mirror?.update()

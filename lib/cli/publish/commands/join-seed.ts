@@ -1,6 +1,6 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
-import { KIB, SECOND } from '../../../base/units.ts'
+import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
 import { sleep } from '../../../base/sleep.ts'
 import { formatJoin, parseJoin } from '../../../trust/join-string.ts'
@@ -12,23 +12,18 @@ import {
   requireAuthority,
   openAuthorityFor,
   readJoin,
-  resolveRelease,
   writeJoin
 } from '../../../publish/trust-store.ts'
-import { absolute, createPublisherContext } from '../io.ts'
+import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
 import { syncHome } from '../../../publish/network/sync.ts'
 import { syncIfConfigured } from '../sync-option.ts'
-import { withSession, type PeerSession } from '../../../publish/network/peer-session.ts'
-import { refuseRunningSeeder } from '../../../publish/network/seeder-record.ts'
-import { startSeeding } from '../../../publish/operations/seed.ts'
+import { openSeeder, uploadBytesPerSecondMin } from '../../../publish/api/seeder.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
 const POLL_MS = SECOND
-/** Same minimum as `limits.upload`; at this rate a block takes about 15 seconds. */
-const UPLOAD_MIN = 16 * KIB
 
 /** `join`: follows a network; without JOIN it prints the newest join string. */
 export async function join(context: CommandContext): Promise<CommandResult> {
@@ -90,24 +85,31 @@ function toCheckpoint(trust: { readonly id: Bytes; readonly body: { readonly ver
 
 /** `seed`: serves statements and tree cores, and follows the network, until it is stopped. */
 export async function seed(context: CommandContext): Promise<CommandResult> {
-  const { out } = context
+  const { out, flags, args, signal } = context
   const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  const network = await readNetworkOptions(context, publisher)
-  const wanted = context.args.map((arg) => resolveRelease(authority.trustState, arg))
-  const options = { publisher, authority, network, ...readUploadLimit(context) }
-  const folder = context.flags.text('mirror')
-  const mirror = folder === null ? null : absolute(folder)
-  await refuseRunningSeeder(publisher)
-  return await withSession(context, options, async (session) => {
-    const cores = await startSeeding(context, session, { wanted, mirror })
-    const address = session.peer.wire?.address() ?? null
-    const data = { address, cores, network: authority.trustState.network }
-    const at = address === null ? '' : ` at ${address}`
+  const { network } = (await requireAuthority(publisher)).trustState
+  const mirror = flags.text('mirror')
+  const seeder = await openSeeder(
+    { operation: context, publisher, network: () => readNetworkOptions(context, publisher) },
+    { releases: args, ...(mirror !== null && { mirror }), ...readUploadLimit(context) }
+  )
+  try {
+    const { address, trees: cores } = seeder
+    const data = { address: address || null, cores, network }
+    const at = address === '' ? '' : ` at ${address}`
     out.result('seed', data, `seeding ${pluralize(cores, 'tree core')}${at}; Ctrl-C stops it`)
-    await watchPeers(context, session)
+    for (let lastText = ''; !signal.aborted; await sleep(publisher.clock, POLL_MS, signal)) {
+      const [peers, census] = [seeder.peers(), seeder.nodes()]
+      const text = `${pluralize(peers, 'peer')}, ${pluralize(census, 'node')} counted`
+      if (text === lastText) continue
+      lastText = text
+      out.result('peers', { peers, census }, null)
+      out.note(text)
+    }
     return { data }
-  })
+  } finally {
+    await seeder.close()
+  }
 }
 
 /** Parses `--upload` in bytes per second. */
@@ -115,25 +117,6 @@ function readUploadLimit({ flags }: CommandContext): { readonly uploadBytesPerSe
   const text = flags.text('upload')
   if (text === null) return {}
   const uploadBytesPerSecond = parseSize(text, '--upload')
-  if (uploadBytesPerSecond >= UPLOAD_MIN) return { uploadBytesPerSecond }
+  if (uploadBytesPerSecond >= uploadBytesPerSecondMin) return { uploadBytesPerSecond }
   throw new OtaError('USAGE', `--upload must be at least 16KiB per second, got "${text}"`)
-}
-
-async function watchPeers(
-  context: CommandContext,
-  { publisher, peer }: PeerSession
-): Promise<void> {
-  let lastText = ''
-  while (!context.signal.aborted) {
-    const peers = peer.wire?.peers().length ?? 0
-    const census = peer.census()
-    const text = `${pluralize(peers, 'peer')}, ${pluralize(census, 'node')} counted`
-    if (text !== lastText) {
-      lastText = text
-      context.out.result('peers', { peers, census }, null)
-      context.out.note(text)
-      await peer.saveCensus()
-    }
-    await sleep(publisher.clock, POLL_MS, context.signal)
-  }
 }

@@ -15,14 +15,12 @@ import {
 } from '../../../publish/release/select.ts'
 import {
   asPending,
-  checkChannel,
-  createReleaseContext,
+  beginRelease,
   draftCandidate,
-  inferKind,
-  publishRelease,
-  readChannelSettings,
-  replacedOtaJson
+  publishRelease
 } from '../release/publish-release.ts'
+import { checkChannel, replacedOtaJson } from '../../../publish/release/channel-defaults.ts'
+import { countChannel } from '../../../publish/release/sync-fleet.ts'
 import { draftFromStatement } from '../../../publish/drafts/request.ts'
 import { publishedContent } from '../../../publish/release/published-trees.ts'
 import { stateIncompatibilities } from '../../../records/ota-json/state-compatibility.ts'
@@ -31,32 +29,33 @@ import { toShortZ32, toZ32 } from '../../../trust/z32.ts'
 
 export async function promote(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context
-  const publisher = createReleaseContext(context)
-  const given = await readChannelSettings(context, publisher)
+  const { publisher, settings: given } = await beginRelease(context)
   if (flags.has('to') && flags.has('channel'))
     throw new OtaError('USAGE', '--to and --channel are mutually exclusive')
   const channel = checkChannel(flags.text('to') ?? given.channel)
   return await publishRelease(context, publisher, async (session) => {
+    const nodes = await syncVerdicts(context, session, channel)
     const source = selectPromotion(session.authority.trustState, args[0] ?? '', channel)
     const { artifacts, label, notes } = source.body
     context.out.note(`promoting ${releaseName(source)} from ${source.body.channel} to ${channel}`)
     refuseObjection(context, session, source)
     return await draftCandidate(context, session, {
       artifacts,
-      settings: { ...given, channel, label: given.label ?? label, notes: given.notes || notes },
-      async prepare() {
-        const content = await publishedContent(context, session, source)
-        const before = await replacedOtaJson(context, session, channel, content)
-        return { ...content, kind: given.kind ?? inferKind(before, content) }
-      }
+      settings: {
+        ...given,
+        nodes: given.nodes ?? nodes,
+        channel,
+        label: given.label ?? label,
+        notes: given.notes || notes
+      },
+      prepare: () => publishedContent(context, session, source)
     })
   })
 }
 
 export async function rollback(context: CommandContext): Promise<CommandResult> {
   const { flags, args, out } = context
-  const publisher = createReleaseContext(context)
-  const given = await readChannelSettings(context, publisher)
+  const { publisher, settings: given } = await beginRelease(context)
   if (flags.has('to') && args.length > 0)
     throw new OtaError('USAGE', 'name only the release to return to')
   if ((given.fixes ?? given.supersedes) !== null)
@@ -66,6 +65,7 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
     )
   const { channel } = given
   return await publishRelease(context, publisher, async (session) => {
+    const nodes = await syncVerdicts(context, session, channel)
     const { current, target } = selectRollback(
       historyOf(session),
       channel,
@@ -81,6 +81,7 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       artifacts: target.body.artifacts,
       settings: {
         ...given,
+        nodes: given.nodes ?? nodes,
         kind: given.kind ?? 'code',
         plan: given.plan ?? (isFastPlan(current.body.policy) ? 'fast' : 'urgent'),
         label: given.label ?? target.body.label,
@@ -95,6 +96,18 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       }
     })
   })
+}
+
+/** Only peers know which releases were halted. Returns the channel's size, which syncs with them. */
+async function syncVerdicts(
+  context: CommandContext,
+  session: PeerSession,
+  channel: string
+): Promise<number | null> {
+  const nodes = await countChannel(context, session, channel)
+  if ((session.peer.wire?.peers().length ?? 0) === 0)
+    context.out.warn('without peers, it is unknown whether the fleet has halted that release')
+  return nodes
 }
 
 function historyOf({ authority, peer }: PeerSession): ReleaseHistory {

@@ -1,7 +1,6 @@
 /** The steps that `release`, `promote` and `rollback` share. */
 import { equal, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
-import { escapeText } from '../../../base/format-text.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { readReleaseSettings } from '../commands/propose.ts'
 import { createPublisherContext } from '../io.ts'
@@ -13,17 +12,18 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import { draftFromStatement, draftName, type Draft } from '../../../publish/drafts/request.ts'
 import { withSession, type PeerSession } from '../../../publish/network/peer-session.ts'
-import { commitWithPeer, verifyCommit, type Commit } from '../../../publish/operations/commit.ts'
+import { commitWithPeer, verifySigned } from '../../../publish/operations/commit.ts'
 import {
   draftRelease,
   releaseOf,
-  type ReleaseContent,
-  type ReleaseSettings
+  type ReleaseContent
 } from '../../../publish/operations/propose.ts'
 import { startSeeding } from '../../../publish/operations/seed.ts'
-import { loadTrusts } from '../../../publish/operations/sign.ts'
-import { matchingArtifact } from '../../../publish/previous-release.ts'
-import { readPlanHead } from '../../../publish/read-plan.ts'
+import {
+  inferKind,
+  withChannel,
+  type ChannelSettings
+} from '../../../publish/release/channel-defaults.ts'
 import {
   findPending,
   findReusable,
@@ -32,24 +32,24 @@ import {
   savePending,
   type PendingRelease
 } from '../../../publish/release/pending.ts'
-import { publishedOtaJson } from '../../../publish/release/published-trees.ts'
 import { releaseName, treesKey } from '../../../publish/release/select.ts'
 import { syncFleet, countChannel } from '../../../publish/release/sync-fleet.ts'
-import { tally } from '../../../publish/tally.ts'
 import { reloadStatements, requireAuthority } from '../../../publish/trust-store.ts'
 import type { Artifact } from '../../../records/authority/release.ts'
-import type { OtaJson } from '../../../records/ota-json/types.ts'
 import { admittedReleases } from '../../../trust/state/release-order.ts'
+
+export {
+  kindAfter as inferKind,
+  replacedOtaJson
+} from '../../../publish/release/channel-defaults.ts'
 
 /** What a command wants to publish. */
 export interface Candidate {
   readonly artifacts: readonly Artifact[]
   readonly settings: ChannelSettings
   /** Does the slow work. It is skipped if an earlier run has left a draft. */
-  readonly prepare: () => Promise<ReleaseContent & Partial<ReleaseSettings>>
+  readonly prepare: () => Promise<ReleaseContent>
 }
-
-export type ChannelSettings = ReleaseSettings & { readonly channel: string }
 
 /** Reads the plan file only once: it may be a pipe, or change while the command runs. */
 export function createReleaseContext(context: CommandContext): PublisherContext {
@@ -64,6 +64,13 @@ export function createReleaseContext(context: CommandContext): PublisherContext 
 }
 
 /** Reads the flags and the plan, so that a mistake is reported before any work is done. */
+export async function beginRelease(
+  context: CommandContext
+): Promise<{ readonly publisher: PublisherContext; readonly settings: ChannelSettings }> {
+  const publisher = createReleaseContext(context)
+  return { publisher, settings: await readChannelSettings(context, publisher) }
+}
+
 export async function readChannelSettings(
   context: CommandContext,
   publisher: PublisherContext
@@ -74,16 +81,7 @@ export async function readChannelSettings(
   readSeedCount(context, 1)
   await requireAuthority(publisher)
   const settings = await readReleaseSettings(context, publisher)
-  const plan = await readPlanHead(publisher, settings.plan)
-  const channel = checkChannel(settings.channel ?? plan.channel ?? 'stable')
-  return { ...settings, channel, kind: settings.kind ?? plan.kind }
-}
-
-export function checkChannel(name: string): string {
-  if (/^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) return name
-  throw new OtaError('USAGE', `"${escapeText(name)}" is not a valid channel`, {
-    hint: 'use up to 32 lower-case letters, digits, dots and dashes'
-  })
+  return await withChannel(publisher, settings)
 }
 
 /** Syncs, takes the draft from `select`, has it signed, commits it and follows its rollout. */
@@ -149,7 +147,9 @@ export async function draftCandidate(
     out.warn(`unlike the previous release, this one has no build for ${platform}`)
   }
   const nodes = settings.nodes ?? (await countChannel(context, session, settings.channel))
-  const request = { ...settings, nodes, ...(await prepare()) }
+  const content = await prepare()
+  const kind = await inferKind(context, session, settings, content)
+  const request = { ...settings, ...content, nodes, kind }
   await reloadStatements(publisher, authority)
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
@@ -161,41 +161,14 @@ export function asPending(draft: Draft): PendingRelease {
   return { draft, fingerprint: '', request: null }
 }
 
-/** The `ota.json` of the release that `content` replaces, or null if it is unknown. */
-export async function replacedOtaJson(
-  context: CommandContext,
-  session: PeerSession,
-  channel: string,
-  { packs: [first] }: ReleaseContent
-): Promise<OtaJson | null> {
-  const [newest = null] = admittedReleases(session.authority.trustState, channel)
-  const artifact = first === undefined ? null : matchingArtifact(newest, first.file.artifact)
-  return artifact === null ? null : await publishedOtaJson(context, session, artifact)
-}
-
-export function inferKind(before: OtaJson | null, { packs }: ReleaseContent): 'code' | 'stateful' {
-  const migrates =
-    before !== null && packs.some(({ otaJson }) => otaJson.state.schema !== before.state.schema)
-  return migrates ? 'stateful' : 'code'
-}
-
 async function commitSigned(
   context: CommandContext,
   session: PeerSession,
   draft: Draft
 ): Promise<void> {
   const { publisher } = session
-  const { entries } = draft.statement
-  const commit: Commit = {
-    draft,
-    entries,
-    requestName: 'REQ',
-    wait: 'alone',
-    carryover: { dropped: [], answers: [] },
-    isSynced: session.network !== null
-  }
-  const count = tally(draft, entries, await loadTrusts(publisher, draft))
-  const verified = await verifyCommit(context, publisher, commit, count)
+  const commit = await verifySigned(context, publisher, draft, draft.statement.entries)
+  const verified = { ...commit, isSynced: session.network !== null }
   context.signal.throwIfAborted()
   await session.withStore('offline', () => commitWithPeer(context, publisher, session, verified))
   await removePending(publisher, draft)

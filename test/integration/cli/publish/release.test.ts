@@ -105,7 +105,17 @@ test('promote and rollback publish the same files, without their folder', slow, 
   await signers.must('a', ...release)
   signers.writeBuild('build', '4.0.0', { state: { class: 'external', schema: 2, from: [1] } })
   await signers.must('a', ...release)
-  t.is(await exitOf('rollback'), 14, 'the state has been migrated')
+  const refused = await signers.run('a', 'rollback', '--alone', '-y')
+  t.is(refused.exit, 14, 'the state has been migrated')
+  t.ok(refused.stderr.includes('unknown whether the fleet has halted'))
+
+  const api = createPublisher({ home: signers.person('a').home, network: false })
+  signers.writeBuild('build', '5.0.0', { state: { class: 'external', schema: 3, from: [2] } })
+  const pack = await api.pack(signers.file('build'), { patchFrom: false })
+  await t.exception(api.propose(pack, { channel: '../x' }), /not a valid channel/)
+  writeFileSync(signers.file('api.req'), (await api.propose(pack)).text)
+  const { stdout } = await signers.run('a', 'review', 'file:api.req')
+  t.ok(stdout.includes('kind stateful'), 'the API infers the kind as release does')
 })
 
 test('a home publishes while a view and a seeder share its port', slow, async (t) => {
