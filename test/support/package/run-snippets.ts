@@ -63,7 +63,7 @@ async function runLauncher(t: TestContext, folder: string, snippet: string): Pro
   t.alike(
     app.exits.filter((exit) => exit !== 0),
     ['SIGKILL'],
-    'it recovered from the kill'
+    `it recovered from the kill: ${app.output}`
   )
   t.alike(leftovers(app), [])
 
