@@ -38,7 +38,12 @@ export async function validateData(
   }
   // A desktop app may bring the only Node on its machine.
   const argv = run[0] === 'node' ? [process.execPath, ...run.slice(1)] : run
-  const { end, said } = await runBounded(argv, { cwd: tree, env, timeMs, ...(signal && { signal }) })
+  const { end, said } = await runBounded(argv, {
+    cwd: tree,
+    env,
+    timeMs,
+    ...(signal && { signal })
+  })
   signal?.throwIfAborted()
   const problem =
     describeValidationFailure(end, timeMs) ??
