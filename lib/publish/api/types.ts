@@ -1,4 +1,7 @@
 /** The types of `upswell/publish`. Ids are z-base-32 text. */
+import type { Seeder, SeedOptions } from './seeder-types.ts'
+
+export type { Seeder, SeedOptions }
 
 export interface PublisherOptions {
   /** A home prepared with `ota-publish init` or `join`. Default: that of `ota-publish`. */
@@ -55,7 +58,7 @@ export interface PackedTree extends FileText {
 export interface ProposeOptions {
   /** Default: `stable`. */
   readonly channel?: string
-  /** Default: `code`. */
+  /** Default: `stateful` if the state's schema changes, otherwise `code`. */
   readonly kind?: 'params' | 'code' | 'stateful'
   /** A preset such as `fast`, or the path of a plan file. */
   readonly plan?: string
@@ -101,14 +104,6 @@ export interface Publication {
   readonly copies: number
 }
 
-export interface Seeder {
-  /** `HOST:PORT#KEY`. */
-  readonly address: string
-  /** The number of connected peers. */
-  peers(): number
-  close(): Promise<void>
-}
-
 /** Methods reject with `OtaError`. They may be used while the home is seeding. */
 export interface Publisher {
   /** Packs a folder, archive or executable, which must not change until it is committed. */
@@ -124,5 +119,5 @@ export interface Publisher {
     options?: CommitOptions
   ): Promise<Publication>
   /** Serves the home's releases, and keeps the process alive, until it is closed. */
-  seed(): Promise<Seeder>
+  seed(options?: SeedOptions): Promise<Seeder>
 }

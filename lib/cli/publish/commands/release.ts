@@ -8,12 +8,9 @@ import { absolute, resolveTree, writeOutputFile } from '../io.ts'
 import { noteExcluded } from '../output/secret-warnings.ts'
 import {
   asPending,
-  createReleaseContext,
+  beginRelease,
   draftCandidate,
-  inferKind,
-  publishRelease,
-  readChannelSettings,
-  replacedOtaJson
+  publishRelease
 } from '../release/publish-release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
@@ -44,8 +41,7 @@ import { toShortZ32 } from '../../../trust/z32.ts'
 export async function release(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context
   const [input = '', ...answers] = args
-  const publisher = createReleaseContext(context)
-  const settings = await readChannelSettings(context, publisher)
+  const { publisher, settings } = await beginRelease(context)
   const patches = readPatchSettings(context, 'fast')
   const request = await tryReadRequest(publisher, input)
   if (request !== null) {
@@ -81,12 +77,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
         async prepare() {
           const findTrees = baseTreeFinder(context, session)
           const { file } = await finishPack(context, publisher, scanned, { ...patches, findTrees })
-          const content = {
-            ...others,
-            packs: [{ file, otaJson: scanned.otaJson }, ...others.packs]
-          }
-          const before = await replacedOtaJson(context, session, settings.channel, content)
-          return { ...content, kind: settings.kind ?? inferKind(before, content) }
+          return { ...others, packs: [{ file, otaJson: scanned.otaJson }, ...others.packs] }
         }
       })
   )

@@ -294,7 +294,7 @@ Example:
   'beacon run': `Usage: ota-publish beacon run --key LABEL [--every D]
 
 Follows the network and publishes its state every 10 minutes, so that a node missing updates
-notices. A beacon can only make nodes wait. Runs until it is stopped, in a home of its own.
+notices. A beacon can only make nodes wait. Runs until it is stopped.
   --every D                  1m to 30m, with 10% jitter; default 10m
   --sign-with CMD|ssh-agent  see "sign"${secret}${network}
 
