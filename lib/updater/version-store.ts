@@ -129,7 +129,7 @@ export class VersionStore {
     if (lock === null) return
     try {
       await this.locked(() => this.#discardUnused())
-      await this.disk.remove(this.path('versions', '.trash'))
+      await this.#unlessInUse(this.disk.remove(this.path('versions', '.trash')))
     } finally {
       lock.close()
     }
@@ -149,13 +149,17 @@ export class VersionStore {
         if (id === undefined || kept.includes(name) || (await this.isHeld(id))) continue
         const target = this.path('versions', '.trash', randomUUID())
         await this.disk.makeFolder(dirname(target))
-        try {
-          await this.disk.rename(this.path(folder, name), target)
-        } catch (error) {
-          // Windows does not rename a folder that a program has open. The next cleanup retries.
-          if (this.disk.isWindows !== true || !isBusyError(error)) throw error
-        }
+        await this.#unlessInUse(this.disk.rename(this.path(folder, name), target))
       }
+    }
+  }
+
+  /** Windows neither moves nor removes what a program has open. The next cleanup tries again. */
+  async #unlessInUse(operation: Promise<void>): Promise<void> {
+    try {
+      await operation
+    } catch (error) {
+      if (this.disk.isWindows !== true || !isBusyError(error)) throw error
     }
   }
 

@@ -4,8 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk, Stat } from '../../base/ports.ts'
 
-/** What Windows reports while another process, often a virus scanner, has a file open. */
-const busyErrnos: readonly unknown[] = ['EPERM', 'EACCES', 'EBUSY']
+/**
+ * What Windows reports while another process, often a virus scanner, has a file open. A deleted file
+ * stays in its folder until it is closed.
+ */
+const busyErrnos: readonly unknown[] = ['EPERM', 'EACCES', 'EBUSY', 'ENOTEMPTY']
 const retryDelaysMs = [10, 20, 50, 100, 200, 400, 800, 1_600]
 const ownerWrite = 0o200
 

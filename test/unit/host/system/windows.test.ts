@@ -6,9 +6,11 @@ import { OtaError } from '../../../../lib/base/errors.ts'
 import { nodeProgram } from '../../../../lib/cli/node/program.ts'
 import { shellJoin } from '../../../../lib/cli/shared/command-hints.ts'
 import { runProgram } from '../../../../lib/cli/shared/program.ts'
+import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { userFolders } from '../../../../lib/host/system/user-folders.ts'
 import { windowsDisk } from '../../../../lib/host/system/windows-disk.ts'
 import { splitCommand } from '../../../../lib/publish/signer/split-command.ts'
+import { VersionStore } from '../../../../lib/updater/version-store.ts'
 import { MemoryDisk } from '../../../support/memory-disk.ts'
 
 const text = fromText('text')
@@ -37,7 +39,7 @@ test('operations on a file that is in use are retried for a few seconds', async 
   fail('EBUSY', 2)
   await disk.rename('/a', '/b')
   t.alike(memory.files(), ['/b'])
-  fail('EACCES', 2)
+  fail('ENOTEMPTY', 2)
   await disk.remove('/b')
   t.alike(memory.files(), [])
 
@@ -76,6 +78,26 @@ test('folders are not flushed, made read-only or created again', async (t) => {
   t.alike(memory.journal, ['folder C:'])
   await disk.makeLink('C:/link', '..\\a\\b')
   t.is(await disk.readLink('C:/link'), '../a/b')
+})
+
+test('the updater leaves a version that is in use to the next cleanup', async (t) => {
+  for (const blocked of ['rename', 'remove']) {
+    const folder = await t.tmp()
+    const disk = realDisk({ platform: 'win32' })
+    const busy = new OtaError('INTERNAL', 'in use', { facts: { errno: 'EBUSY' } })
+    const store = new VersionStore(
+      { ...disk, [blocked]: () => Promise.reject(busy) },
+      () => {},
+      folder,
+      'n'
+    )
+    await store.open()
+    await disk.makeFolder(store.path('versions', 'y'.repeat(52)))
+    await store.cleanUp()
+    t.not((await disk.list(store.path('versions'))).length, 0)
+    await new VersionStore(disk, () => {}, folder, 'n').cleanUp()
+    t.alike(await disk.list(store.path('versions')), [])
+  }
 })
 
 test('the default folders follow the platform', (t) => {
