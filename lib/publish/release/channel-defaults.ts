@@ -49,11 +49,10 @@ export async function inferKind(
   { kind, channel }: ChannelSettings,
   content: ReleaseContent
 ): Promise<NonNullable<ReleaseSettings['kind']>> {
-  return kind ?? kindAfter(await replacedOtaJson(operation, session, channel, content), content)
-}
-
-export function kindAfter(before: OtaJson | null, { packs }: ReleaseContent): 'code' | 'stateful' {
+  if (kind !== null) return kind
+  const before = await replacedOtaJson(operation, session, channel, content)
   const migrates =
-    before !== null && packs.some(({ otaJson }) => otaJson.state.schema !== before.state.schema)
+    before !== null &&
+    content.packs.some(({ otaJson }) => otaJson.state.schema !== before.state.schema)
   return migrates ? 'stateful' : 'code'
 }

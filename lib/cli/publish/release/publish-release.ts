@@ -38,11 +38,6 @@ import { reloadStatements, requireAuthority } from '../../../publish/trust-store
 import type { Artifact } from '../../../records/authority/release.ts'
 import { admittedReleases } from '../../../trust/state/release-order.ts'
 
-export {
-  kindAfter as inferKind,
-  replacedOtaJson
-} from '../../../publish/release/channel-defaults.ts'
-
 /** What a command wants to publish. */
 export interface Candidate {
   readonly artifacts: readonly Artifact[]
@@ -52,7 +47,7 @@ export interface Candidate {
 }
 
 /** Reads the plan file only once: it may be a pipe, or change while the command runs. */
-export function createReleaseContext(context: CommandContext): PublisherContext {
+function createReleaseContext(context: CommandContext): PublisherContext {
   const publisher = createPublisherContext(context)
   const { disk } = publisher
   let plan: Promise<Bytes | null> | null = null
@@ -68,20 +63,13 @@ export async function beginRelease(
   context: CommandContext
 ): Promise<{ readonly publisher: PublisherContext; readonly settings: ChannelSettings }> {
   const publisher = createReleaseContext(context)
-  return { publisher, settings: await readChannelSettings(context, publisher) }
-}
-
-export async function readChannelSettings(
-  context: CommandContext,
-  publisher: PublisherContext
-): Promise<ChannelSettings> {
   const ends = ['wait', 'seeds', 'alone'].filter((name) => context.flags.has(name))
   if (ends.length > 1)
     throw new OtaError('USAGE', `--${ends.join(' and --')} are mutually exclusive`)
   readSeedCount(context, 1)
   await requireAuthority(publisher)
   const settings = await readReleaseSettings(context, publisher)
-  return await withChannel(publisher, settings)
+  return { publisher, settings: await withChannel(publisher, settings) }
 }
 
 /** Syncs, takes the draft from `select`, has it signed, commits it and follows its rollout. */

@@ -131,7 +131,9 @@ test('a home publishes while a view and a seeder share its port', slow, async (t
   t.is((await offline.commit(request, [signature])).id, request.id)
 
   t.teardown(await cli.start('freshness', 'watch', '--timeout', '1s'), { order: -1 })
+  await t.exception(publisher.seed({ uploadBytesPerSecond: 1 }), /at least/)
   const seeder = await publisher.seed()
+  t.is(seeder.trees, 1)
   t.teardown(() => seeder.close(), { order: -1 })
   await t.exception(publisher.seed(), /already seeding/)
   signers.writeBuild('build', '2.0.0')
