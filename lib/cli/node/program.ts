@@ -40,11 +40,10 @@ export function nodeProgram(platform = process.platform): Program {
     ...longRunningCommands,
     ...controlCommands,
     ...bundleCommands,
-    ...offlineCommands,
-    ...configCommands,
     ...serviceCommands,
     doctorCommand
   ].map((command) => linuxOnly(command, platform))
-  commands.push(versionCommand)
+  // These only read files.
+  commands.push(...offlineCommands, ...configCommands, versionCommand)
   return { name: 'ota-node', version: VERSION, usage, commands, hasHomes: true }
 }

@@ -31,7 +31,10 @@ test('a missing file reads as null, and create never overwrites', async (t) => {
   await t.exception(disk.create(join(folder, 'x'), fromText('two'), 0o444), /EEXIST/)
   await symlink('elsewhere', join(folder, 'link'))
   await t.exception(disk.create(join(folder, 'link'), fromText('x'), 0o600), /EEXIST/)
-  await t.exception(disk.append(join(folder, 'link'), fromText('x')), /link that cannot be followed/)
+  await t.exception(
+    disk.append(join(folder, 'link'), fromText('x')),
+    /link that cannot be followed/
+  )
   t.is((await disk.stat(join(folder, 'x')))?.mode, 0o444)
   t.is(toText(await disk.readAt(join(folder, 'x'), 1, 9)), 'ne')
 })

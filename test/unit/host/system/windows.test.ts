@@ -141,4 +141,5 @@ test('ota-node refuses to run except on Linux', async (t) => {
   t.ok(/^11 .*works only on Linux, not on Windows/.test(await run('win32', 'run')))
   t.ok(/^11 .*not on macOS/.test(await run('darwin', 'status')))
   t.ok((await run('win32', 'version')).startsWith('0 ota-node'))
+  t.ok(/no-such-file/.test(await run('darwin', 'verify', 'no-such-file')), 'verify only reads')
 })
