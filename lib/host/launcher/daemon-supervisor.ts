@@ -99,10 +99,12 @@ export class DaemonSupervisor {
     const gone = new Promise<void>((resolve) => {
       this.#onStopped = resolve
     })
-    signalGroup(pid, 'SIGTERM')
+    // Not the group: the daemon would record a helper that dies first as a failed upgrade.
+    this.#child?.kill('SIGTERM')
     const kill = setTimeout(() => signalGroup(pid, 'SIGKILL'), stopGraceMs)
     await gone
     clearTimeout(kill)
+    signalGroup(pid, 'SIGTERM')
   }
 
   #onSpawn(pid: number): void {
