@@ -9,7 +9,7 @@ import { minPlanDurationMs } from '../../../rollout/plan/validate-policy.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
-import { headLine } from '../review/release.ts'
+import { headLine } from '../review/head-line.ts'
 import { planLine, planSummary } from '../output/plan.ts'
 import {
   draftRelease,

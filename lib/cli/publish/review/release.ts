@@ -1,5 +1,4 @@
 /** Formats a release review as text and JSON. */
-import type { Bytes } from '../../../base/bytes.ts'
 import { unknownInPolicy } from '../../../records/authority/statement-body.ts'
 import type { Artifact, Release } from '../../../records/authority/release.ts'
 import type { OtaJson } from '../../../records/ota-json/types.ts'
@@ -13,6 +12,7 @@ import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { downloadData, downloadLines } from '../output/pack.ts'
 import { planLine } from '../output/plan.ts'
 import { approvalLines } from './approvals.ts'
+import { headLine } from './head-line.ts'
 import { formatPolicyChange } from './policy.ts'
 import { recipeData, sourceData, sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
@@ -20,18 +20,6 @@ import { isDataRelease } from '../../../records/ota-json/data-release.ts'
 
 const FILES_SHOWN = 40
 const VALUES_SHOWN = 24
-
-/** Identifies a release in one line. */
-export function headLine(out: Output, id: Bytes, release: Release): string {
-  return [
-    `release ${out.id(id)}`,
-    `channel ${release.channel}`,
-    `epoch ${release.epoch} seq ${release.seq}`,
-    `label "${escapeText(release.label)}"`,
-    `kind ${release.kind}`,
-    `trust ${release.head.trustVersion}`
-  ].join('  ')
-}
 
 export function releaseLines(out: Output, draft: Draft, review: ReleaseReview): string[] {
   const { release } = review

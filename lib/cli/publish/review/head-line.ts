@@ -1,0 +1,16 @@
+import type { Bytes } from '../../../base/bytes.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import type { Release } from '../../../records/authority/release.ts'
+import type { Output } from '../../shared/output.ts'
+
+/** Identifies a release in one line. */
+export function headLine(out: Output, id: Bytes, release: Release): string {
+  return [
+    `release ${out.id(id)}`,
+    `channel ${release.channel}`,
+    `epoch ${release.epoch} seq ${release.seq}`,
+    `label "${escapeText(release.label)}"`,
+    `kind ${release.kind}`,
+    `trust ${release.head.trustVersion}`
+  ].join('  ')
+}
