@@ -15,7 +15,7 @@ import type { LauncherView } from '../../../lib/host/launcher/types.ts'
 import type { NodeDeps } from '../../../lib/node/dependencies.ts'
 import type { JournalDraft } from '../../../lib/records/journal-line.ts'
 import type { Pointer } from '../../../lib/records/current-pointer.ts'
-import { MemoryDisk } from '../memory-disk.ts'
+import type { MemoryDisk } from '../memory-disk.ts'
 import { testNowMs } from '../statements.ts'
 
 type Machine = NodeDeps['machine']
