@@ -13,11 +13,10 @@ async function publishWithSkews(skewsMs: readonly number[]): Promise<number | st
   const publisherContext = memoryContext(new MemoryDisk())
   const wire = {
     peers: () => skewsMs.map((skewMs) => ({ ready: true, skewMs })),
-    settled: () => true,
     walk: () => undefined
   }
   // Only these members are used.
-  const peer = { wire } as unknown as PublisherPeer
+  const peer = { wire, isSettled: () => true } as unknown as PublisherPeer
   const signal = new AbortController().signal
   const context = { out: { progress: () => undefined }, timeoutMs: null, signal }
   const since = { what: 'brake x', reach: 1, sinceSteadyMs: publisherContext.clock.steadyMs() }
