@@ -322,7 +322,7 @@ export class GossipNetwork extends Resource {
       statements: new StatementSync(this.#context, penalize),
       broadcast,
       status: new StatusGossip(this.#context),
-      antiEntropy: new AntiEntropy(this.#context, broadcast),
+      antiEntropy: new AntiEntropy(this.#context, broadcast, this.#options.scalesRounds),
       versions: new VersionExchange(this.#context, {
         running: () => this.#options.running?.() ?? null,
         newest: (channel) => this.#options.newest?.(channel) ?? null

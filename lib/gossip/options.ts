@@ -37,6 +37,8 @@ export interface GossipOptions {
   readonly nodePair: KeyPair | null
   /** `settle` of the current rollout. Values below 60 s shorten the gossip intervals. */
   readonly settleMs?: () => number
+  /** False keeps the default interval between periodic anti-entropy rounds. */
+  readonly scalesRounds?: boolean
   /** The release this node runs. */
   readonly running?: () => Running | null
   /** The newest release the fleet has completed in a channel. Peers behind it are notified. */

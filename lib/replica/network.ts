@@ -35,6 +35,8 @@ export function createNetwork(
       membership: member?.membership ?? null,
       nodePair: member?.pair ?? null,
       settleMs: () => gossipSettleMs(authority.trustState, channel),
+      // A publisher starts rounds when it needs them. Frequent ones would keep idle nodes busy.
+      scalesRounds: channel !== null,
       fleetSize: () => pool.census(clock.wallMs()).nodes,
       newest: (name) =>
         newestCompleted({ trustState: authority.trustState, pool, nowMs: clock.wallMs() }, name)

@@ -69,12 +69,14 @@ export interface SyncRound {
 export class AntiEntropy {
   readonly #context: GossipContext
   readonly #broadcast: Broadcast
+  readonly #scalesRounds: boolean
   readonly #states = new Map<Peer, State>()
   readonly #timers: TimerGroup
   readonly #rounds: SyncRound[] = []
 
-  constructor(context: GossipContext, broadcast: Broadcast) {
+  constructor(context: GossipContext, broadcast: Broadcast, scalesRounds = true) {
     this.#context = context
+    this.#scalesRounds = scalesRounds
     this.#broadcast = broadcast
     this.#timers = new TimerGroup(context.clock)
     this.#schedule()
@@ -245,7 +247,7 @@ export class AntiEntropy {
   #schedule(): void {
     const everyMs =
       roundIntervalMs - roundJitterMs / 2 + this.#context.random.next() * roundJitterMs
-    this.#timers.once('sum', this.#context.scaled(everyMs), () => {
+    this.#timers.once('sum', this.#scalesRounds ? this.#context.scaled(everyMs) : everyMs, () => {
       const counted = [...this.#states.keys()].filter((peer) => peer.counted)
       // Half of the rounds go to peers that count towards settling, preferring members.
       const [peer] =

@@ -63,3 +63,28 @@ test('a new peer receives every id of a large set in paced batches', async (t) =
   }
   t.alike(marks, alloc(8).fill(255))
 })
+
+async function countRounds(scalesRounds: boolean): Promise<number> {
+  const clock = new DrivenClock()
+  let rounds = 0
+  const send = (number: number): void => {
+    if (number === FRAME.sums) rounds++
+  }
+  const hub = {
+    clock,
+    random: new SeededRandom(1),
+    pool: { sets: () => [] },
+    scaled: (ms: number) => ms / 30
+  } as unknown as GossipContext
+  const antiEntropy = new AntiEntropy(hub, {} as Broadcast, scalesRounds)
+  antiEntropy.joined({ label: 'node', member: null, send } as unknown as Peer)
+  await clock.drive(MINUTE)
+  antiEntropy.close()
+  return rounds
+}
+
+test('a short settle time makes nodes start more rounds, but not publishers', async (t) => {
+  t.ok((await countRounds(true)) >= 45)
+  const rounds = await countRounds(false)
+  t.ok(rounds >= 1 && rounds <= 3, `${rounds} rounds`)
+})
