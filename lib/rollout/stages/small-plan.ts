@@ -33,8 +33,11 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
       return confirmHalt(context, run)
     case 'stalled':
       if (context.facts.widenTo > 0) return { ...run, phase: 'filling', doubled: true }
-      if (run.crossedMs === null && mustHalt(context, smallPlanProgress(context, run)))
-        return beginHalt(context, run)
+      if (mustHalt(context, smallPlanProgress(context, run))) {
+        if (run.crossedMs === null) return beginHalt(context, run)
+        // The halt timed out for lack of synced evidence, which can still arrive.
+        if (isHaltConfirmed(context, run, run.crossedMs)) return { ...run, phase: 'pending-halt' }
+      }
       return isOpenWaitOver(context, run) ? proceedIndependently(context, run) : run
     case 'shadow':
     case 'baking':
@@ -168,6 +171,11 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   return isSettled(context, Math.max(...good.map(({ receivedMs }) => receivedMs)))
 }
 
+function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): boolean {
+  const isOver = context.wakeup.reached(crossedMs + context.facts.rollout.policy.gate.settleMs)
+  return isOver && isSettled(context, crossedMs) && isCovered(context, run)
+}
+
 function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const crossedMs = run.crossedMs ?? input.nowMs
@@ -175,10 +183,7 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
   }
   const { settleMs } = facts.rollout.policy.gate
-  const isOver = wakeup.reached(crossedMs + settleMs)
-  if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) {
-    return { ...run, phase: 'halted' }
-  }
+  if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }
   const timeoutMs = Math.max(checkpointMs(context, 1), 4 * settleMs)
   return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }

@@ -118,6 +118,21 @@ test('S112 a second failure also halts a stalled rollout', (t) => {
   t.is(fleet.running(first), 2)
 })
 
+test('S112 a halt that timed out without synced evidence completes after a sync', (t) => {
+  const options = { nodes: 3, latencyMs: 50, behaves: () => 'crash' as const }
+  const { fleet } = createFleet(options)
+  const release = fleet.release(2, quickPlan(3))
+  const allAre = (phase: string) => () =>
+    fleet.nodes.every(({ decision }) => decision?.view.phase === phase)
+  fleet.run(MINUTE, allAre('pending-halt'))
+  options.latencyMs = HOUR
+  fleet.run(10 * SECOND)
+  t.ok(allAre('stalled')())
+  options.latencyMs = 50
+  fleet.run(10 * SECOND)
+  for (const { decision } of fleet.nodes) t.alike(decision?.halted, [release])
+})
+
 /** Halts a rollout to 20 nodes after eight have succeeded. */
 function haltLate(overrides: object) {
   let starts = 0
