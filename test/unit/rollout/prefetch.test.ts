@@ -3,7 +3,7 @@ import test from 'brittle'
 import { toHex } from '../../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
 import { longTimeout } from '../../support/sim/simulation.ts'
-import { fiveMinutePlan } from './quick-plan.ts'
+import { fiveMinutePlan } from '../../support/rollout/five-minute-plan.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 test('a lagging node does not alternate between fetching two releases', longTimeout, (t) => {

@@ -4,7 +4,7 @@ import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { longTimeout } from '../../support/sim/simulation.ts'
-import { fiveMinutePlan } from './quick-plan.ts'
+import { fiveMinutePlan } from '../../support/rollout/five-minute-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
 
 function fleet(nodes: number): TestFleet {
