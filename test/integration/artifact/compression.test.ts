@@ -8,7 +8,7 @@ import { compressOnThisThread } from '../../../lib/artifact/compression.ts'
 import { encodeCorpus, type Encoded } from '../../support/artifact/encoder-corpus.ts'
 
 const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded
-/** Other Node binaries to compare, supplied by `npm run test:encoder`. */
+/** Other Node binaries to compare, supplied by `.ci/run` and `npm run test:encoder`. */
 const otherNodes = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filter(Boolean)
 
 test('S109 this Node version reproduces the recorded encoding', async (t) => {
